@@ -38,6 +38,8 @@ export interface Ledger {
   began: number;
   /** The entries that are known to be committed, from `began` on. */
   readonly committed: Entry[];
+  /** The voters by whose quorum the last of them was committed. */
+  committedBy: readonly Electorate[];
   /** The digest of the lock table, by index. */
   readonly digests: Map<number, string>;
   /** The last entry that each node's lock actor has received since its process started. */
@@ -55,6 +57,7 @@ export const createLedger = (parts: Pick<Ledger, "disks" | "electorate" | "membe
   written: new Map(),
   began: 0,
   committed: [],
+  committedBy: [],
   digests: new Map(),
   handed: new Map(),
   terms: new Map(),
@@ -261,6 +264,7 @@ function noteCommittedEntry(ledger: Ledger, node: NodeId, entry: Entry): void {
   }
   check(index === lastCommitted(ledger) + 1, "entries are committed in order", () => `${node}: ${index}`);
   ledger.committed.push(entry);
+  ledger.committedBy = electoratesOf(ledger).filter((voters) => isHeldByQuorum(ledger, voters));
   requireQuorum(ledger, node);
   if (command.type === "write") noteCommitted(ledger.beliefs, command.requestId, index);
   ledger.onCommitted?.(entry, node);
@@ -275,16 +279,24 @@ function electoratesOf({ electorate, members, committed }: Ledger): readonly Ele
   return members?.inForce(committed).map(({ voters }) => voters) ?? [electorate];
 }
 
-/** A committed entry stays on the disks of a quorum, whatever happens to the nodes. */
+const holdsLastCommitted = (ledger: Ledger, id: NodeId): boolean =>
+  holds(ledger.disks.get(id) as Disk, { index: lastCommitted(ledger), term: ledger.committed.at(-1)?.term ?? term(0) });
+
+const isHeldByQuorum = (ledger: Ledger, voters: Electorate): boolean =>
+  isQuorum(voters, (id) => holdsLastCommitted(ledger, id));
+
+/**
+ * A committed entry stays on the disks of a quorum, whatever happens to the nodes. The voters that have committed it
+ * still count if the change that defined them is lost (ADR 022).
+ */
 function requireQuorum(ledger: Ledger, node: NodeId): void {
-  const index = lastCommitted(ledger);
-  const at = ledger.committed.at(-1)?.term ?? term(0);
-  if (ledger.committed.length === 0) return;
-  const isDurable = (id: NodeId): boolean => holds(ledger.disks.get(id) as Disk, { index, term: at });
+  const last = ledger.committed.at(-1);
+  if (last === undefined) return;
+  const holders = () => [...ledger.disks.keys()].filter((id) => holdsLastCommitted(ledger, id));
   check(
-    electoratesOf(ledger).some((electorate) => isQuorum(electorate, isDurable)),
+    [...ledger.committedBy, ...electoratesOf(ledger)].some((voters) => isHeldByQuorum(ledger, voters)),
     "a committed entry is durable on a quorum",
-    () => `${index}/${at} is on the disks of ${[...ledger.disks.keys()].filter(isDurable)}, seen at ${node}`,
+    () => `${last.index}/${last.term} is on the disks of ${holders()}, seen at ${node}`,
   );
 }
 

@@ -20,15 +20,19 @@ const seeds: Partial<Record<Mode, number>> = {
   sdk: 4,
 };
 
-for (const [mode, count] of Object.entries(seeds) as [Mode, number][]) {
-  for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
-    test(`seed ${seed} of mode ${mode}: every rule holds`, () => {
-      const { violation, trace } = runSeed(mode, seed, { traceLines: 40 });
-      if (violation === null) return;
-      for (const line of trace) console.log(line);
-      assert.unreachable(`${violation.message}\nreplay: npm run sim -- --seed ${seed} --mode ${mode} --trace`);
-    });
-  }
+const drawn = (Object.entries(seeds) as [Mode, number][]).flatMap(([mode, count]) =>
+  Array.from({ length: count }, (_, offset) => [mode, firstSeed + offset] as const),
+);
+/** A leader commits an entry under a change of the members, and then loses that change in a crash. */
+const lostChange = ["sdk", 20033] as const;
+
+for (const [mode, seed] of [...drawn, lostChange]) {
+  test(`seed ${seed} of mode ${mode}: every rule holds`, () => {
+    const { violation, trace } = runSeed(mode, seed, { traceLines: 40 });
+    if (violation === null) return;
+    for (const line of trace) console.log(line);
+    assert.unreachable(`${violation.message}\nreplay: npm run sim -- --seed ${seed} --mode ${mode} --trace`);
+  });
 }
 
 test.run();
