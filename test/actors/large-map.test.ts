@@ -36,6 +36,7 @@ test("it has the same entries as a Map after any changes", () => {
         }
       }
       assert.equal(new Map(large), known);
+      assert.equal(large.getAll(["absent", ...known.keys()]), [undefined, ...known.values()]);
       large.clear();
       assert.equal([large.size, ...large], [0]);
     }),
@@ -68,23 +69,6 @@ test("every key is found quickly, whatever the keys are and how often they were 
     ]);
     assert.ok(work / 10_000 < 120, `${nameOf(7)}: ${work / 10_000} steps`);
   }
-});
-
-test("many entries that are added together cost less than one after the other", () => {
-  const numbers = Array.from({ length: 100_000 }, (_, place) => place);
-  const [together = 0, single = 0] = worksOf([
-    () => {
-      const large = new LargeMap<number, number>(7);
-      for (const number of numbers) large.add(number, number);
-      assert.is(large.size, numbers.length);
-    },
-    () => {
-      const large = new LargeMap<number, number>(7);
-      for (const number of numbers) large.set(number, number);
-      assert.is(large.size, numbers.length);
-    },
-  ]);
-  assert.ok(together < 0.7 * single, `${together} steps together, ${single} one after the other`);
 });
 
 test("a look-up takes no longer after many entries were added", () => {

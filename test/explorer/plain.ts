@@ -2,6 +2,8 @@
 // states are recognised whatever events led to them.
 
 import { LargeMap } from "../../src/actors/large-map.ts";
+import { emptyDigest } from "../../src/actors/lock/digest.ts";
+import { RecordQueue } from "../../src/actors/lock/record-queue.ts";
 
 /**
  * Parts of a state that cannot influence an actor here: settings, which never change, statistics, and data for
@@ -31,7 +33,9 @@ export function copyState<Value>(value: Value, copies = new Map<object, unknown>
   const copy = emptyLike(value);
   copies.set(value, copy);
   if (Array.isArray(value)) for (const item of value) (copy as unknown[]).push(copyState(item, copies));
-  else if (value instanceof Map || value instanceof LargeMap) {
+  else if (value instanceof RecordQueue) {
+    for (const item of value.values()) (copy as typeof value).add(item, emptyDigest());
+  } else if (value instanceof Map || value instanceof LargeMap) {
     for (const [key, item] of value) (copy as Map<unknown, unknown>).set(key, copyState(item, copies));
   } else if (value instanceof Set) for (const item of value) (copy as Set<unknown>).add(copyState(item, copies));
   else {
@@ -46,6 +50,7 @@ function emptyLike(value: object): object {
   if (Array.isArray(value)) return [];
   if (value instanceof Map) return new Map();
   if (value instanceof LargeMap) return new LargeMap(1);
+  if (value instanceof RecordQueue) return new RecordQueue(1, value.keyOf, value.digestOf);
   return value instanceof Set ? new Set() : {};
 }
 
@@ -58,6 +63,7 @@ export function toText(value: unknown): string {
   if (value instanceof Map) return `M${toText([...value])}`;
   // It has no particular order.
   if (value instanceof LargeMap) return `L${[...value].map(toText).sort()}`;
+  if (value instanceof RecordQueue) return `Q${toText(value.values())}`;
   if (value instanceof Set) return `S${toText([...value])}`;
   const parts: string[] = [];
   for (const key in value) {

@@ -24,9 +24,10 @@ import { putLease, type QueuePosition, removeLease, type Table } from "./table.t
 
 export interface ApplyContext {
   readonly table: Table;
-  readonly index: LogIndex;
+  /** The entry in progress. The entries of a batch use one context, one after the other. */
+  index: LogIndex;
   /** The time of its events. It differs between replicas, so nothing else may depend on it. */
-  readonly at: Instant;
+  at: Instant;
   /** Messages to the lease actor, in order. */
   readonly changes: LeaseChange[];
   /** The results of requests that have waited. */
@@ -58,9 +59,9 @@ const eventOf = ({ reason: text, by }: Force) => (by === undefined ? { text } : 
 /** Why a grant is force-released, and the principal that has requested it. */
 export type Force = Pick<Yielding, "reason" | "by">;
 
-export const newApplyContext = (table: Table, index: LogIndex, at: Instant): ApplyContext => ({
+export const newApplyContext = (table: Table, at: Instant): ApplyContext => ({
   table,
-  index,
+  index: table.index,
   at,
   changes: [],
   results: [],

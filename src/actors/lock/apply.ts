@@ -20,7 +20,7 @@ import {
   millis,
   type RequestId,
 } from "../scalars.ts";
-import { type ApplyContext, addLease, endUnusedLease, finishGrant, newApplyContext, termsOf } from "./apply-context.ts";
+import { type ApplyContext, addLease, endUnusedLease, finishGrant, termsOf } from "./apply-context.ts";
 import {
   acquireAll,
   applyAlarm,
@@ -45,8 +45,6 @@ import { runNextStep } from "./tasks.ts";
 
 /** An entry that is being applied, which can take several slices. */
 export interface Application {
-  readonly entry: Entry;
-  readonly context: ApplyContext;
   /** Sent to the proposer when the entry is applied. */
   readonly outcome: Outcome | null;
 }
@@ -63,10 +61,11 @@ type Proposed<Type extends Command["type"]> = Extract<Command, { type: Type }>;
 type WriteOf<Type extends Write["type"]> = Extract<Write, { type: Type }>;
 
 /** Starts to apply the next entry. Work on any number of requests or grants is left to `proceed`. */
-export function begin(table: Table, entry: Entry, now: Instant): Application {
-  invariant(entry.index === table.index + 1, "entries are applied once, in order");
-  const context = newApplyContext(table, entry.index, now);
-  return { entry, context, outcome: applyCommand(context, entry) };
+export function begin(context: ApplyContext, entry: Entry, now: Instant): Application {
+  invariant(entry.index === context.table.index + 1, "entries are applied once, in order");
+  context.index = entry.index;
+  context.at = now;
+  return { outcome: applyCommand(context, entry) };
 }
 
 function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
@@ -99,7 +98,7 @@ function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
 }
 
 /** Continues an entry. Returns whether it is completely applied. Interruptions do not change the result. */
-export function proceed({ entry, context }: Application, budget: Budget): boolean {
+export function proceed(context: ApplyContext, entry: Entry, budget: Budget): boolean {
   do {
     if (budget.stepsLeft <= 0) return false;
     budget.stepsLeft -= 1;

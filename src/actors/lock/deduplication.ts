@@ -2,33 +2,32 @@
 // do harm; it is kept as long as the client may retry. All others are brief: they are kept as long as a gateway may
 // resend the request, and in bounded memory. A retry that arrives even later is recognised by its `committedAtArrival`.
 
-import { type Ages, addNewest, itemsByAge, noAges, oldestItem, removeItem, type Slot } from "../ages.ts";
 import type { Retention } from "../config.ts";
-import { LargeMap } from "../large-map.ts";
+import type { LargeMap } from "../large-map.ts";
 import type { EndedGrant, RememberedOutcome } from "../messages.ts";
 import type { Outcome, Write } from "../operations.ts";
 import { type FencingToken, isGatewayRequestId, type LogIndex, logIndex, type RequestId } from "../scalars.ts";
-import { add, type Digest, endedHash, outcomeHash, subtract } from "./digest.ts";
+import { type Digest, endedHash, outcomeHash } from "./digest.ts";
 import type { LogTime } from "./log-time.ts";
+import { RecordQueue } from "./record-queue.ts";
 
 export interface History {
-  readonly outcomes: LargeMap<RequestId, Slot<RememberedOutcome>>;
   /** Counts towards the limit of the lock table. */
-  readonly lasting: Ages<RememberedOutcome>;
-  readonly brief: Ages<RememberedOutcome>;
+  readonly lasting: RecordQueue<RequestId, RememberedOutcome>;
+  readonly brief: RecordQueue<RequestId, RememberedOutcome>;
   /** How grants ended, for precise responses to late requests. */
-  readonly ended: LargeMap<FencingToken, Slot<EndedGrant>>;
-  readonly endedByAge: Ages<EndedGrant>;
+  readonly ended: RecordQueue<FencingToken, EndedGrant>;
   /** Outcomes of entries up to this one may have been dropped. Never decreases. */
   forgottenThrough: LogIndex;
 }
 
+const idOf = ({ requestId }: RememberedOutcome): RequestId => requestId;
+const tokenOf = ({ token }: EndedGrant): FencingToken => token;
+
 export const emptyHistory = (hashSeed: number): History => ({
-  outcomes: new LargeMap(hashSeed),
-  lasting: noAges(),
-  brief: noAges(),
-  ended: new LargeMap(hashSeed),
-  endedByAge: noAges(),
+  lasting: new RecordQueue(hashSeed, idOf, outcomeHash),
+  brief: new RecordQueue(hashSeed, idOf, outcomeHash),
+  ended: new RecordQueue(hashSeed, tokenOf, endedHash),
   forgottenThrough: logIndex(0),
 });
 
@@ -40,37 +39,23 @@ interface HistoryOwner {
   readonly digestOfHistory: Digest;
 }
 
-const digestOf = ({ digest, digestOfHistory }: HistoryOwner, { isLasting }: RememberedOutcome): Digest =>
-  isLasting ? digest : digestOfHistory;
-
-const agesOf = ({ lasting, brief }: History, { isLasting }: RememberedOutcome): Ages<RememberedOutcome> =>
-  isLasting ? lasting : brief;
-
 export const outcomeOf = ({ history }: Pick<HistoryOwner, "history">, requestId: RequestId): Outcome | undefined =>
-  history.outcomes.get(requestId)?.item?.outcome;
+  (history.lasting.get(requestId) ?? history.brief.get(requestId))?.outcome;
 
 /** How a grant ended, if it is known. */
 export const endOf = ({ history }: Pick<HistoryOwner, "history">, token: FencingToken): EndedGrant | undefined =>
-  history.ended.get(token)?.item ?? undefined;
+  history.ended.get(token);
 
 /** All outcomes: the lasting ones, then the brief ones, each ordered by age. */
 export const allOutcomes = ({ lasting, brief }: History): RememberedOutcome[] =>
-  itemsByAge(lasting).concat(itemsByAge(brief));
+  lasting.values().concat(brief.values());
 
 /** Stores the outcome of a request, and replaces an earlier one. */
-export function putOutcome(table: HistoryOwner, outcome: RememberedOutcome): void {
-  const { history } = table;
-  const former = history.outcomes.get(outcome.requestId);
-  if (former !== undefined) takeOut(table, former);
-  history.outcomes.set(outcome.requestId, addNewest(agesOf(history, outcome), outcome));
-  add(digestOf(table, outcome), outcomeHash(outcome));
-}
-
-function takeOut(table: HistoryOwner, slot: Slot<RememberedOutcome>): void {
-  const outcome = slot.item;
-  if (outcome === null) return;
-  removeItem(agesOf(table.history, outcome), slot);
-  subtract(digestOf(table, outcome), outcomeHash(outcome));
+export function putOutcome({ history, digest, digestOfHistory }: HistoryOwner, outcome: RememberedOutcome): void {
+  history.lasting.delete(outcome.requestId, digest);
+  history.brief.delete(outcome.requestId, digestOfHistory);
+  if (outcome.isLasting) history.lasting.add(outcome, digest);
+  else history.brief.add(outcome, digestOfHistory);
 }
 
 /**
@@ -120,10 +105,8 @@ export function rememberEnd(
   putOutcome(table, { requestId, index, outcome: { type: "grantEnded", token, how }, isLasting });
 }
 
-export function putEnded({ history, digestOfHistory }: HistoryOwner, ended: EndedGrant): void {
-  history.ended.set(ended.token, addNewest(history.endedByAge, ended));
-  add(digestOfHistory, endedHash(ended));
-}
+export const putEnded = ({ history, digestOfHistory }: HistoryOwner, ended: EndedGrant): void =>
+  history.ended.add(ended, digestOfHistory);
 
 /** The maximum number of outcomes that one entry drops, which bounds its cost. The next entries drop the rest. */
 const forgottenMax = 8192;
@@ -135,27 +118,24 @@ export function trimHistory(table: HistoryOwner & { readonly time: LogTime; read
   let forgotten = 0;
   for (; forgotten < forgottenMax; forgotten += 1) {
     const isFull = digestOfHistory.bytes > retention.bytesMax;
-    const lasting = oldestItem(history.lasting);
-    const brief = oldestItem(history.brief);
-    const ended = oldestItem(history.endedByAge);
+    const lasting = history.lasting.oldest;
+    const brief = history.brief.oldest;
+    const ended = history.ended.oldest;
     if (lasting !== undefined && lasting.index <= lastingThrough) forgetOldest(table, lasting);
     else if (brief !== undefined && brief.index <= briefThrough) forgetOldest(table, brief);
     else if (
       ended !== undefined &&
       (ended.index <= lastingThrough || (isFull && ended.index <= (brief ?? ended).index))
     ) {
-      removeItem(history.endedByAge, history.ended.get(ended.token) as Slot<EndedGrant>);
-      history.ended.delete(ended.token);
-      subtract(digestOfHistory, endedHash(ended));
+      history.ended.dropOldest(digestOfHistory);
     } else if (brief !== undefined && isFull) forgetOldest(table, brief);
     else break;
   }
   return forgotten;
 }
 
-function forgetOldest(table: HistoryOwner, { requestId, index }: RememberedOutcome): void {
-  const { outcomes } = table.history;
-  takeOut(table, outcomes.get(requestId) as Slot<RememberedOutcome>);
-  outcomes.delete(requestId);
+function forgetOldest(table: HistoryOwner, { isLasting, index }: RememberedOutcome): void {
+  if (isLasting) table.history.lasting.dropOldest(table.digest);
+  else table.history.brief.dropOldest(table.digestOfHistory);
   if (index > table.history.forgottenThrough) table.history.forgottenThrough = index;
 }

@@ -88,7 +88,7 @@ export const allGrants = (table: Table): readonly LockRecord[] => table.locks.va
 /** The grants of shared locks and semaphores, without the oldest of each lock. */
 export function sharersOf({ sharers }: Table): LockRecord[] {
   const records: LockRecord[] = [];
-  for (const others of sharers.values()) copyItems(others, records, records.length);
+  for (const others of sharers.values()) copyItems(others, records);
   return records;
 }
 

@@ -8,11 +8,11 @@ import { invariant } from "../invariant.ts";
 import { isAtLimit } from "../limits.ts";
 import type { Membership } from "../members.ts";
 import type { Audience, Command, Entry, LeaseChange, LockToLease, Query, RequestResult } from "../messages.ts";
-import type { LockEvent, Outcome } from "../operations.ts";
+import type { Outcome } from "../operations.ts";
 import { needsRemainingTime } from "../remaining-time.ts";
 import { type Instant, millis } from "../scalars.ts";
 import { type Budget, begin, leaseOutcome, proceed } from "./apply.ts";
-import { openingOf } from "./apply-context.ts";
+import { newApplyContext, openingOf } from "./apply-context.ts";
 import { abandonBackup, backUp, beginBackup, continueBackup, endBackup } from "./backup.ts";
 import { alarmsOf } from "./commands.ts";
 import { holder } from "./grants.ts";
@@ -79,7 +79,8 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
   switch (message.type) {
     case "apply": {
       const { entries, audience } = message;
-      return applyMore(state, { entries, audience, next: 0, application: null }, slice);
+      const context = newApplyContext(state.table, slice.now);
+      return applyMore(state, { entries, audience, context, next: 0, application: null }, slice);
     }
     case "read":
       // Only a leader sends queries, and only after its table is restored. So this query is from an earlier term, and
@@ -113,25 +114,23 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
  */
 function applyMore(state: LockState, applying: Applying, slice: Slice): Effects {
   const { table } = state;
-  const { entries, audience } = applying;
-  const changes: LeaseChange[] = [];
+  const { entries, audience, context } = applying;
   const results: RequestResult[] = [];
   const digests: Effects = [];
-  const events: LockEvent[] = [];
   for (; applying.next < entries.length && slice.stepsLeft > 0; applying.next += 1) {
     const entry = entries[applying.next] as Entry;
     // The snapshot already contains this entry. Raft sent it before it learned of the snapshot.
     if (entry.index <= state.restoredIndex) continue;
-    applying.application ??= begin(table, entry, slice.now);
-    const isApplied = proceed(applying.application, slice);
-    const { context, outcome } = applying.application;
+    applying.application ??= begin(context, entry, slice.now);
+    const isApplied = proceed(context, entry, slice);
+    const { outcome } = applying.application;
     if (isApplied && entry.command.type === "write" && outcome !== null) {
       const attempt = attemptOf(state, entry.command, { outcome, audience });
       if (attempt !== null) results.push({ requestId: entry.command.requestId, result: outcome, attempt });
     }
-    for (const change of context.changes.splice(0)) changes.push(change);
-    for (const result of context.results.splice(0)) if (audience !== "none") results.push(result);
-    for (const event of context.events.splice(0)) events.push(event);
+    if (context.results.length > 0) {
+      for (const result of context.results.splice(0)) if (audience !== "none") results.push(result);
+    }
     if (!isApplied) break;
     applying.application = null;
     if (entry.command.type === "elapsed") state.isGatewayBehind = true;
@@ -140,6 +139,8 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
     }
   }
   state.applying = applying.next < entries.length ? applying : null;
+  const changes = context.changes.splice(0);
+  const events = context.events.splice(0);
   const effects: Effects = [];
   if (changes.length > 0) effects.push(send("lease", { type: "changed", changes }));
   effects.push(...respondAll(state, results), ...digests);
@@ -282,7 +283,7 @@ export const lock: Behaviour<"lock", LockState> = {
     locks: table.locks.size,
     fencingToken: table.fencingToken,
     leaseId: table.leaseId,
-    outcomes: table.history.outcomes.size,
+    outcomes: table.history.lasting.size + table.history.brief.size,
     endedGrants: table.history.ended.size,
     waiters: table.waiters.size,
     delays: table.delays.size,

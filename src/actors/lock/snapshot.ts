@@ -3,7 +3,6 @@
 // the holders of locks are so many that this would take too long. They are read from the table, in the order of their
 // names, and the former holder of a lock that changes before its turn is kept.
 
-import { itemsByAge } from "../ages.ts";
 import { invariant } from "../invariant.ts";
 import { bytesOf } from "../limits.ts";
 import type { Membership } from "../members.ts";
@@ -23,7 +22,7 @@ import { blockingLock } from "./grant-rules.ts";
 import { putLock, sharersOf } from "./grants.ts";
 import { setMarks } from "./log-time.ts";
 import { park, putDelay, putWaiter } from "./queue-table.ts";
-import { countUntil, itemsFrom } from "./sorted-list.ts";
+import { countUntil, find, sliceOf } from "./sorted-list.ts";
 import { type CapturedHolders, putLease, type Table } from "./table.ts";
 
 /** The table at `position`. */
@@ -68,7 +67,7 @@ export function capture(table: Table, membership?: Membership): Capture {
     locks: part(sharersOf(table)),
     leases: part(table.leases.values()),
     outcomes: part(allOutcomes(table.history)),
-    ended: part(itemsByAge(table.history.endedByAge)),
+    ended: part(table.history.ended.values()),
     waiters: part([...table.waiters.values()]),
     delays: part(table.delays.values()),
     slices: 0,
@@ -117,15 +116,15 @@ export function nextSlice(capture: Capture, recordsMax: number): SnapshotSlice {
 
 function take<Item>(from: Part<Item>, room: Room): Item[] {
   const start = from.next;
-  while (from.next < from.items.length && fits(room, from.items[from.next])) from.next += 1;
+  while (from.next < from.items.length && fits(room, bytesOf(from.items[from.next]))) from.next += 1;
   return from.items.slice(start, from.next);
 }
 
-/** Whether there is room for the record, which then is used. */
-function fits(room: Room, record: unknown): boolean {
+/** Whether there is room for a record of this size, which then is used. */
+function fits(room: Room, bytes: number): boolean {
   if (room.records === 0 || room.bytes <= 0) return false;
   room.records -= 1;
-  room.bytes -= bytesOf(record);
+  room.bytes -= bytes;
   return true;
 }
 
@@ -137,20 +136,36 @@ function takeHolders(capture: Capture, room: Room): LockRecord[] {
   const { table, holders, locks } = capture;
   const taken: LockRecord[] = [];
   if (!isReading(capture)) return taken;
-  const { through } = holders;
-  for (const name of itemsFrom(table.names, through === null ? 0 : countUntil(table.names, through))) {
-    if (name === through) continue;
-    const holder = table.locks.get(name);
-    const isCaptured = holder !== undefined && holder.token <= holders.lastToken && !holders.former.has(name);
-    // The others count as well, because there may be very many.
-    if (!fits(room, isCaptured ? holder : undefined)) return taken;
-    if (isCaptured) taken.push(holder);
-    holders.through = name;
+  for (let names = nextNames(capture); names.length > 0; names = nextNames(capture)) {
+    const current = table.locks.getAll(names);
+    for (let at = 0; at < names.length; at += 1) {
+      const name = names[at] as string;
+      const holder = current[at];
+      const hasChanged = holders.former.size > 0 && holders.former.has(name);
+      const isCaptured = holder !== undefined && holder.token <= holders.lastToken && !hasChanged;
+      // The others count as well, because there may be very many.
+      if (!fits(room, isCaptured ? lockBytes(holder) : 0)) return taken;
+      if (isCaptured) taken.push(holder);
+      holders.through = name;
+    }
   }
   release(capture);
   for (const lock of holders.former.values()) locks.items.push(lock);
   return taken;
 }
+
+/** How many locks are looked up together. */
+const namesMax = 128;
+
+function nextNames({ table: { names }, holders: { through } }: Capture): string[] {
+  if (through === null) return sliceOf(names, 0, namesMax);
+  const isStillUsed = find(names, through) !== undefined;
+  return sliceOf(names, countUntil(names, through) + (isStillUsed ? 1 : 0), namesMax);
+}
+
+/** Like `bytesOf`, but faster. */
+const lockBytes = ({ lock, owner, requestId, terms }: LockRecord): number =>
+  176 + 2 * (lock.length + owner.length + requestId.length) + (terms === undefined ? 0 : bytesOf(terms));
 
 /** Adds a slice. The first slice of a snapshot starts a new restoration and discards the current one. */
 export function addSlice(current: Restoration | null, slice: SnapshotSlice, freshTable: () => Table): Restoration {

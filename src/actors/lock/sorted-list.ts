@@ -190,16 +190,31 @@ function* itemsOf<Item>(node: Node<Item>, from: number): Iterable<Item> {
   }
 }
 
-/** Copies all items to `target`, from the index `at` on, and returns the next index. Much faster than `itemsFrom`. */
-export const copyItems = <Item>({ root }: Readable<Item>, target: Item[], at: number): number =>
-  copyNode(root, target, at);
-
-function copyNode<Item>(node: Node<Item>, target: Item[], at: number): number {
-  let next = at;
-  if (isLeaf(node)) for (const item of node) target[next++] = item;
-  else for (const child of node.children) next = copyNode(child, target, next);
-  return next;
+/** At most `count` items from a position on. Much faster than `itemsFrom`. */
+export function sliceOf<Item>({ root }: Readable<Item>, position: number, count: number): Item[] {
+  const items: Item[] = [];
+  copyNode(root, position, count, items);
+  return items;
 }
+
+/** Adds items from a position on, until `target` has `count`. */
+function copyNode<Item>(node: Node<Item>, from: number, count: number, target: Item[]): void {
+  if (isLeaf(node)) {
+    for (let at = from; at < node.length && target.length < count; at += 1) target.push(node[at] as Item);
+    return;
+  }
+  let skipped = from;
+  for (const child of node.children) {
+    if (target.length >= count) return;
+    const size = sizeOfNode(child);
+    if (skipped < size) copyNode(child, skipped, count, target);
+    skipped = Math.max(skipped - size, 0);
+  }
+}
+
+/** Adds all items to `target`. */
+export const copyItems = <Item>({ root }: Readable<Item>, target: Item[]): void =>
+  copyNode(root, 0, Number.POSITIVE_INFINITY, target);
 
 /** The child that contains `key`, or would contain it: the last one whose limit is not after `key`, else the first. */
 function positionOfChild<Item extends Key, Key>({ limits }: Branch<Item>, key: Key, compare: Compare<Key>): number {

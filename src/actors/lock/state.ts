@@ -6,6 +6,7 @@ import { emptyFifo, type Fifo } from "../fifo.ts";
 import type { Audience, Entry } from "../messages.ts";
 import { type Instant, type LogIndex, logIndex, type Millis } from "../scalars.ts";
 import type { Application } from "./apply.ts";
+import type { ApplyContext } from "./apply-context.ts";
 import type { Backup } from "./backup.ts";
 import type { Capture, Restoration } from "./snapshot.ts";
 import { emptyTable, type Table } from "./table.ts";
@@ -49,6 +50,7 @@ export type LockMessage = Exclude<Inbox<"lock">, { readonly type: "timeout" }>;
 export interface Applying {
   readonly entries: readonly Entry[];
   readonly audience: Audience;
+  readonly context: ApplyContext;
   /** The position of the next entry in `entries`. */
   next: number;
   /** The entry in progress; null between entries. */

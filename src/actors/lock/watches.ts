@@ -241,7 +241,9 @@ function sendPage(watcher: Watcher, events: readonly LockEvent[]): Effects[numbe
 export function notifyWatchers(watching: Watching, events: readonly LockEvent[], table: Table): Effects {
   const from = endOf(watching);
   const pages = new Map<Watcher, Page>();
-  for (const [offset, event] of events.entries()) {
+  for (let offset = 0; offset < events.length; offset += 1) {
+    const event = events[offset] as LockEvent;
+    if (!mayHaveWatchers(watching, event)) continue;
     for (const watcher of watchersOf(watching, event)) {
       if (event.revision <= watcher.sentThrough) continue;
       if (!isWithin(event.lock, watcher.visible)) continue;
@@ -276,6 +278,10 @@ export function notifyWatchers(watching: Watching, events: readonly LockEvent[],
   }
   return effects;
 }
+
+/** Much faster than `watchersOf`. Usually there are only the watches that sessions have on their own leases. */
+const mayHaveWatchers = ({ ofLock, ofLease, ofPrefix }: Watching, event: LockEvent): boolean =>
+  ofLock.size + ofLease.size + ofPrefix.size > 0 || isNewsToHolder(event);
 
 /** The ready watchers that must receive an event. */
 function* watchersOf({ ofLock, ofLease, ofHolder, ofPrefix }: Watching, event: LockEvent): Iterable<Watcher> {

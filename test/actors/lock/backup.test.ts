@@ -4,6 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Effect } from "../../../src/actors/actor.ts";
 import { counterAt, firstTokenMax, forNewCluster } from "../../../src/actors/lock/backup.ts";
+import { allOutcomes } from "../../../src/actors/lock/deduplication.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import type { SnapshotSlice } from "../../../src/actors/messages.ts";
 import { leaseId, requestId, type WallTime, wallTime } from "../../../src/actors/scalars.ts";
@@ -198,7 +199,7 @@ test("a retry of a request from before the backup gets its own grant, and outcom
   const state = newCluster(old);
   assert.equal(applyWrite(state, acquire("a", "anna"), { as: "mine" }).result, result);
   for (let passed = 0; passed < 700; passed += 1) applyNext(state, second);
-  assert.is(state.table.history.outcomes.size, 0);
+  assert.is(allOutcomes(state.table.history).length, 0);
   applyNext(state, expire(implicitLeaseId(1), { renewals: 1 }));
   assert.is(state.table.locks.size, 0);
 });

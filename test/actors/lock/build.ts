@@ -1,7 +1,6 @@
 // Builders for tests of the lock actor: a replica, commands, and their effects.
 
 import type { Effect } from "../../../src/actors/actor.ts";
-import { itemsByAge } from "../../../src/actors/ages.ts";
 import { type Config, type Retention, retention } from "../../../src/actors/config.ts";
 import { allOutcomes } from "../../../src/actors/lock/deduplication.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
@@ -194,7 +193,7 @@ export function stateOf({ table }: LockState) {
       ([id, records]) => [id, [...itemsFrom(records)].map(({ lock }) => lock)] as const,
     ),
     outcomes: by(allOutcomes(table.history), (outcome) => outcome.requestId),
-    ended: by(itemsByAge(table.history.endedByAge), ({ token }) => token),
+    ended: by(table.history.ended.values(), ({ token }) => token),
     counters: [table.fencingToken, table.leaseId, table.index, table.term, table.history.forgottenThrough],
     bytes: [table.digest.bytes, table.digestOfHistory.bytes],
     time: table.time,

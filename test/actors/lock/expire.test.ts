@@ -1,6 +1,5 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { itemsByAge } from "../../../src/actors/ages.ts";
 import type { Audience } from "../../../src/actors/messages.ts";
 import { instant } from "../../../src/actors/scalars.ts";
 import {
@@ -35,7 +34,7 @@ test("an expiry in its own term ends the lease and frees its locks", () => {
   assert.is(state.table.locks.size, 0);
   // Ordered by name.
   assert.equal(
-    itemsByAge(state.table.history.endedByAge).map(({ lock, token, how }) => ({ lock, token, how })),
+    state.table.history.ended.values().map(({ lock, token, how }) => ({ lock, token, how })),
     [
       { lock: "a", token: 2, how: "expired" },
       { lock: "b", token: 1, how: "expired" },

@@ -12,6 +12,7 @@ import {
   put,
   remove,
   sizeOf,
+  sliceOf,
   sortedOf,
 } from "../../../src/actors/lock/sorted-list.ts";
 import { fc } from "../../fast-check.ts";
@@ -51,7 +52,8 @@ test("it has the same items as a sorted array after any changes", () => {
         assert.equal([...itemsFrom(collection, middle)], items.slice(middle));
         assert.is(itemAt(collection, middle), items[middle]);
         const copies: number[] = [-1];
-        assert.is(copyItems(collection, copies, 1), items.length + 1);
+        copyItems(collection, copies);
+        assert.equal(sliceOf(collection, middle, 100), items.slice(middle, middle + 100));
         assert.equal(copies, [-1, ...items]);
         for (const key of [from, from + step * count]) {
           assert.is(find(collection, key), known.has(key) ? key : undefined);

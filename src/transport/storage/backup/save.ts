@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { retention } from "../../../actors/config.ts";
 import { begin, proceed } from "../../../actors/lock/apply.ts";
+import { newApplyContext } from "../../../actors/lock/apply-context.ts";
 import { addSlice, capture, finishRestoration, nextSlice, type Restoration } from "../../../actors/lock/snapshot.ts";
 import { emptyTable, type Table } from "../../../actors/lock/table.ts";
 import type { Entry, SnapshotSlice } from "../../../actors/messages.ts";
@@ -67,8 +68,9 @@ function applyAll(slices: Iterable<SnapshotSlice>, entries: readonly Entry[]): T
   for (const slice of slices) restoration = addSlice(restoration, slice, () => emptyTable(retention, 0));
   const table = finishRestoration(restoration as Restoration);
   for (const entry of entries) {
-    const application = begin(table, entry, instant(0));
-    while (!proceed(application, { stepsLeft: 1_000 }));
+    const context = newApplyContext(table, instant(0));
+    begin(context, entry, instant(0));
+    while (!proceed(context, entry, { stepsLeft: 1_000 }));
   }
   return table;
 }
