@@ -9,6 +9,10 @@ export const measureBytes = 4;
 const bytesMin = 1024;
 const keptBytesMax = 1024 * 1024;
 
+interface Writable<Value> {
+  readonly write: (writer: Writer, value: Value) => void;
+}
+
 /** Appends values to a buffer, which grows as needed. */
 export class Writer {
   #bytes = Buffer.allocUnsafeSlow(bytesMin);
@@ -41,8 +45,11 @@ export class Writer {
     if (!Number.isSafeInteger(value) || value < 0) throw new MalformedError(`${value} is not a whole number`);
     this.#reserve(8);
     let rest = value;
-    for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) + 0x80;
-    this.#bytes[this.#at++] = rest;
+    const bytes = this.#bytes;
+    let at = this.#at;
+    for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes[at++] = rest | 0x80;
+    bytes[at] = rest;
+    this.#at = at + 1;
   }
 
   real(value: number): void {
@@ -57,16 +64,19 @@ export class Writer {
     // For short strings a loop is faster than calls into native code.
     if (length <= 63) {
       this.#reserve(1 + length);
-      const start = this.#at;
+      const bytes = this.#bytes;
+      const start = this.#at + 1;
       let units = 0;
-      this.#bytes[this.#at++] = 2 * length;
+      bytes[start - 1] = 2 * length;
       for (let at = 0; at < length; at++) {
         const unit = value.charCodeAt(at);
         units |= unit;
-        this.#bytes[this.#at++] = unit;
+        bytes[start + at] = unit;
       }
-      if (units <= 0xff) return;
-      this.#at = start;
+      if (units <= 0xff) {
+        this.#at = start + length;
+        return;
+      }
     }
     const isWide = beyondLatin1.test(value);
     this.integer(2 * length + (isWide ? 1 : 0));
@@ -80,13 +90,20 @@ export class Writer {
     this.#at += source.length;
   }
 
-  /** Writes the length in bytes of what `write` writes, and then that. */
-  measured(write: () => void): void {
+  /** Writes the length in bytes of a value, and then the value. */
+  measured<Value>(codec: Writable<Value>, value: Value): void {
     this.#reserve(measureBytes);
     const start = this.#at;
     this.#at += measureBytes;
-    write();
+    codec.write(this, value);
     this.#bytes.writeUInt32LE(this.#at - start - measureBytes, start);
+  }
+
+  /** Writes what `Reader.measured` has read. */
+  copyMeasured(bytes: string): void {
+    this.#reserve(measureBytes + bytes.length);
+    this.#at = this.#bytes.writeUInt32LE(bytes.length, this.#at);
+    this.#at += this.#bytes.write(bytes, this.#at, "latin1");
   }
 
   /** Returns a copy of the written bytes, after `space` free ones, and starts again. */
@@ -104,7 +121,7 @@ export class Writer {
   }
 
   /** Appends a value, or nothing if it cannot be encoded. */
-  append<Value>(codec: { readonly write: (writer: Writer, value: Value) => void }, value: Value): void {
+  append<Value>(codec: Writable<Value>, value: Value): void {
     const start = this.#at;
     try {
       codec.write(this, value);
@@ -164,13 +181,14 @@ export class Reader {
     this.at = this.bytes.length;
   }
 
-  /** A copy of what `Writer.measured` has written. A view would keep the whole message in memory. */
-  measured(): Uint8Array {
+  /**
+   * What `Writer.measured` has written, with one character for each byte. A string is a single object, which the
+   * garbage collector handles much faster than a buffer. A view would keep the whole message in memory.
+   */
+  measured(): string {
     const length = this.bytes.readUInt32LE(this.skip(measureBytes));
     const start = this.skip(length);
-    const copy = Buffer.allocUnsafe(length);
-    this.bytes.copy(copy, 0, start, start + length);
-    return copy;
+    return this.bytes.toString("latin1", start, start + length);
   }
 
   byte(): number {
@@ -184,7 +202,7 @@ export class Reader {
     for (let factor = 0x80; ; factor *= 0x80) {
       byte = this.byte();
       value += (byte & 0x7f) * factor;
-      if (!Number.isSafeInteger(value)) throw new MalformedError("a number is too large");
+      if (!(value <= Number.MAX_SAFE_INTEGER)) throw new MalformedError("a number is too large");
       if (byte < 0x80) return value;
     }
   }

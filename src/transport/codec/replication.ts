@@ -55,27 +55,15 @@ const openCommand = union<Command>("command", {
 
 /**
  * A value that stays encoded in threads that only pass it on. Raft never looks into commands, and storage never looks
- * into the records of the lock table. So both are encoded by one thread, and decoded by the one that needs them.
+ * into the records of the lock table. So both are encoded by one thread, and decoded by the one that needs them. In
+ * between, the value is a string of bytes. The types do not show this, because no actor reads a sealed value.
  */
-class Sealed {
-  readonly bytes: Uint8Array;
-
-  constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
-  }
-}
-
-/** The types do not show whether a value is sealed, because no actor that receives a sealed value reads it. */
-const sealable = <Value>({ write: writeOpen, read: readOpen }: Codec<Value>): Codec<Value> => ({
-  write: (writer, value) =>
-    writer.measured(() => {
-      if (value instanceof Sealed) writer.copy(value.bytes);
-      else writeOpen(writer, value);
-    }),
+const sealable = <Value extends object>(open: Codec<Value>): Codec<Value> => ({
+  write: (writer, value) => (typeof value === "string" ? writer.copyMeasured(value) : writer.measured(open, value)),
   read: (reader) => {
-    if (reader.isSealed) return new Sealed(reader.measured()) as Value;
+    if (reader.isSealed) return reader.measured() as unknown as Value;
     reader.skip(measureBytes);
-    return readOpen(reader);
+    return open.read(reader);
   },
 });
 
@@ -94,7 +82,7 @@ export const membership = record<Membership>({
 const plainEntry = record<Entry>({ index: integer, term: integer, command, membership: optional(membership) });
 
 export const entry: Codec<Entry> = {
-  write: plainEntry.write,
+  write: (writer, value) => plainEntry.write(writer, value),
   read: (reader) => {
     const start = reader.at;
     try {

@@ -72,12 +72,12 @@ export function oneOf<Value extends string>(what: string, ...values: readonly Va
   };
 }
 
-export const nullable = <Value, Result>({ write, read }: Codec<Value, Result>): Codec<Value | null, Result | null> => ({
+export const nullable = <Value, Result>(codec: Codec<Value, Result>): Codec<Value | null, Result | null> => ({
   write: (writer, value) => {
     writer.byte(value === null ? 0 : 1);
-    if (value !== null) write(writer, value);
+    if (value !== null) codec.write(writer, value);
   },
-  read: (reader) => (reader.byte() === 0 ? null : read(reader)),
+  read: (reader) => (reader.byte() === 0 ? null : codec.read(reader)),
 });
 
 export const optional = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec<Value, Result> => ({
@@ -96,43 +96,47 @@ export const added = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec
 });
 const addedMark = 0xff;
 
-export const list = <Value, Result>({
-  write,
-  read,
-}: Codec<Value, Result>): Codec<readonly Value[], readonly Result[]> => ({
+export const list = <Value, Result>(codec: Codec<Value, Result>): Codec<readonly Value[], readonly Result[]> => ({
   write: (writer, values) => {
     writer.integer(values.length);
-    for (const value of values) write(writer, value);
+    for (const value of values) codec.write(writer, value);
   },
   read: (reader) => {
     const length = reader.integer();
-    const values: Result[] = [];
-    for (let count = 0; count < length; count++) values.push(read(reader));
+    if (length === 0) return [];
+    // An empty array would grow to 17 elements, and many lists have one.
+    const values = [codec.read(reader)];
+    while (values.length < length) values.push(codec.read(reader));
     return values;
   },
 });
 
 /** Values that fill the rest of the bytes. */
-export const sequence = <Value>({ write, read }: Codec<Value>): Codec<readonly Value[]> => ({
+export const sequence = <Value>(codec: Codec<Value>): Codec<readonly Value[]> => ({
   write: (writer, values) => {
-    for (const value of values) write(writer, value);
+    for (const value of values) codec.write(writer, value);
   },
   read: (reader) => {
     const values: Value[] = [];
-    while (!reader.isAtEnd) values.push(read(reader));
+    while (!reader.isAtEnd) values.push(codec.read(reader));
     return values;
   },
 });
 
 /** An object with these fields. */
 export function record<Value extends object>(fields: Fields<Value>): Codec<Value> {
-  let compiled: Codec<Value> | null = null;
-  // Each thread uses only some records, and should start quickly.
-  const codec = (): Codec<Value> => {
-    compiled ??= compile(fields);
-    return compiled;
+  // Each thread uses only some records, and should start quickly. So the first use generates the functions.
+  let isCompiled = false;
+  const compiled = (): Codec<Value> => {
+    if (!isCompiled) Object.assign(codec, compile(fields));
+    isCompiled = true;
+    return codec;
   };
-  return { write: (writer, value) => codec().write(writer, value), read: (reader) => codec().read(reader) };
+  const codec: Codec<Value> = {
+    write: (writer, value) => compiled().write(writer, value),
+    read: (reader) => compiled().read(reader),
+  };
+  return codec;
 }
 
 /** Generates the functions of a record, because a loop over the names of the fields would take twice the time. */
@@ -208,10 +212,10 @@ type FieldOf<Value, Name> = Value extends { readonly [Key in Name & string]: inf
 type EitherFields<Value> = { readonly [Name in KeysOf<Value>]: Codec<FieldOf<Value, Name>> };
 
 /** Rejects values that `check` throws an error for, when they are read. */
-export const checked = <Value>({ write, read }: Codec<Value>, check: (value: Value) => void): Codec<Value> => ({
-  write,
+export const checked = <Value>(codec: Codec<Value>, check: (value: Value) => void): Codec<Value> => ({
+  write: (writer, value) => codec.write(writer, value),
   read: (reader) => {
-    const value = read(reader);
+    const value = codec.read(reader);
     check(value);
     return value;
   },

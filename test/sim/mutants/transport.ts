@@ -69,8 +69,8 @@ export const transportMutants: Mutants = {
   "zero-is-null": {
     bug: "a value of 0 is encoded as null",
     file: "transport/codec/schema.ts",
-    search: "    writer.byte(value === null ? 0 : 1);\n    if (value !== null) write",
-    replace: "    writer.byte(value ? 1 : 0);\n    if (value) write",
+    search: "    writer.byte(value === null ? 0 : 1);\n    if (value !== null) codec.write",
+    replace: "    writer.byte(value ? 1 : 0);\n    if (value) codec.write",
     hunt: { by: "seeds", seeds: 20, says: /a message is unchanged/ },
   },
   "digests-uncompared-in-greeting": {

@@ -125,11 +125,15 @@ test("a large value does not make a writer keep a large buffer", () => {
   assert.ok(writer.capacity < 10_000);
 });
 
-test("a measured part is a copy, so that it does not keep the whole message in memory", () => {
-  const writer = new Writer();
-  writer.measured(() => writer.append(text, "command"));
-  writer.append(blob, new Uint8Array(100_000));
-  assert.ok(new Reader(writer.take()).measured().buffer.byteLength < 100_000);
+test("a measured part is copied without a change of any byte", () => {
+  const [first, second] = [new Writer(), new Writer()];
+  first.measured(
+    blob,
+    Uint8Array.from({ length: 1000 }, (_, at) => at),
+  );
+  const bytes = first.take();
+  second.copyMeasured(new Reader(bytes).measured());
+  assert.equal(second.take(), bytes);
 });
 
 test.run();
