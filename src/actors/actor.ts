@@ -50,6 +50,10 @@ export const send = <To extends ActorName, Message>(to: To, message: Message): S
   message,
 });
 
+/** Two lists of effects as one. For the path of every request, where one is usually empty and a spread is slow. */
+export const both = <Some>(first: Some[], second: Some[]): Some[] =>
+  first.length === 0 ? second : second.length === 0 ? first : first.concat(second);
+
 /** Sets `timer` to expire after `span`. */
 export const setTimer = <Timer extends string>(timer: Timer, span: Millis): SetTimer<Timer> => ({
   type: "setTimer",

@@ -4,7 +4,7 @@
 // Invariants: every admitted call gets exactly one final response or is cancelled. The number and size of requests in
 // progress and of waiting requests are bounded. A request from another node is never forwarded.
 
-import { type Behaviour, type Inbox, send, setTimer } from "../actor.ts";
+import { type Behaviour, both, type Inbox, send, setTimer } from "../actor.ts";
 import { nextDeadline } from "../deadlines.ts";
 import type {
   AttemptResult,
@@ -142,7 +142,7 @@ function onRequest(
   const sendBy = after(now, isTooNew ? levelWaitMs : state.leaderWaitMs);
   const arrival = { requestId: requestId ?? ownRequestId(state), operation, bytes, committedAtArrival: null, sendBy };
   const pending = admit(state, arrival, caller);
-  return [...deadlineTimer(state, now), ...route(state, [pending], now)];
+  return both(deadlineTimer(state, now), route(state, [pending], now));
 }
 
 /**
@@ -194,7 +194,7 @@ function sendResults(
     const pending = respond(state, outgoing, response, from);
     if (pending !== null) unanswered.push(pending);
   }
-  return [...messagesOf(outgoing), ...route(state, unanswered, now), ...resume(state, now), ...resendTimer(state, now)];
+  return messagesOf(outgoing).concat(route(state, unanswered, now), resume(state, now), resendTimer(state, now));
 }
 
 /** Resends queued requests for new callers, which have not received `queued`. */

@@ -14,6 +14,7 @@ import {
   type Caller,
   dropIfAbandoned,
   earliestDeadline,
+  endResuming,
   type GatewayEffect,
   type GatewayState,
   held,
@@ -42,22 +43,23 @@ export function refusePeer(state: GatewayState, refusal: Refusal): Result {
 /** Responses to be sent: one message per call, and one per node. */
 export interface Outgoing {
   readonly effects: GatewayEffect[];
-  readonly replies: Map<NodeId, AttemptResult[]>;
+  /** A list, because it is usually empty and otherwise short. */
+  readonly replies: { readonly type: "reply"; readonly to: NodeId; readonly results: AttemptResult[] }[];
 }
 
-export const nothingOutgoing = (): Outgoing => ({ effects: [], replies: new Map() });
+export const nothingOutgoing = (): Outgoing => ({ effects: [], replies: [] });
 
 /** All messages of `outgoing`, those to calls first. */
 export function messagesOf({ effects, replies }: Outgoing): GatewayEffect[] {
-  for (const [to, results] of replies) effects.push(send("peers", { type: "reply", to, results }));
+  for (const message of replies) effects.push(send("peers", message));
   return effects;
 }
 
 /** Adds a response to the message for `node`. */
 export function reply({ replies }: Outgoing, node: NodeId, result: AttemptResult): void {
-  const results = replies.get(node);
-  if (results === undefined) replies.set(node, [result]);
-  else results.push(result);
+  const message = replies.find(({ to }) => to === node);
+  if (message === undefined) replies.push({ type: "reply", to: node, results: [result] });
+  else message.results.push(result);
 }
 
 function respondTo(
@@ -91,23 +93,38 @@ export function respond(
   const pending = state.pending.get(response.requestId);
   if (pending === undefined) return null;
   const { result, attempt = pending.attempt } = response;
-  const isFor = (caller: Caller): boolean => (attempt === null ? caller.isWaiting : caller.since <= attempt);
-  const recipients = pending.callers.filter(isFor);
-  if (result.type === "queued") {
-    const busy: Result = { type: "busy", blocker: result.blocker };
-    for (const caller of recipients) {
-      if (!caller.mayWait) respondTo(state, outgoing, caller, { requestId: response.requestId, result: busy });
-      else if (!caller.isWaiting) reportWaiting(outgoing, { pending, caller, queued: result });
+  if (result.type === "queued") respondQueued(state, outgoing, pending, { queued: result, attempt });
+  else {
+    const others: Caller[] = [];
+    for (const caller of pending.callers) {
+      if (isFor(caller, attempt)) respondTo(state, outgoing, caller, response);
+      else others.push(caller);
     }
-    pending.callers = pending.callers.filter((caller) => caller.mayWait || !isFor(caller));
-  } else {
-    pending.callers = pending.callers.filter((caller) => !isFor(caller));
-    for (const caller of recipients) respondTo(state, outgoing, caller, response);
+    pending.callers = others;
   }
   const isNext = isExpected(pending, { result, attempt, from });
   if (isNext) proceed(state, pending, { result, attempt, from });
   dropIfAbandoned(state, pending);
   return isNext && pending.progress.type === "held" && pending.callers.length > 0 ? pending : null;
+}
+
+/** Whether a response is for this caller. `attempt` is null for the end of a wait. */
+const isFor = (caller: Caller, attempt: number | null): boolean =>
+  attempt === null ? caller.isWaiting : caller.since <= attempt;
+
+/** Callers that may not wait get their final response. */
+function respondQueued(
+  state: GatewayState,
+  outgoing: Outgoing,
+  pending: Pending,
+  { queued, attempt }: { readonly queued: Queued; readonly attempt: number | null },
+): void {
+  const busy: Result = { type: "busy", blocker: queued.blocker };
+  for (const caller of pending.callers.filter((each) => isFor(each, attempt))) {
+    if (!caller.mayWait) respondTo(state, outgoing, caller, { requestId: pending.requestId, result: busy });
+    else if (!caller.isWaiting) reportWaiting(outgoing, { pending, caller, queued });
+  }
+  pending.callers = pending.callers.filter((caller) => caller.mayWait || !isFor(caller, attempt));
 }
 
 interface Response {
@@ -132,7 +149,7 @@ function isExpected({ progress, attempt: last }: Pending, response: Response): b
  */
 function proceed(state: GatewayState, pending: Pending, { result, attempt }: Response): void {
   const { progress, callers } = pending;
-  state.resuming.delete(pending.requestId);
+  endResuming(state, pending);
   if (result.type !== "queued" || progress.type !== "sent" || callers.some(({ isWaiting }) => !isWaiting)) {
     pending.progress = held;
     return;

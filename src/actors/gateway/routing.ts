@@ -2,7 +2,7 @@
 // are held while no leader can be reached. A forwarded request is never forwarded again, which rules out loops.
 // Resending is safe, because the lock table deduplicates by request id.
 
-import { send } from "../actor.ts";
+import { both, send } from "../actor.ts";
 import type { Command, ForwardedRequest, Query, Renewal } from "../messages.ts";
 import type { Limit, Write } from "../operations.ts";
 import { between, type Instant, type LogIndex, millis, type NodeId } from "../scalars.ts";
@@ -27,14 +27,12 @@ function reachableLeader({ clusterStatus, nodeId, links }: GatewayState): NodeId
 }
 
 /** Sends those of `requests` that are held, if a leader can be reached. */
-export function route(state: GatewayState, requests: Iterable<Pending>, now: Instant): GatewayEffect[] {
+export function route(state: GatewayState, requests: readonly Pending[], now: Instant): GatewayEffect[] {
   const leader = reachableLeader(state);
   if (leader === null) return [];
-  const held: Pending[] = [];
-  for (const pending of requests) {
-    if (pending.progress.type === "held" && !needsUpgrade(state, pending)) held.push(pending);
-  }
-  return held.length === 0 ? [] : [...transmit(state, leader, held, now), ...resendTimer(state, now)];
+  const isReady = (pending: Pending): boolean => pending.progress.type === "held" && !needsUpgrade(state, pending);
+  const ready = requests.every(isReady) ? requests : requests.filter(isReady);
+  return ready.length === 0 ? [] : both(transmit(state, leader, ready, now), resendTimer(state, now));
 }
 
 /** The level of the cluster has changed: sends the requests that were held for it. */
@@ -80,15 +78,15 @@ export function resend(state: GatewayState, now: Instant): GatewayEffect[] {
   const leader = reachableLeader(state);
   if (leader === null) return [];
   const due = takeDue(state, now);
-  return [...(due.size === 0 ? [] : transmit(state, leader, due, now)), ...resendTimer(state, now)];
+  return [...(due.size === 0 ? [] : transmit(state, leader, [...due], now)), ...resendTimer(state, now)];
 }
 
-function transmit(state: GatewayState, to: NodeId, requests: Iterable<Pending>, now: Instant): GatewayEffect[] {
+function transmit(state: GatewayState, to: NodeId, requests: readonly Pending[], now: Instant): GatewayEffect[] {
   return to === state.nodeId ? submit(state, requests, now) : forward(state, to, requests, now);
 }
 
 /** Sends requests to the actors of this node. */
-function submit(state: GatewayState, requests: Iterable<Pending>, now: Instant): GatewayEffect[] {
+function submit(state: GatewayState, requests: readonly Pending[], now: Instant): GatewayEffect[] {
   const outgoing = nothingOutgoing();
   const commands: Command[] = [];
   const queries: Query[] = [];
@@ -166,7 +164,7 @@ export function proposeElapsed(state: GatewayState, limit: Limit, now: Instant):
 }
 
 /** Forwards requests to the leader's gateway. */
-function forward(state: GatewayState, to: NodeId, requests: Iterable<Pending>, now: Instant): GatewayEffect[] {
+function forward(state: GatewayState, to: NodeId, requests: readonly Pending[], now: Instant): GatewayEffect[] {
   const forwarded: ForwardedRequest[] = [];
   for (const pending of requests) {
     const { requestId, operation, bytes, progress } = pending;

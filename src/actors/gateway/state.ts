@@ -273,13 +273,9 @@ export function join(
   { from, deadline }: NewCaller,
   operation = pending.operation,
 ): void {
-  pending.callers.push({
-    from,
-    deadline,
-    since: state.attempts + 1,
-    mayWait: mayWait(operation),
-    isWaiting: false,
-  });
+  const caller = { from, deadline, since: state.attempts + 1, mayWait: mayWait(operation), isWaiting: false };
+  // `push` would allocate space for 17 callers.
+  pending.callers = pending.callers.length === 0 ? [caller] : [...pending.callers, caller];
   if ("call" in from) state.calls.set(from.call, pending.requestId);
   recount(state, pending);
   scheduleDeadline(state, pending);
@@ -307,15 +303,19 @@ function count(state: GatewayState, { bytes, counted }: Pending, inflight: numbe
 
 /**
  * Schedules the next deadline of a request. Entries of finished requests stay in the heap; it is rebuilt when they are
- * the majority.
+ * the majority. That is soon enough for most of them to be young garbage, which is cheap to collect.
  */
 export function scheduleDeadline(state: GatewayState, pending: Pending): void {
-  const isMostlyOutdated = state.deadlines.heap.length > 2 * Math.max(state.inflightMax, state.pending.size);
-  if (isMostlyOutdated) state.deadlines = noDeadlines();
-  for (const each of isMostlyOutdated ? state.pending.values() : [pending]) {
-    const earliest = earliestDeadline(each);
-    if (earliest !== null) addDeadline(state.deadlines, each.requestId, earliest);
-  }
+  const isMostlyOutdated =
+    state.deadlines.heap.length > 2 * Math.max(Math.min(state.inflightMax, 512), state.pending.size);
+  if (!isMostlyOutdated) return addEarliestDeadline(state, pending);
+  state.deadlines = noDeadlines();
+  for (const each of state.pending.values()) addEarliestDeadline(state, each);
+}
+
+function addEarliestDeadline({ deadlines }: GatewayState, pending: Pending): void {
+  const earliest = earliestDeadline(pending);
+  if (earliest !== null) addDeadline(deadlines, pending.requestId, earliest);
 }
 
 /** The earliest deadline of its callers, or `sendBy` if that counts and is earlier; null if there are no callers. */
@@ -340,8 +340,13 @@ export const isBefore = ({ from }: Caller, attempt: number): boolean => "attempt
 
 export function remove(state: GatewayState, pending: Pending): void {
   state.pending.delete(pending.requestId);
-  state.resuming.delete(pending.requestId);
+  endResuming(state, pending);
   count(state, pending, 0, 0);
+}
+
+export function endResuming({ resuming }: GatewayState, { requestId }: Pending): void {
+  // Even an empty set would compute a hash.
+  if (resuming.size > 0) resuming.delete(requestId);
 }
 
 /**

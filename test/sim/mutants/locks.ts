@@ -114,7 +114,7 @@ export const lockMutants: Mutants = {
   "snapshot-without-ended": {
     bug: "a snapshot does not contain the grants that have ended",
     file: "actors/lock/snapshot.ts",
-    search: "ended: part(itemsByAge(table.history.endedByAge)),",
+    search: "ended: part(table.history.ended.values()),",
     replace: "ended: part([]),",
     hunt: { by: "everythingRestored", seeds: 1, says: /replicas at the same index have the same state/ },
   },
@@ -140,8 +140,8 @@ export const lockMutants: Mutants = {
   "late-caller-old-grant": {
     bug: "a retry receives a grant that is older than the retry, without a renewal",
     file: "actors/gateway/responses.ts",
-    search: "caller.isWaiting : caller.since <= attempt)",
-    replace: "caller.isWaiting : true)",
+    search: "caller.isWaiting : caller.since <= attempt;",
+    replace: "caller.isWaiting : true;",
     hunt: { by: "joinedLate", seeds: 3, says: /no lease ends early/ },
   },
   "retry-under-new-id": {

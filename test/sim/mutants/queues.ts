@@ -213,8 +213,8 @@ export const queueMutants: Mutants = {
   "waiting-is-the-answer": {
     bug: "a gateway treats the notice that a request is queued as its final response",
     file: "actors/gateway/responses.ts",
-    search: 'if (result.type === "queued") {\n    const busy',
-    replace: "if (false) {\n    const busy",
+    search: 'if (result.type === "queued") respondQueued',
+    replace: "if (false) respondQueued",
     hunt: { by: "queues", seeds: 3, says: /a queued request gets a final response/ },
     quick: true,
   },
