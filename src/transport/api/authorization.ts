@@ -1,10 +1,11 @@
 // Decides whether a client may send a request, for all interfaces. The gateway receives only requests that have passed
 // here.
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
+import type { CallId, ClientsToGateway } from "../../actors/messages.ts";
 import type { Operation, Result, WatchOptions } from "../../actors/operations.ts";
 import { isWithin, type LocalQuotas } from "../../actors/principals.ts";
-import { type RequestId, requestId } from "../../actors/scalars.ts";
+import { type Millis, type RequestId, requestId } from "../../actors/scalars.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import { isMissing, type Missing, permit, permitWatch, redact } from "../security/permits.ts";
@@ -41,6 +42,18 @@ export function authorize(
     requestId: id === null ? null : own(id),
     quotas: identity.quotas,
   };
+}
+
+export type RequestMessage = Extract<ClientsToGateway, { type: "request" }>;
+
+/** The message that passes a permitted request to the gateway. */
+export function requestMessage(
+  { operation, requestId: id, quotas }: Permitted,
+  { call, bytes, budget }: { readonly call: CallId; readonly bytes: number; readonly budget: Millis },
+): RequestMessage {
+  // Written out, because a spread in the middle of an object is slow.
+  const message = { type: "request", call, operation, requestId: id, bytes, budget } as const;
+  return quotas === undefined ? message : { ...message, quotas };
 }
 
 /** The result of a permitted operation, as the client may see it. */
@@ -90,4 +103,4 @@ const forbidden = (name: string, { right, lock }: Missing): Failure => ({
 
 /** Two principals may choose the same request id. */
 const idOf = (principal: string, id: RequestId): RequestId =>
-  requestId(createHash("sha256").update(`${principal} ${id}`).digest("base64url").slice(0, 24).replace(/^-/, "_"));
+  requestId(hash("sha256", `${principal} ${id}`, "base64url").slice(0, 24).replace(/^-/, "_"));

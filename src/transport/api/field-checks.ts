@@ -27,8 +27,10 @@ export function numberError(
   value: number | bigint,
   { min, max }: { readonly min: number | bigint; readonly max: number | bigint },
 ): string | null {
-  if (value < min) return `${Number(value) === 0 ? "missing" : value} (minimum ${min})`;
-  return value > max ? `${value} (maximum ${max})` : null;
+  // Most fields of most requests are 0, and comparing a bigint with a number is slow.
+  const number = value === 0n ? 0 : value;
+  if (number < min) return `${number === 0 ? "missing" : value} (minimum ${min})`;
+  return number > max ? `${value} (maximum ${max})` : null;
 }
 
 /** The message for an invalid field. `field` is its name in the .proto file. Null if there is no error. */
@@ -46,11 +48,13 @@ export const leaseProblem = (field: string, value: bigint): string | null =>
 /** Lies between the leases that clients open and the implicit ones, so no lease has this number. */
 const noLease = 2 ** 52;
 /** Converts a lease id. A number that no client's lease can have becomes `noLease`. */
-export const leaseNamed = (value: bigint): LeaseId => leaseId(value < BigInt(noLease) ? Number(value) : noLease);
+export const leaseNamed = (value: bigint): LeaseId => leaseId(Math.min(Number(value), noLease));
 
 /** Converts a fencing token. A number that cannot be a token becomes 0, which no grant has. */
-export const tokenNamed = (value: bigint): FencingToken =>
-  fencingToken(value > 0n && value <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(value) : 0);
+export function tokenNamed(value: bigint): FencingToken {
+  const token = Number(value);
+  return fencingToken(token > 0 && Number.isSafeInteger(token) ? token : 0);
+}
 
 /** The ttl of a lock: 0 or less means the default, and everything else is clamped to the limits. */
 export function lockTtl(value: bigint, { lockMsDefault, lockMsMin, lockMsMax }: Settings): Millis {

@@ -50,7 +50,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   } satisfies Partial<RequestContext> as unknown as RequestContext;
   const shared = {
     context,
-    calls: newSessionCalls(context, newNativeMethods(context)),
+    calls: newSessionCalls(newNativeMethods(context)),
     meterOf: () => ({ count: () => undefined }),
     keepaliveMs: 2 ** 31 - 1,
     soon,

@@ -153,7 +153,7 @@ class Http2Call implements ServerCall, StreamHandler {
   // The service.
 
   left(): number {
-    return this.#deadline - Date.now();
+    return this.#deadline === Number.POSITIVE_INFINITY ? this.#deadline : this.#deadline - Date.now();
   }
 
   send(message: Uint8Array, taken?: () => void): void {

@@ -10,23 +10,24 @@ const modes: ReadonlySet<number> = new Set([
   Mode.MODE_SEMAPHORE,
 ]);
 
-/** Why a demand is invalid; null if it is valid. */
-export function demandProblem(field: string, { mode, permits, limit }: Demand): string | null {
-  if (!modes.has(mode)) return `invalid ${field}.mode: ${mode} (use MODE_EXCLUSIVE, MODE_SHARED or MODE_SEMAPHORE)`;
-  if (mode === Mode.MODE_SEMAPHORE) return limit === 0 ? `invalid ${field}.limit: missing, a semaphore needs it` : null;
-  if (permits > 1) return `invalid ${field}.permits: ${permits} (maximum 1, except for a semaphore)`;
-  return limit === 0 ? null : `invalid ${field}.limit: ${limit} (only a semaphore has a limit)`;
+/** Why a demand is invalid, beginning with the name of its field; null if it is valid. */
+export function demandError({ mode, permits, limit }: Demand): string | null {
+  if (!modes.has(mode)) return `mode: ${mode} (use MODE_EXCLUSIVE, MODE_SHARED or MODE_SEMAPHORE)`;
+  if (mode === Mode.MODE_SEMAPHORE) return limit === 0 ? "limit: missing, a semaphore needs it" : null;
+  if (permits > 1) return `permits: ${permits} (maximum 1, except for a semaphore)`;
+  return limit === 0 ? null : `limit: ${limit} (only a semaphore has a limit)`;
 }
 
 /** Why demands that are valid one by one can never be granted together; null if they can. */
 export function conflictProblem(demands: readonly Demand[]): string | null {
-  const names = new Set<string>();
-  for (const [index, { lock, permits, limit }] of demands.entries()) {
+  const names = demands.length > 1 ? new Set<string>() : null;
+  for (let index = 0; index < demands.length; index += 1) {
+    const { lock, permits, limit } = demands[index] as Demand;
     if (permits > Math.max(1, limit)) {
       return `invalid demands[${index}].permits: ${permits} (the limit of the semaphore is ${limit})`;
     }
-    if (names.has(lock)) return `invalid demands[${index}].lock: ${JSON.stringify(lock)} occurs twice`;
-    names.add(lock);
+    if (names?.has(lock)) return `invalid demands[${index}].lock: ${JSON.stringify(lock)} occurs twice`;
+    names?.add(lock);
   }
   return null;
 }
@@ -38,7 +39,7 @@ export const waitsDefault = 1_000;
 /** The revision after which a watch continues; null for 0. */
 export const revisionAfter = (value: bigint): LogIndex | null => (value === 0n ? null : logIndex(Number(value)));
 
-export const spanOf = (value: bigint): Millis => millis(Number(value));
+export const spanOf = (value: bigint): Millis => millis(value === 0n ? 0 : Number(value));
 
 /** The lease of a request, which may be the implicit lease of a grant. */
 export const anyLeaseNamed = (value: bigint): LeaseId => leaseId(Number(value));

@@ -9,7 +9,7 @@ import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
 import { watchesMax } from "../admission/admission.ts";
 import { noMemory, type Reads } from "../admission/large-reads.ts";
-import { authorize, authorizeWatch, resultFor } from "../authorization.ts";
+import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
 import type { Queued, WatchResult } from "../calls.ts";
 import { errorMessage, refusalMessage } from "../error-messages.ts";
 import { budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
@@ -34,17 +34,17 @@ export interface NativeCall<Request> {
  */
 export function beginNative<Request, Response>(
   context: RequestContext,
-  { toOperation, requestId, wait, fromResult }: NativeMethod<Request, Response>,
+  method: NativeMethod<Request, Response>,
   { request, size, caller, left, onQueued }: NativeCall<Request>,
   done: (result: Response | Failure) => void,
 ): CallId | null {
-  const { settings, calls, post, wallNow, admission, audit } = context;
-  const requested = toOperation(request, wallNow());
+  const { calls, post, wallNow, admission, audit } = context;
+  const requested = method.toOperation(request, wallNow());
   if (requested.type === "rejected") {
     done({ reason: requested.reason, message: requested.message });
     return null;
   }
-  const permitted = authorize(audit, caller, requested, requestId(request));
+  const permitted = authorize(audit, caller, requested, method.requestId(request));
   if (isFailure(permitted)) {
     done(permitted);
     return null;
@@ -54,22 +54,30 @@ export function beginNative<Request, Response>(
     done(stopping);
     return null;
   }
+  const bytes = size + requestBytesExtra;
+  const waitMs = method.wait(request);
+  const { requestMsMax } = context.settings;
   const call = calls.open((result) => {
     // Only little memory was reserved for a read of a single lock.
-    const isUnread = operation.type === "inspect" && !admission.unsent.allows(caller.socket, 0);
-    done(isUnread ? noMemory : fromResult(resultFor(audit, caller, operation, result), request));
+    const isUnread = operation.type === "inspect" && !context.admission.unsent.allows(caller.socket, 0);
+    done(isUnread ? noMemory : method.fromResult(resultFor(context.audit, caller, operation, result), request));
   }, onQueued);
-  const send = (as: CallId, waited: number): void => {
-    const budget = nativeBudget(left - waited, { waitMs: wait(request), requestMsMax: settings.requestMsMax });
-    const bytes = size + requestBytesExtra;
-    post({ type: "request", call: as, ...permitted, bytes, budget });
-  };
-  if (!isViewQuery(operation)) send(call, 0);
-  else {
-    const reads = operation.type === "inspect" ? admission.checks : admission.reads;
-    beginRead(context, reads, { call, connection: caller.socket, send, refuse: done });
+  const message = requestMessage(permitted, { call, bytes, budget: nativeBudget(left, { waitMs, requestMsMax }) });
+  if (!isViewQuery(operation)) {
+    post(message);
+    return call;
   }
+  const reads = operation.type === "inspect" ? admission.checks : admission.reads;
+  beginRead(context, reads, { message, left, connection: caller.socket, refuse: done });
   return calls.isOpen(call) ? call : null;
+}
+
+interface Read {
+  readonly message: RequestMessage;
+  /** As in `NativeCall`. */
+  readonly left: number;
+  readonly connection: object;
+  readonly refuse: (failure: Failure) => void;
 }
 
 /**
@@ -77,20 +85,11 @@ export function beginNative<Request, Response>(
  * client has left. Only then is the read finished.
  */
 function beginRead(
-  { settings: { requestMsMax }, calls, now }: RequestContext,
+  { settings: { requestMsMax }, calls, post, now }: RequestContext,
   reads: Reads,
-  {
-    call,
-    connection,
-    send,
-    refuse,
-  }: {
-    readonly call: CallId;
-    readonly connection: object;
-    readonly send: (as: CallId, waited: number) => void;
-    readonly refuse: (failure: Failure) => void;
-  },
+  { message, left, connection, refuse }: Read,
 ): void {
+  const { call } = message;
   const since = now();
   const refuseCall = (failure: Failure): void => {
     if (calls.cancel(call)) refuse(failure);
@@ -112,7 +111,7 @@ function beginRead(
         // A session sends the response at the end of this turn, and only then are its bytes counted.
         process.nextTick(finished);
       });
-      send(read, waited);
+      post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) });
     },
     refuse: refuseCall,
   });

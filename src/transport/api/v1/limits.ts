@@ -194,9 +194,9 @@ function scalarError(value: unknown, limit: Exclude<Limit, { type: "list" }>): s
 function listError(values: readonly object[], { max, of: limits }: Extract<Limit, { type: "list" }>): string | null {
   if (values.length === 0) return `: missing (1 to ${max} elements)`;
   if (values.length > max) return `: ${values.length} elements (maximum ${max})`;
-  for (const [index, value] of values.entries()) {
+  for (const value of values) {
     const error = limitError(value, limits);
-    if (error !== null) return `[${index}].${error}`;
+    if (error !== null) return `[${values.indexOf(value)}].${error}`;
   }
   return null;
 }

@@ -1,7 +1,7 @@
 // The internal id of a request in the native interface. It is derived from the client's `request_id` and from the scope
 // of the request, so two clients may choose the same `request_id`. Cancel derives the same id from the same values.
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { type LeaseId, type RequestId, requestId } from "../../../actors/scalars.ts";
 
 /**
@@ -16,9 +16,7 @@ export type Scope = { readonly lease: LeaseId } | { readonly owner: string } | {
  */
 export const nativeRequestId = (scope: Scope, clientId: string): RequestId =>
   requestId(
-    createHash("sha256")
-      .update(`lockmgr.v1\0${scopeKey(scope)}\0${clientId}`)
-      .digest("base64url")
+    hash("sha256", `lockmgr.v1\0${scopeKey(scope)}\0${clientId}`, "base64url")
       .slice(0, 24)
       .replace(/^-/, "_"),
   );

@@ -90,9 +90,9 @@ export function acquire(request: lock.AcquireRequest, arrivedAt: WallTime): Oper
 }
 
 function acquireProblem({ demands, owner, under, waitMs }: lock.AcquireRequest): string | null {
-  for (const [index, demand] of demands.entries()) {
-    const problem = fields.demandProblem(`demands[${index}]`, demand);
-    if (problem !== null) return problem;
+  for (const demand of demands) {
+    const error = fields.demandError(demand);
+    if (error !== null) return `invalid demands[${demands.indexOf(demand)}].${error}`;
   }
   if (under === undefined) return "lease_id or ttl_ms is required";
   if (under.$case === "ttlMs" && waitMs > 0n) {

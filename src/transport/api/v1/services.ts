@@ -65,7 +65,7 @@ export function addNativeServices(services: Services, options: Context): void {
     ),
   );
   services.set(backUp.path, backupService({ ...options, meter: meterOf(`${nativeService}/BackUp`) }));
-  services.set(session.path, sessionService({ ...streaming, meterOf, calls: newSessionCalls(context, rows) }));
+  services.set(session.path, sessionService({ ...streaming, meterOf, calls: newSessionCalls(rows) }));
   const methods: Readonly<Record<string, unknown>> = {
     ...LockServiceService,
     ...ElectionServiceService,

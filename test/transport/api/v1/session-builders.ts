@@ -33,7 +33,7 @@ export function newTestSession({ keepaliveMs = never }: { keepaliveMs?: number }
   const session = newSession(
     {
       context,
-      calls: newSessionCalls(context, newNativeMethods(context)),
+      calls: newSessionCalls(newNativeMethods(context)),
       meterOf: (name) => ({ count: (code) => void counted.push(`${name} ${code}`) }),
       keepaliveMs,
       soon: (flush) => void pending.push(flush),

@@ -1,11 +1,7 @@
 // The calls of a session: the method and the response message for each request message. A `lease_id` of 0 means the
 // session's own lease.
 
-import type { CallId } from "../../../../actors/messages.ts";
 import type { CancelRequest, ClientMessage, ServerMessage } from "../../../generated/lockmgr/v1/lock.ts";
-import type { RequestContext } from "../../request-context.ts";
-import { type Failure, isFailure } from "../../status-codes.ts";
-import { beginNative, type NativeCall } from "../invoke.ts";
 import type { NativeMethod, NativeMethods } from "../methods.ts";
 
 export type ClientPayload = NonNullable<ClientMessage["message"]>;
@@ -15,48 +11,39 @@ export type ServerPayload = NonNullable<ServerMessage["message"]>;
 export type CallCase = Exclude<ClientPayload["$case"], "hello" | "watch" | "forget" | "ping" | "pong">;
 
 export interface SessionCall {
-  /** The name of the method. */
-  readonly name: string;
-  /** As `beginNative`. */
-  readonly begin: (
-    request: ClientPayload,
-    options: Omit<NativeCall<unknown>, "request"> & { readonly lease: bigint },
-    done: (result: ServerPayload | Failure) => void,
-  ) => CallId | null;
+  readonly method: NativeMethod<object, object>;
+  /** The case of the response message. */
+  readonly response: ServerPayload["$case"];
+  /** Fills in the session's lease. */
+  readonly withLease: (request: object, lease: bigint) => object;
 }
 
-export function newSessionCalls(context: RequestContext, rows: NativeMethods): Readonly<Record<CallCase, SessionCall>> {
-  /** `withLease` fills in the session's lease. */
-  const call = <Request, Response extends object>(
-    method: NativeMethod<Request, Response>,
-    toPayload: (response: Response) => ServerPayload,
-    withLease: (request: Request, lease: bigint) => Request = (request) => request,
-  ): SessionCall => ({
-    name: method.name,
-    // The caller has selected this method by the payload's case, so the type of the value is right.
-    begin: ({ value }, { lease, size, caller, left, onQueued }, done) => {
-      const request = withLease(value as Request, lease);
-      return beginNative(context, method, { request, size, caller, left, onQueued }, (result) =>
-        done(isFailure(result) ? result : toPayload(result)),
-      );
-    },
-  });
+type ResponseOf<Case> = Extract<ServerPayload, { $case: Case }>["value"];
+
+// The session selects a row by the case of a request, so the types are only checked here.
+const call = <Request, Case extends ServerPayload["$case"]>(
+  method: NativeMethod<Request, ResponseOf<Case>>,
+  response: Case,
+  withLease: (request: Request, lease: bigint) => Request = (request) => request,
+) => ({ method, response, withLease }) as unknown as SessionCall;
+
+export function newSessionCalls(rows: NativeMethods): Readonly<Record<CallCase, SessionCall>> {
   return {
-    renew: call(rows.renewLease, (value) => ({ $case: "renewed", value }), underLease),
-    acquire: call(rows.acquire, (value) => ({ $case: "acquired", value }), underCase),
-    release: call(rows.release, (value) => ({ $case: "released", value }), underLease),
-    cancel: call(rows.cancel, (value) => ({ $case: "cancelled", value }), underCase<CancelRequest>),
-    verify: call(rows.verify, (value) => ({ $case: "verified", value })),
-    check: call(rows.check, (value) => ({ $case: "checked", value })),
-    listLocks: call(rows.listLocks, (value) => ({ $case: "locks", value })),
-    listWaiters: call(rows.listWaiters, (value) => ({ $case: "waiters", value })),
-    listLeases: call(rows.listLeases, (value) => ({ $case: "leases", value })),
-    proclaim: call(rows.proclaim, (value) => ({ $case: "proclaimed", value }), underLease),
-    askYield: call(rows.askYield, (value) => ({ $case: "yieldAsked", value })),
-    forceRelease: call(rows.forceRelease, (value) => ({ $case: "forced", value })),
-    getWaitGraph: call(rows.getWaitGraph, (value) => ({ $case: "waitGraph", value })),
-    revokeLease: call(rows.revokeLease, (value) => ({ $case: "revoked", value }), underLease),
-    openLease: call(rows.openLease, (value) => ({ $case: "leaseOpened", value })),
+    renew: call(rows.renewLease, "renewed", underLease),
+    acquire: call(rows.acquire, "acquired", underCase),
+    release: call(rows.release, "released", underLease),
+    cancel: call(rows.cancel, "cancelled", underCase<CancelRequest>),
+    verify: call(rows.verify, "verified"),
+    check: call(rows.check, "checked"),
+    listLocks: call(rows.listLocks, "locks"),
+    listWaiters: call(rows.listWaiters, "waiters"),
+    listLeases: call(rows.listLeases, "leases"),
+    proclaim: call(rows.proclaim, "proclaimed", underLease),
+    askYield: call(rows.askYield, "yieldAsked"),
+    forceRelease: call(rows.forceRelease, "forced"),
+    getWaitGraph: call(rows.getWaitGraph, "waitGraph"),
+    revokeLease: call(rows.revokeLease, "revoked", underLease),
+    openLease: call(rows.openLease, "leaseOpened"),
   };
 }
 

@@ -32,26 +32,29 @@ export function newInbox(
   connection: object,
   { handle, mustWait, onSlice, onOverflow }: InboxOptions,
 ): Inbox {
-  let received: { readonly message: ClientMessage; readonly size: number }[] = [];
+  /** The messages of each request. Those of the first one before `next` are handled. */
+  let requests: { readonly messages: readonly ClientMessage[]; readonly share: number }[] = [];
   let next = 0;
+  let waiting = 0;
   let isScheduled = false;
   let storedBytes = 0;
 
   const countStored = (): void => {
-    const bytes = (received.length - next) * messageBytes;
+    const bytes = waiting * messageBytes;
     if (bytes === storedBytes) return;
     admission.unfinished.count(connection, bytes - storedBytes);
     storedBytes = bytes;
     if (bytes > 0 && !admission.unfinished.allows(connection, 0)) onOverflow();
   };
   const clear = (): void => {
-    received = [];
+    requests = [];
     next = 0;
+    waiting = 0;
     countStored();
   };
   const proceed = (): void => {
     if (isScheduled) return;
-    for (let handled = 0; next < received.length && !mustWait(); handled += 1) {
+    for (let handled = 0; waiting > 0 && !mustWait(); handled += 1) {
       if (handled === messagesPerSlice) {
         isScheduled = true;
         admission.begins.run(connection, () => {
@@ -60,21 +63,26 @@ export function newInbox(
         });
         break;
       }
-      const { message, size } = received[next++] as (typeof received)[number];
-      handle(message, size);
+      const { messages, share } = requests[0] as (typeof requests)[number];
+      const message = messages[next++] as ClientMessage;
+      waiting -= 1;
+      if (next === messages.length) {
+        requests.shift();
+        next = 0;
+      }
+      handle(message, share);
     }
-    if (next === received.length) clear();
-    else countStored();
+    countStored();
     onSlice();
   };
   return {
     add: (messages, size) => {
-      const share = Math.ceil(size / Math.max(1, messages.length));
-      for (const message of messages) received.push({ message, size: share });
+      if (messages.length > 0) requests.push({ messages, share: Math.ceil(size / messages.length) });
+      waiting += messages.length;
       proceed();
     },
     proceed,
-    isEmpty: () => next === received.length,
+    isEmpty: () => waiting === 0,
     clear,
   };
 }

@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { LargeMap } from "../../../../actors/large-map.ts";
 import type { CallId } from "../../../../actors/messages.ts";
 import type { WatchOptions } from "../../../../actors/operations.ts";
-import { type Instant, type LogIndex, logIndex, millis } from "../../../../actors/scalars.ts";
+import { type LogIndex, logIndex, millis } from "../../../../actors/scalars.ts";
 import type {
   ClientMessage,
   Hello,
@@ -22,7 +22,7 @@ import type { Meter } from "../../metrics.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
 import { revisionAfter } from "../field-checks.ts";
-import { beginWatch, type WatchPage } from "../invoke.ts";
+import { beginNative, beginWatch, type WatchPage } from "../invoke.ts";
 import { fixedLimits, limitProblem } from "../limits.ts";
 import { toQueued } from "../messages.ts";
 import { watch } from "../requests.ts";
@@ -172,29 +172,29 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     else return false;
     return true;
   };
-  const begin = (id: bigint, request: CallPayload, size: number, done: Done): void => {
-    const { name, begin: beginCall } = calls[request.$case];
+  const begin = (id: bigint, { $case, value }: CallPayload, size: number, done: Done): void => {
+    const { method, response, withLease } = calls[$case];
+    const key = keyOf(id);
     const startedAt = context.now();
     const opened: OpenCall = { call: null, isWatch: false };
-    open.set(keyOf(id), opened);
-    const onQueued = reportPosition((message) => send(id, message));
-    const callOptions = { lease, size, caller: pipe.caller, left: pipe.left(), onQueued };
-    opened.call = beginCall(request, callOptions, (result) => {
-      open.delete(keyOf(id));
-      count(meterOf(name), startedAt, result);
-      done(result);
+    open.set(key, opened);
+    let position: number | null = null;
+    const onQueued = (queued: Queued): void => {
+      if (queued.position !== position) send(id, { $case: "queued", value: toQueued(queued) });
+      ({ position } = queued);
+    };
+    const call = { request: withLease(value, lease), size, caller: pipe.caller, left: pipe.left(), onQueued };
+    opened.call = beginNative(context, method, call, (result) => {
+      open.delete(key);
+      const hasFailed = isFailure(result);
+      meterOf(method.name).count(hasFailed ? grpcStatus[result.reason] : 0, 0, millis(context.now() - startedAt));
+      done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   };
-  const count = (meter: Meter, startedAt: Instant, result: ServerPayload | Failure): void =>
-    meter.count(isFailure(result) ? grpcStatus[result.reason] : 0, 0, millis(context.now() - startedAt));
-
-  const call = (id: bigint, request: CallPayload, size: number): void => {
-    if (isRejected(id)) return;
-    begin(id, request, size, (result) => {
-      if (isFailure(result)) sendFailure(id, result);
-      else send(id, result);
-      endIfDone();
-    });
+  const respond: Done = (id, result) => {
+    if (isFailure(result)) sendFailure(id, result);
+    else send(id, result);
+    endIfDone();
   };
 
   const cancelCall = (id: bigint): void => {
@@ -250,7 +250,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
       leaseId === 0n && opening !== undefined
         ? { $case: "openLease", value: opening }
         : { $case: "renew", value: { leaseId } };
-    begin(id, leaseCall, size, (result) => {
+    begin(id, leaseCall, size, (_, result) => {
       if (isFailure(result)) return end(result);
       if (result.$case !== "leaseOpened" && result.$case !== "renewed") return;
       const value = result.$case === "leaseOpened" ? result.value : { leaseId, ...result.value };
@@ -295,7 +295,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
       case "watch":
         return handleWatch(id, request.value);
       default:
-        return call(id, request, size);
+        if (!isRejected(id)) begin(id, request, size, respond);
     }
   };
   return {
@@ -313,7 +313,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
   };
 }
 
-type Done = (result: ServerPayload | Failure) => void;
+type Done = (id: bigint, result: ServerPayload | Failure) => void;
 type CallPayload = Extract<NonNullable<ClientMessage["message"]>, { $case: CallCase }>;
 type Lease = { readonly leaseId: bigint; readonly ttlMs: bigint; readonly usableMs: bigint };
 
@@ -326,13 +326,3 @@ const ofLease = (request: WatchRequest, lease: bigint): WatchRequest => ({
   ...request,
   what: { $case: "leaseId", value: lease },
 });
-
-/** Reports the queue position of a waiting request whenever it changes. */
-function reportPosition(send: (message: ServerPayload) => void): (queued: Queued) => void {
-  let position: number | null = null;
-  return (queued) => {
-    if (queued.position === position) return;
-    position = queued.position;
-    send({ $case: "queued", value: toQueued(queued) });
-  };
-}
