@@ -15,6 +15,8 @@ export interface Options {
   readonly rate: number | null;
   /** Added to each round trip between nodes. If it is above 0, each node is in a region of its own. */
   readonly latencyMs: number;
+  /** The setting THREADS of the nodes. */
+  readonly threads: "separate" | "shared";
   /** The directory for the charts of the report as SVG files; null for none. */
   readonly pictures: string | null;
   /** The file for the report; null for a file named after the current time. */
@@ -35,6 +37,7 @@ export const help = `npm run bench [-- OPTIONS]
   --clients NUMBERS  numbers of clients, comma-separated (default: 1,64,256,1024)
   --nodes NUMBERS    1, 3 or both, comma-separated (default: 1,3). With 3, the leader is also killed under load
   --latency MS       puts each of three nodes in a region of its own, and adds latency to each round trip between them
+  --threads KIND     THREADS of lockmgr's nodes: separate or shared (default: separate)
   --rounds N         how often everything is measured (default: 3)
   --seconds S        duration of each measurement (default: 3)
   --rate N           pairs per second of all clients together (default: as many as possible), to compare latencies
@@ -43,7 +46,7 @@ export const help = `npm run bench [-- OPTIONS]
   --pictures DIR     directory for the charts of the report as SVG files
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
-Other benchmarks: npm run bench -- waiting | abuse`;
+Other benchmarks: npm run bench -- waiting | snapshots | abuse`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {
@@ -55,6 +58,7 @@ export function readOptions(args: readonly string[]): Options | "help" {
       clients: { type: "string", default: "1,64,256,1024" },
       nodes: { type: "string", default: "1,3" },
       latency: { type: "string", default: "0" },
+      threads: { type: "string", default: "separate" },
       rounds: { type: "string" },
       seconds: { type: "string" },
       rate: { type: "string" },
@@ -82,6 +86,7 @@ export function readOptions(args: readonly string[]): Options | "help" {
     seconds,
     rate: values.rate === undefined ? null : wholeNumber("--rate", values.rate, { min: 1, max: 1_000_000 }),
     latencyMs: wholeNumber("--latency", values.latency, { min: 0, max: 10_000 }),
+    threads: named(["separate", "shared"], values.threads),
     report: values.report ?? null,
     pictures: values.pictures ?? null,
     profile: values.profile ?? null,

@@ -113,25 +113,34 @@ export const mediansOf = (rows: readonly Row[]): Row[] =>
 
 /** The ratio of lockmgr to another system. */
 export interface Comparison {
+  /** The clients of lockmgr. */
+  readonly own: string;
   readonly system: string;
   readonly nodes: number;
   readonly clients: number;
   readonly throughput: Ratio;
+  readonly p50: Ratio;
   readonly p99: Ratio;
   readonly serverCpu: Ratio;
 }
 
-/** Compares each of the other systems with the first, which was measured with the same numbers of clients. */
+/** Compares each kind of clients of lockmgr with the other systems, at the same numbers of nodes and clients. */
 export function comparisonsOf(rows: readonly Row[], others: readonly string[]): Comparison[] {
   const groups = groupsOf(rows);
-  return groups.flatMap((theirs) => {
+  const isOther = ([row]: Row[]): boolean => others.includes(row?.system ?? "");
+  return groups.filter(isOther).flatMap((theirs) => {
     const [{ system, nodes, clients }] = theirs as [Row];
-    const ours = groups.find(([row]) => row?.system === "lockmgr" && row.nodes === nodes && row.clients === clients);
-    if (!others.includes(system) || ours === undefined) return [];
-    const ratio = (read: (row: Row) => number) => ratioOf(ours.map(read), theirs.map(read));
-    const throughput = ratio((row) => row.pairsPerSecond);
-    const p99 = ratio((row) => row.p99);
-    return [{ system, nodes, clients, throughput, p99, serverCpu: ratio((row) => row.serverCpu) }];
+    // The other systems have a lock for each client.
+    const isAlike = (row: Row) => row.nodes === nodes && row.clients === clients && !row.system.endsWith("one lock");
+    return groups
+      .filter((ours) => !isOther(ours) && ours.every(isAlike))
+      .map((ours) => {
+        const ratio = (read: (row: Row) => number) => ratioOf(ours.map(read), theirs.map(read));
+        const [{ system: own }] = ours as [Row];
+        const latencies = { p50: ratio((row) => row.p50), p99: ratio((row) => row.p99) };
+        const throughput = ratio((row) => row.pairsPerSecond);
+        return { own, system, nodes, clients, throughput, ...latencies, serverCpu: ratio((row) => row.serverCpu) };
+      });
   });
 }
 

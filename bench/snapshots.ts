@@ -1,5 +1,5 @@
-// `npm run bench -- snapshots`: measures what a large lock table costs in operation. That is the time of a restart, and
-// the latency of other requests while a backup is saved and while a new member receives the table.
+// `npm run bench -- snapshots`: measures what a large lock table costs in operation. That is the time of a restart,
+// the latency of other requests while a backup is saved and while a new member receives the table, and throughput.
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -9,8 +9,11 @@ import { promisify } from "node:util";
 import { at, type Cluster, withCluster } from "../test/cluster/cluster.ts";
 import { joining, removeMember, untilVoters } from "../test/cluster/members.ts";
 import { kill, launch, planSites, type Site } from "../test/cluster/node-process.ts";
+import { connectClients, runLoad } from "./load.ts";
+import { rowOf } from "./rounds.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "./session.ts";
 import { percentile } from "./statistics.ts";
+import { openSharedSessionClient } from "./systems/lockmgr.ts";
 import { grouped, span } from "./table.ts";
 
 const cli = fileURLToPath(new URL("../src/cli/main.js", import.meta.url));
@@ -41,11 +44,27 @@ await withCluster({ size: 1 }, async (cluster) => {
   });
   const newcomers = await planSites(rounds + 1, join(site.dataDir, ".."));
   await report("p99.9 while a member joins", (round) => joinAndLeave(session, site, at(newcomers, round)));
+  await withCluster({ size: 1 }, (empty) => compareThroughput(site, at(empty.sites, 0)));
 });
 
-async function report(title: string, measureMs: (round: number) => Promise<number>): Promise<void> {
+/** The rounds are long enough to contain snapshots. */
+async function compareThroughput(full: Site, empty: Site): Promise<void> {
+  const [ofFull, ofEmpty] = [await loadOf(full), await loadOf(empty)];
+  const ratio = async () => (await ofFull()) / (await ofEmpty());
+  await ratio();
+  await report("pairs/s, as a share of an empty node's", ratio, (share) => share.toFixed(2));
+}
+
+/** Returns a function that measures the pairs per second of 256 clients with shared sessions. */
+async function loadOf({ grpc }: Site): Promise<() => Promise<number>> {
+  const clients = await connectClients(openSharedSessionClient, [grpc], 256);
+  const options = { warmUpMs: 0, measureMs: Math.min(10_000, locks / 100), pids: [] };
+  return async () => rowOf(await runLoad(clients, options)).pairsPerSecond;
+}
+
+async function report(title: string, measure: (round: number) => Promise<number>, format = span): Promise<void> {
   process.stdout.write(title.padEnd(40));
-  for (let round = 1; round <= rounds; round += 1) process.stdout.write(span(await measureMs(round)).padStart(10));
+  for (let round = 1; round <= rounds; round += 1) process.stdout.write(format(await measure(round)).padStart(10));
   console.log();
 }
 

@@ -20,12 +20,12 @@ export const rowTable = (rows: readonly Row[]): Table => [
 ];
 
 export const comparisonTable = (comparisons: readonly Comparison[]): Table => [
-  ["lockmgr compared with", "nodes", "clients", "pairs/s", "p99", "server CPU"],
-  ...comparisons.map(({ system, nodes, clients, ...ratios }) => [
-    system,
+  ["ratio", "nodes", "clients", "pairs/s", "p50", "p99", "server CPU"],
+  ...comparisons.map(({ own, system, nodes, clients, ...ratios }) => [
+    `${own} ÷ ${system}`,
     `${nodes}`,
     `${clients}`,
-    ...[ratios.throughput, ratios.p99, ratios.serverCpu].map((ratio) =>
+    ...[ratios.throughput, ratios.p50, ratios.p99, ratios.serverCpu].map((ratio) =>
       ratio === null ? "unknown" : ratioText(ratio),
     ),
   ]),

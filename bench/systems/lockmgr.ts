@@ -24,6 +24,8 @@ interface NodeOptions {
   readonly profile: string | null;
   /** If it is above 0, every node is in a region of its own, and this is the added round trip time between them. */
   readonly latencyMs: number;
+  /** The setting THREADS. */
+  readonly threads: string;
 }
 
 export type LoadName = "session" | "shared-session" | "one-lock" | "unary";
@@ -42,15 +44,12 @@ export function lockmgr(options: NodeOptions): Readonly<Record<LoadName, System>
   };
   const session = async (address: string, number: number) =>
     openSessionClient(await openSession(`client-${number}`, address), lockOf(number));
-  /** Clients of the same program share a session. */
-  const sharedSession = async (address: string, number: number) =>
-    openSessionClient(await sessionOfProgram(address, number), lockOf(number));
   /** Clients wait for each other in a queue. */
   const oneLock = async (address: string, number: number) =>
     openSessionClient(await openSession(`client-${number}`, address), "shared");
   return {
     session: { name: "lockmgr", nodesMax: 3, start, connect: session },
-    "shared-session": { name: "lockmgr, shared sessions", nodesMax: 3, start, connect: sharedSession },
+    "shared-session": { name: "lockmgr, shared sessions", nodesMax: 3, start, connect: openSharedSessionClient },
     "one-lock": { name: "lockmgr, one lock", nodesMax: 3, start, connect: oneLock },
     unary: { name: "lockmgr, unary", nodesMax: 1, clientsMax: 256, start, connect: openUnaryClient },
   };
@@ -66,6 +65,10 @@ function sessionOfProgram(address: string, number: number): Promise<Session> {
   sessions.set(key, session);
   return session;
 }
+
+/** Clients of the same program share a session. */
+export const openSharedSessionClient = async (address: string, number: number): Promise<Client> =>
+  openSessionClient(await sessionOfProgram(address, number), lockOf(number));
 
 function openSessionClient(session: Session, lock: string): Client {
   const acquire = acquireMessage(lock, session, waitMs);
@@ -98,9 +101,9 @@ export async function openUnaryClient(address: string, number: number): Promise<
   };
 }
 
-async function startNodes(size: number, { profile, latencyMs }: NodeOptions): Promise<Running> {
+async function startNodes(size: number, { profile, latencyMs, threads }: NodeOptions): Promise<Running> {
   const nodeArgs = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`];
-  const options = { nodeArgs, env: { LOG_LEVEL: "warn" } };
+  const options = { nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
   const isSpread = latencyMs > 0 && size > 1;
   const cluster = isSpread
     ? (await startLinked({ ...options, size: 1, regions: size, latencyMs })).cluster

@@ -55,8 +55,8 @@ test("a ratio is that of the medians, and its spread that of the rounds", () => 
   assert.equal(comparisons[0]?.throughput, { ofMedians: 1.5, lowest: 0.5, highest: 3 });
   assert.is(
     textOf(comparisonTable(comparisons)),
-    `lockmgr compared with  nodes  clients             pairs/s                 p99  server CPU
-etcd                       1       64  1.50 (0.50 – 3.00)  1.33 (1.00 – 3.00)   – (– – –)`,
+    `ratio           nodes  clients             pairs/s                 p50                 p99  server CPU
+lockmgr ÷ etcd      1       64  1.50 (0.50 – 3.00)  1.00 (1.00 – 1.00)  1.33 (1.00 – 3.00)   – (– – –)`,
   );
 });
 
