@@ -1,6 +1,7 @@
 // Creates the worker threads of a node and connects them. Every channel of the topology between two threads becomes one
 // MessageChannel whose ends are given to the two workers, so no message passes through the main thread.
 
+import { setFlagsFromString } from "node:v8";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { Remote } from "comlink";
 import type { ActorName, Channels } from "../../actors/messages.ts";
@@ -61,8 +62,18 @@ interface SpawnOptions {
   readonly exitMsMax: number;
 }
 
+/**
+ * How V8 collects garbage in the threads; docs/adr/029-garbage.md has the measurements.
+ *
+ * - V8 would allocate a kind of object in the heap for old objects once many of them have survived a collection. That
+ *   happens to requests in a burst. From then on, each would keep its parts alive until the next full collection.
+ * - The threads of a node already use all cores, so helper threads for minor collections only add work.
+ */
+const collectorFlags = "--no-allocation-site-pretenuring --no-parallel-scavenge";
+
 /** Creates the threads. Their actors do not run before `start` is called. */
 export function spawnThreads({ settings, entry, onExit, exitMsMax }: SpawnOptions): Threads {
+  setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
   const started = new Promise<void>((resolve) => {

@@ -28,7 +28,8 @@ export function openCompressor(isSealed = false): SnapshotCompressor {
       filename: new URL("./compression-job.js", import.meta.url).href,
       minThreads: 0,
       maxThreads: 1,
-      idleTimeout: 5_000,
+      // Longer than the time between two snapshots under load.
+      idleTimeout: 30_000,
     });
     return pool.run(task, { name, transferList: [bytes.buffer as ArrayBuffer] });
   };
