@@ -40,6 +40,7 @@ const kernel: Readonly<Record<string, number>> = {
   "scalars.ts": 0,
   "invariant.ts": 0,
   "fifo.ts": 0,
+  "histogram.ts": 0,
   "hash-index.ts": 0,
   "large-map.ts": 1,
   "members.ts": 1,

@@ -1,16 +1,28 @@
-# Alerts for operators. `critical`: clients may be unable to get locks. `warning`: needs attention soon.
+# Alerts for operators; docs/METRICS.md lists them. `critical`: clients may be unable to get locks. `warning`: needs
+# attention soon. `info`: explains other alerts. The rules expect one job for each cluster, and the label `node`.
 groups:
   - name: lockmgr
     rules:
       - alert: LockmgrNodeDown
         # Docker removes the DNS name of a stopped container, so its target disappears. The second part of the
         # expression reports such a node for another hour.
-        expr: up{job="lockmgr"} == 0 or (last_over_time(up{job="lockmgr"}[1h]) unless on (node) up{job="lockmgr"})
+        expr: |
+          up{job=~".*lockmgr.*"} == 0
+          or (last_over_time(up{job=~".*lockmgr.*"}[1h]) unless on (node) up{job=~".*lockmgr.*"})
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.node }} is down"
+          runbook: "Read the last line of the node's log and its exit code, then start the node again."
+      - alert: LockmgrNoLeader
+        expr: max by (job) (lockmgr_raft_has_leader) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "no node of {{ $labels.job }} can reach a leader; all requests fail"
+          runbook: "Start the missing nodes until a majority runs, and check that they reach each other on REGION_PORT."
       - alert: LockmgrNotReady
         expr: lockmgr_clients_ready == 0
         for: 1m
@@ -18,6 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.node }} cannot reach a leader"
+          runbook: "Read the reason at /readyz, and check the network between this node and the others."
       - alert: LockmgrRegionUnreachable
         expr: min by (region) (lockmgr_region_reachable) == 0
         for: 2m
@@ -25,13 +38,35 @@ groups:
           severity: critical
         annotations:
           summary: "region {{ $labels.region }} is unreachable"
+          runbook: "Check the nodes of that region, and the network to it."
       - alert: LockmgrDiskSpaceLow
-        expr: lockmgr_storage_room_scarce > 0
+        expr: lockmgr_storage_space_low > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "disk space is low on {{ $labels.node }}; while it leads, new locks are rejected"
+          runbook: "Make room on the disk of DATA_DIR, or raise STORAGE_MAP_BYTES."
+      - alert: LockmgrRequestsFailing
+        expr: |
+          sum by (node) (
+            rate(lockmgr_requests_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED|INTERNAL"}[5m])
+            or rate(lockmgr_requests_total{status=~"LOCK_STATUS_QUORUM_FAILED|LOCK_STATUS_NOT_LEADER|LOCK_STATUS_TIMEOUT"}[5m])
+          ) / sum by (node) (rate(lockmgr_requests_total[5m])) > 0.05
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "disk space is low on {{ $labels.node }}; new locks are rejected"
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.node }} fail"
+          runbook: "Find the reason in the panel Rejected requests. If it is empty, look for a client that exceeds its quota."
+      - alert: LockmgrDiskFilling
+        expr: lockmgr_storage_used_ratio > 0.7 unless lockmgr_storage_space_low > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.node }} is used; the limit is 80%"
+          runbook: "Make room on the disk of DATA_DIR, or raise STORAGE_MAP_BYTES, before new locks are rejected."
       - alert: LockmgrLockTableNearlyFull
         expr: lockmgr_lock_bytes / lockmgr_lock_bytes_max > 0.8
         for: 5m
@@ -39,16 +74,79 @@ groups:
           severity: warning
         annotations:
           summary: "the lock table of {{ $labels.node }} is nearly full; at LOCK_TABLE_BYTES_MAX, new locks are rejected"
+          runbook: "Look for clients that never release their locks with lockmgr ls, or raise LOCK_TABLE_BYTES_MAX."
       - alert: LockmgrOverloaded
-        expr: sum by (node) (rate(lockmgr_gateway_refused_overloaded[5m])) > 1
+        expr: sum by (node) (rate(lockmgr_gateway_refused_total{reason=~"overloaded|waiting-full"}[5m])) > 1
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.node }} is overloaded and rejects requests"
-      - alert: LockmgrFrequentElections
-        expr: changes(lockmgr_raft_term[10m]) > 5
+          runbook: "Look for a client that retries without a pause."
+      - alert: LockmgrSlowRequests
+        expr: histogram_quantile(0.99, sum by (node, le) (rate(lockmgr_request_seconds_bucket[5m]))) > 1
+        for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.node }} has seen more than 5 leader elections in 10 minutes"
+          summary: "1% of the requests to {{ $labels.node }} take longer than {{ $value | humanizeDuration }}"
+          runbook: "Compare the panels Flush time, Apply time, CPU and Round trips to find where the time goes."
+      - alert: LockmgrSlowDisk
+        expr: histogram_quantile(0.99, sum by (node, le) (rate(lockmgr_storage_flush_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "1% of the flushes of {{ $labels.node }} take longer than {{ $value | humanizeDuration }}"
+          runbook: "Stop other programs that write to this disk, or move DATA_DIR to a faster one."
+      - alert: LockmgrFollowerBehind
+        expr: lockmgr_raft_behind_max > 10000
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a follower lacks {{ $value }} log entries of the leader {{ $labels.node }}"
+          runbook: "Find the follower with lockmgr member list, and check its disk and its network."
+      - alert: LockmgrFrequentElections
+        expr: max by (job) (increase(lockmgr_raft_leader_changes_total[10m])) > 5
+        labels:
+          severity: warning
+        annotations:
+          summary: "the leader of {{ $labels.job }} has changed more than 5 times in 10 minutes"
+          runbook: "Look for a slow disk, a busy machine or a bad network; otherwise raise RAFT_ELECTION_TIMEOUT_MS on all nodes."
+      - alert: LockmgrDeadlocks
+        expr: sum by (job) (increase(lockmgr_lock_deadlocks_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "requests to {{ $labels.job }} were rejected because they would have caused a deadlock"
+          runbook: "The client's error lists the cycle. Acquire these locks in one request, or always in the same order."
+      - alert: LockmgrLocksLost
+        expr: sum by (job) (increase(lockmgr_lock_hold_seconds_count{ending="expired"}[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "clients of {{ $labels.job }} have lost locks because their leases expired"
+          runbook: "Look for clients that have crashed, paused or lost their network, and for a ttl that is too short."
+      - alert: LockmgrLongWait
+        expr: max by (job) (lockmgr_lock_longest_wait_seconds) > 600
+        labels:
+          severity: warning
+        annotations:
+          summary: "a request has been waiting for a lock for {{ $value | humanizeDuration }}"
+          runbook: "Find the holder with lockmgr top. Ask it to yield, or release the lock by force."
+      - alert: LockmgrCertificateExpiring
+        expr: lockmgr_tls_expires_seconds < 7 * 24 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a certificate of {{ $labels.node }} expires in {{ $value | humanizeDuration }}"
+          runbook: "Replace the files of the certificate. The node reads them without a restart."
+      - alert: LockmgrLeaderChanged
+        expr: max by (job) (increase(lockmgr_raft_leader_changes_total[5m])) > 0
+        labels:
+          severity: info
+        annotations:
+          summary: "{{ $labels.job }} has a new leader"
+          runbook: "This is normal during a restart. Otherwise read the log of the previous leader."

@@ -71,8 +71,8 @@ export const setTimerWithin = <Timer extends string>(
 export const cancelTimer = <Timer extends string>(timer: Timer): CancelTimer<Timer> => ({ type: "cancelTimer", timer });
 
 /**
- * The state of an actor in numbers and text. Every number is published as the metric `lockmgr_<actor>_<key>`, so a key
- * keeps its name even if the code around it is renamed. Lists of numbers are not published as they are.
+ * The state of an actor in numbers, text and histograms. src/transport/api/monitoring/table.ts says which of them are
+ * published as metrics.
  */
 export type Inspection = Readonly<Record<string, number | string | readonly number[]>>;
 

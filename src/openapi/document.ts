@@ -10,6 +10,7 @@ import { openApiPath, protocolStatus } from "../transport/api/http/server.ts";
 import { httpStatus, leasedHttpStatus, type Reason, reasonWord } from "../transport/api/status-codes.ts";
 import { type FieldLimits, limitsOf } from "../transport/api/v1/limits.ts";
 import type { Settings } from "../transport/config/settings.ts";
+import { activitySchema } from "./activity.ts";
 import { commentOf } from "./comments.ts";
 import { type Examples, examples, heldExample, queuedExample } from "./examples.ts";
 import { leasedOperations } from "./legacy.ts";
@@ -298,11 +299,13 @@ const nodeOperations: readonly (readonly [path: string, operationId: string, sum
   ["/healthz", "isAlive", "Returns whether the node is alive"],
   ["/readyz", "isReady", "Returns whether the node can serve"],
   ["/metrics", "metrics", "Returns the metrics for Prometheus"],
+  ["/v1/activity", "activity", "Returns the number and the latency of the requests of the last ten minutes"],
   [openApiPath, "openApi", "Returns this document"],
 ];
 
 function nodeOperation(path: string, operationId: string, summary: string): JsonSchema {
-  const content = path === "/metrics" ? { "text/plain": { schema: { type: "string" } } } : json({ type: "object" });
+  const schema = path === "/v1/activity" ? activitySchema : { type: "object" };
+  const content = path === "/metrics" ? { "text/plain": { schema: { type: "string" } } } : json(schema);
   const responses = { 200: { description: "Success.", content }, ...refusalsOf({ verb: "GET", style: "response" }) };
   return { operationId, tags: ["node"], summary, responses };
 }

@@ -1,6 +1,8 @@
 // The module that implements each actor. A thread loads only the modules of its own actors.
 
+import { withApplyTiming } from "./host/apply-timing.ts";
 import { type ActorRegistry, ioActor, pureActor } from "./host/thread.ts";
+import { now } from "./host/timers.ts";
 
 export const registry: ActorRegistry = {
   clients: async () => ioActor((await import("./api/clients.ts")).startClients),
@@ -8,7 +10,7 @@ export const registry: ActorRegistry = {
   peers: async () => ioActor((await import("./peers/peers.ts")).startPeers),
   raft: async () => pureActor((await import("../actors/raft/receive.ts")).raft),
   storage: async () => ioActor((await import("./storage/storage.ts")).startStorage),
-  lock: async () => pureActor((await import("../actors/lock/receive.ts")).lock),
+  lock: async () => pureActor(withApplyTiming((await import("../actors/lock/receive.ts")).lock, now)),
   lease: async () => pureActor((await import("../actors/lease/receive.ts")).lease),
   region: async () => pureActor((await import("../actors/region/receive.ts")).region),
 };

@@ -119,7 +119,7 @@ test("a client without a token, or with an unknown one, can call nothing", async
 test("health checks need no token", async ({ cluster }) => {
   for (const { grpc, http } of cluster.sites) {
     for (const path of ["/healthz", "/readyz"]) assert.is((await fetch(`${http}${path}`)).status, 200);
-    assert.is((await fetch(`${http}/metrics`)).status, 401);
+    for (const path of ["/metrics", "/v1/activity"]) assert.is((await fetch(`${http}${path}`)).status, 401);
     const client = new GrpcClient(grpc, credentials.createInsecure(), channelOptions);
     assert.is(await health(client), "0801");
     client.close();

@@ -83,6 +83,16 @@ test(`the metrics are the sums of all threads; I/O threads: ${threads}`, async (
   }
 });
 
+test(`the activity has the requests of all threads; I/O threads: ${threads}`, async ({ cluster }) => {
+  const read = async (path: string) => (await fetch(`${at(cluster.sites, 0).http}${path}`)).text();
+  await until("the samples contain every request", async () => {
+    const counts = [...(await read("/metrics")).matchAll(/^lockmgr_requests_total\S+ (\d+)$/gm)];
+    const total = counts.reduce((sum, [, count]) => sum + Number(count), 0);
+    const { samples } = JSON.parse(await read("/v1/activity")) as { samples: { requests: number }[] };
+    return total > connections && samples.reduce((sum, { requests }) => sum + requests, 0) === total;
+  });
+});
+
 test("a node whose GRPC_PORT another node or program shares does not start", async ({ cluster }) => {
   const directory = temporaryDirectory();
   const [site] = await planSites(1, directory);

@@ -18,13 +18,16 @@ const blind = new Set([
   "proposed",
   "looks",
   "paces",
+  "statistics",
   "watching",
   "compare",
 ]);
 
+const shared = new Set(["config", "statistics"]);
+
 /**
  * A deep copy of the state of an actor. An object that occurs twice is copied once. `config` is shared, because it
- * never changes.
+ * never changes, and so are `statistics`, which nothing reads here.
  */
 export function copyState<Value>(value: Value, copies = new Map<object, unknown>()): Value {
   if (typeof value !== "object" || value === null) return value;
@@ -40,7 +43,7 @@ export function copyState<Value>(value: Value, copies = new Map<object, unknown>
   } else if (value instanceof Set) for (const item of value) (copy as Set<unknown>).add(copyState(item, copies));
   else {
     for (const key in value) {
-      (copy as Record<string, unknown>)[key] = key === "config" ? value[key] : copyState(value[key], copies);
+      (copy as Record<string, unknown>)[key] = shared.has(key) ? value[key] : copyState(value[key], copies);
     }
   }
   return copy as Value;

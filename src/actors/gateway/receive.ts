@@ -344,6 +344,7 @@ export const gateway: Behaviour<"gateway", GatewayState> = {
     refusedLogFull: state.refused["log-full"],
     refusedLockTableFull: state.refused["lock-table-full"],
     refusedNoQuorum: state.refused["no-quorum"],
+    refusedNotUpgraded: state.refused["not-upgraded"],
     refusedStopping: state.refused.stopping,
     committed: state.committed,
   }),

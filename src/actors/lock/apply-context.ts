@@ -20,6 +20,7 @@ import { remember } from "./deduplication.ts";
 import { endGrant, replaceLock } from "./grants.ts";
 import { compareWaiters, putDelay, queueLength, removeWaiter } from "./queue-table.ts";
 import { type Sorted, sortedOf } from "./sorted-list.ts";
+import { countHold, countWait, type Statistics } from "./statistics.ts";
 import { putLease, type QueuePosition, removeLease, type Table } from "./table.ts";
 
 export interface ApplyContext {
@@ -28,6 +29,8 @@ export interface ApplyContext {
   index: LogIndex;
   /** The time of its events. It differs between replicas, so nothing else may depend on it. */
   at: Instant;
+  /** Null unless this node counts what these entries do. */
+  readonly statistics: Statistics | null;
   /** Messages to the lease actor, in order. */
   readonly changes: LeaseChange[];
   /** The results of requests that have waited. */
@@ -59,10 +62,11 @@ const eventOf = ({ reason: text, by }: Force) => (by === undefined ? { text } : 
 /** Why a grant is force-released, and the principal that has requested it. */
 export type Force = Pick<Yielding, "reason" | "by">;
 
-export const newApplyContext = (table: Table, at: Instant): ApplyContext => ({
+export const newApplyContext = (table: Table, at: Instant, statistics: Statistics | null = null): ApplyContext => ({
   table,
   index: table.index,
   at,
+  statistics,
   changes: [],
   results: [],
   events: [],
@@ -126,6 +130,7 @@ export function finishGrant(
   { force, mayRetry = true, endsHold = false }: FinishOptions = {},
 ): void {
   const { table, index, changes, changed } = context;
+  if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
   for (const record of endGrant(table, grant, { how, index, mayRetry })) {
     const { lock, owner, lease, token } = record;
     const { hold = millis(0), yielding } = termsOf(record);
@@ -165,6 +170,7 @@ export function finishWait(context: ApplyContext, waiter: WaiterRecord, outcome:
   const { table, index, changes, results, changed } = context;
   const { requestId, demands, owner, lease } = waiter;
   removeWaiter(table, waiter);
+  if (context.statistics !== null) countWait(context.statistics, waiter.index, outcome, context.at);
   changes.push({ type: "alarmCancelled", alarm: waitAlarm(requestId) });
   // A grant identifies its request itself.
   if (outcome.type !== "granted") remember(table, { requestId, index, outcome });

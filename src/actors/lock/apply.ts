@@ -125,6 +125,7 @@ function applyWrite(context: ApplyContext, { requestId, write, committedAtArriva
   // dropped, it is not safe to execute the request.
   if (committedAtArrival < table.history.forgottenThrough) return { type: "forgotten" };
   const outcome = applyNew(context, write, requestId);
+  if (outcome.type === "deadlock" && context.statistics !== null) context.statistics.deadlocksRejected += 1;
   if (outcome.type !== "queued") remember(table, { requestId, index, outcome }, write);
   return outcome;
 }

@@ -67,11 +67,19 @@ function putInQueue(table: Table, { lock, mode, limit }: Demand, waiter: WaiterR
     queue = { waiters, barriers, parked, semaphores: 0, limit: 0 };
     table.queues.set(lock, queue);
   }
+  countQueue(table, sizeOf(queue.waiters), 1);
   put(queue.waiters, waiter);
   if (mode !== "shared") put(queue.barriers, waiter);
   if (mode !== "semaphore") return;
   queue.semaphores += 1;
   queue.limit = limit;
+}
+
+/** A queue has become longer than `length`, or has shrunk to it. */
+function countQueue({ queuesLongerThan }: Table, length: number, sign: 1 | -1): void {
+  const count = (queuesLongerThan[length] ?? 0) + sign;
+  if (count === 0) queuesLongerThan.pop();
+  else queuesLongerThan[length] = count;
 }
 
 const noWaiters = (): Waiters => sortedOf(compareWaiters);
@@ -97,6 +105,7 @@ function removeFromQueue(table: Table, { lock, mode }: Demand, waiter: WaiterRec
   const queue = table.queues.get(lock);
   invariant(queue !== undefined, "a waiting request is in the queues of all its locks");
   remove(queue.waiters, waiter);
+  countQueue(table, sizeOf(queue.waiters), -1);
   remove(queue.parked, waiter);
   if (mode !== "shared") remove(queue.barriers, waiter);
   if (mode === "semaphore") queue.semaphores -= 1;

@@ -18,6 +18,7 @@ import { alarmsOf } from "./commands.ts";
 import { holder } from "./grants.ts";
 import { addSlice, capture, finishRestoration, nextSlice } from "./snapshot.ts";
 import { type Applying, type LockMessage, type LockState, startLock } from "./state.ts";
+import { inspectStatistics, markTimelines, restartTimelines } from "./statistics.ts";
 import { stateDigest } from "./table.ts";
 import { evaluateView } from "./views.ts";
 import { paceOf, updatePaces } from "./wait-estimate.ts";
@@ -79,7 +80,7 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
   switch (message.type) {
     case "apply": {
       const { entries, audience } = message;
-      const context = newApplyContext(state.table, slice.now);
+      const context = newApplyContext(state.table, slice.now, audience === "proposer" ? state.statistics : null);
       return applyMore(state, { entries, audience, context, next: 0, application: null }, slice);
     }
     case "read":
@@ -104,6 +105,7 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
     case "readyForSlice":
       return sendSlice(state);
     case "restore":
+      restartTimelines(state.statistics, slice.now);
       return onRestore(state, message);
   }
 }
@@ -117,10 +119,15 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   const { entries, audience, context } = applying;
   const results: RequestResult[] = [];
   const digests: Effects = [];
+  let isMarked = false;
   for (; applying.next < entries.length && slice.stepsLeft > 0; applying.next += 1) {
     const entry = entries[applying.next] as Entry;
     // The snapshot already contains this entry. Raft sent it before it learned of the snapshot.
     if (entry.index <= state.restoredIndex) continue;
+    if (applying.application === null && !isMarked) {
+      markTimelines(state.statistics, table, slice.now);
+      isMarked = true;
+    }
     applying.application ??= begin(context, entry, slice.now);
     const isApplied = proceed(context, entry, slice);
     const { outcome } = applying.application;
@@ -275,7 +282,7 @@ function onRestore(state: LockState, { slice }: Extract<LockMessage, { type: "re
 export const lock: Behaviour<"lock", LockState> = {
   start: startLock,
   receive,
-  inspect: ({ table, capture, watching, lockTableBytesMax }) => ({
+  inspect: ({ table, capture, watching, lockTableBytesMax, statistics }) => ({
     bytes: table.digest.bytes,
     bytesMax: lockTableBytesMax,
     bytesOfPast: table.digestOfHistory.bytes,
@@ -292,5 +299,6 @@ export const lock: Behaviour<"lock", LockState> = {
     appliedTerm: table.term,
     snapshotUnderWay: capture === null ? 0 : 1,
     digest: stateDigest(table),
+    ...inspectStatistics(statistics, table),
   }),
 };

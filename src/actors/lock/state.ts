@@ -9,6 +9,7 @@ import type { Application } from "./apply.ts";
 import type { ApplyContext } from "./apply-context.ts";
 import type { Backup } from "./backup.ts";
 import type { Capture, Restoration } from "./snapshot.ts";
+import { noStatistics, type Statistics } from "./statistics.ts";
 import { emptyTable, type Table } from "./table.ts";
 import { noWatching, type Watching } from "./watches.ts";
 
@@ -42,6 +43,7 @@ export interface LockState {
   readonly watching: Watching;
   /** For locks with a queue: the time of the last grant, and the average time between two grants. Not replicated. */
   readonly paces: Map<string, Pacing>;
+  readonly statistics: Statistics;
 }
 
 /** All messages except timeouts. */
@@ -81,5 +83,6 @@ export function startLock({ cluster, node }: Config): LockState {
     isGatewayBehind: false,
     watching: noWatching(),
     paces: new Map(),
+    statistics: noStatistics(),
   };
 }

@@ -95,6 +95,8 @@ export interface Table {
   readonly waiters: Map<RequestId, WaiterRecord>;
   /** The queues of locks. A lock without waiting requests has none. Derived. */
   readonly queues: LargeMap<string, Queue>;
+  /** At position n, the number of queues with more than n requests. As long as the longest queue. Derived. */
+  readonly queuesLongerThan: number[];
   /** The waiting requests of each lease, oldest first. Derived. */
   readonly waitersOf: LargeMap<LeaseId, Sorted<WaiterRecord, Pick<WaiterRecord, "index">>>;
   /** The waiting requests of each party, and the locks of each party with a non-empty context. Derived. */
@@ -144,6 +146,7 @@ export const emptyTable = (retention: Retention, hashSeed: number): Table => ({
   grantsBy: new LargeMap(hashSeed),
   waiters: new Map(),
   queues: new LargeMap(hashSeed),
+  queuesLongerThan: [],
   waitersOf: new LargeMap(hashSeed),
   waitersBy: new LargeMap(hashSeed),
   links: new LargeMap(hashSeed),

@@ -67,6 +67,7 @@ function endNextOfLease(context: ApplyContext, { lease: id, how }: Kind<"endLeas
   invariant(lease !== undefined, "a lease is live until it ends");
   removeLease(table, lease);
   changes.push({ type: "ended", lease: id });
+  if (how === "expired" && context.statistics !== null) context.statistics.leasesExpired += 1;
   return true;
 }
 

@@ -23,7 +23,8 @@ import { addNativeRoutes } from "./http/router.ts";
 import { type HttpServer, newHttpServer, openHttpServer } from "./http/server.ts";
 import { type LeasedProcedures, newLeasedProcedures } from "./legacy/leased.ts";
 import { addLeasedService, addStatelessService, leasedService, statelessService } from "./legacy/services.ts";
-import { type Metrics, newMetrics, newMetricsPage } from "./metrics.ts";
+import { type Metrics, newMetrics } from "./metrics.ts";
+import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newRegions } from "./regions.ts";
 import { type RequestContext, stopping } from "./request-context.ts";
@@ -82,19 +83,20 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   });
   const certificates = settings.tls === null ? null : openCertificates(settings.tls, "TLS_CERT", log);
   const services = newServices({ context, leased, metrics, streams, health });
-  const openHttp = (): Promise<HttpServer> => {
+  const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
     const app = newHttpServer(settings, context, certificates);
-    const page = newMetricsPage({ metrics, inspectNode, regions: regions.views, version: settings.version });
     addLeasedRoutes(app, context, leased, metrics);
-    addNodeRoutes(app, page, readiness);
+    addNodeRoutes(app, monitoring, readiness);
     addNativeRoutes(app, { context, metrics, streams });
     addOpenApi(app, settings);
     return openHttpServer(app, settings, certificates);
   };
 
   const grpc = await openGrpcServer({ services, ...context }, certificates, log);
-  const http = isFirst
-    ? await openHttp().catch(async (error) => {
+  const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode }) : null;
+  const http = monitoring
+    ? await openHttp(monitoring).catch(async (error) => {
+        monitoring.stop();
         await grpc.stop(Promise.resolve());
         throw error;
       })
@@ -120,6 +122,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
         case "clusterStatus":
           clusterStatus = message.clusterStatus;
           log.info(clusterStatus, describe(clusterStatus, settings.config.node.nodeId));
+          monitoring?.update(clusterStatus);
           return readiness.update(clusterStatus);
       }
     },
@@ -137,9 +140,11 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...metrics.inspect(),
+      ...monitoring?.inspect(),
     }),
     stop: async () => {
       clearInterval(sweep);
+      monitoring?.stop();
       access.stop();
       calls.close();
       readiness.stop();

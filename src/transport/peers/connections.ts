@@ -29,6 +29,8 @@ export interface Connections {
   readonly leave: (node: NodeId, stream: Way) => void;
   readonly to: (node: NodeId) => Way | undefined;
   readonly links: () => readonly Link[];
+  /** How many messages all links have dropped, including those that are closed. */
+  readonly dropped: () => number;
   /** The number of nodes that can be reached. */
   readonly up: () => number;
 }
@@ -59,11 +61,15 @@ interface ConnectionsOptions {
 const sameTarget = (a: Target, b: Target): boolean =>
   a.host === b.host && a.port === b.port && a.nodeId === b.nodeId && a.regionId === b.regionId;
 
+const droppedBy = (routes: readonly Route[]): number =>
+  routes.reduce((total, { link }) => total + link.inspect().dropped, 0);
+
 export function openConnections(options: ConnectionsOptions): Connections {
   const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown } = options;
   /** All open streams to each node, the preferred one first. */
   const ways = new Map<NodeId, readonly Way[]>();
   let routes: readonly Route[] = [];
+  let droppedByClosed = 0;
 
   function addWay({ nodeId, clientPort }: Hello, way: Way, { host, isOwn }: { host: string; isOwn: boolean }): void {
     const others = (ways.get(nodeId) ?? []).filter((other) => other !== way);
@@ -116,12 +122,14 @@ export function openConnections(options: ConnectionsOptions): Connections {
       const added = targets.filter((target) => !kept.some((route) => sameTarget(route.target, target)));
       const closed = routes.filter((route) => !kept.includes(route));
       routes = [...kept, ...added.map(open)];
+      droppedByClosed += droppedBy(closed);
       for (const { link } of closed) void link.close();
     },
     use: (theirs, stream) => addWay(theirs, stream, { host: stream.host, isOwn: false }),
     leave: removeWay,
     to: (node) => ways.get(node)?.[0],
     links: () => routes.map(({ link }) => link),
+    dropped: () => droppedByClosed + droppedBy(routes),
     up: () => ways.size,
   };
 }

@@ -215,7 +215,7 @@ function inspect(
     port: server.port,
     linksUp: connections.up(),
     linksResting: sum(({ resting }) => (resting ? 1 : 0)),
-    messagesDropped: sum(({ dropped }) => dropped),
+    messagesDropped: connections.dropped(),
     pendingBytes: sum(({ pendingBytes }) => pendingBytes),
     streamsOpen: open,
     streamsRefused: refused,

@@ -19,9 +19,11 @@ export interface DiskSpace {
 }
 
 /** Whether disk space is low. `before` is the previous state, for hysteresis. */
-export function isDiskLow({ usedBytes, mapBytes, diskShare }: DiskSpace, before: boolean): boolean {
-  return isAtLimit(Math.max(usedBytes / mapBytes, diskShare), shareMax, before);
-}
+export const isDiskLow = (space: DiskSpace, before: boolean): boolean =>
+  isAtLimit(usedShareOf(space), shareMax, before);
+
+const usedShareOf = ({ usedBytes, mapBytes, diskShare }: DiskSpace): number =>
+  Math.max(usedBytes / mapBytes, diskShare);
 
 /** The share of a disk that is in use, as in `df`: blocks reserved for the system are neither used nor free. */
 export function diskShareOf({ blocks, bfree, bavail }: Pick<StatsFs, "blocks" | "bfree" | "bavail">): number {
@@ -31,6 +33,8 @@ export function diskShareOf({ blocks, bfree, bavail }: Pick<StatsFs, "blocks" | 
 
 interface DiskSpaceWatch {
   readonly isDiskLow: () => boolean;
+  /** The used share of the disk or of the map, whichever is higher, at the last check. */
+  readonly usedShare: () => number;
   /** Checks immediately. */
   readonly check: () => Promise<void>;
   readonly close: () => void;
@@ -42,11 +46,14 @@ export function watchDiskSpace(
   onChange: (isLow: boolean) => void,
 ): DiskSpaceWatch {
   let state = false;
+  let usedShare = 0;
   let open = true;
   async function check(): Promise<void> {
     const disk = await statfs(directory);
     if (!open) return;
-    const now = isDiskLow({ usedBytes: usedBytes(), mapBytes, diskShare: diskShareOf(disk) }, state);
+    const space = { usedBytes: usedBytes(), mapBytes, diskShare: diskShareOf(disk) };
+    usedShare = usedShareOf(space);
+    const now = isDiskLow(space, state);
     if (now === state) return;
     state = now;
     onChange(now);
@@ -55,6 +62,7 @@ export function watchDiskSpace(
   timer.unref();
   return {
     isDiskLow: () => state,
+    usedShare: () => usedShare,
     check,
     close: () => {
       open = false;

@@ -1,5 +1,7 @@
 // Writes term, vote and log entries to the write-ahead log, and notifies raft when they are durable.
 
+import type { Inspection } from "../../actors/actor.ts";
+import { emptyHistogram, record } from "../../actors/histogram.ts";
 import { invariant } from "../../actors/invariant.ts";
 import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../../actors/messages.ts";
 import { type LogIndex, logIndex } from "../../actors/scalars.ts";
@@ -29,14 +31,19 @@ interface LogStore {
    */
   readonly flushed: (restartAfter?: SnapshotPosition) => Promise<void>;
   readonly stop: () => Promise<boolean>;
-  readonly inspect: () => { readonly lastIndex: number; readonly entriesAppended: number; readonly commits: number };
+  readonly inspect: () => Inspection;
 }
 
-export function openLogStore({ post, fail }: ActorContext<"storage">, stored: Stored, wal: WriteAheadLog): LogStore {
+export function openLogStore(
+  { post, fail, now }: ActorContext<"storage">,
+  stored: Stored,
+  wal: WriteAheadLog,
+): LogStore {
   // The state after the batch that is currently written.
   let { hardState, last } = stored;
   let compacted = stored.snapshot?.position.index ?? logIndex(0);
   let entriesAppended = 0;
+  const flushDurations = emptyHistogram();
 
   const commits = commitInGroups<Job>(async (jobs) => {
     const entries: Entry[] = [];
@@ -63,7 +70,9 @@ export function openLogStore({ post, fail }: ActorContext<"storage">, stored: St
     }
     hardState = changed ?? hardState;
     if (changed !== null || isRestart || entries.length > 0) {
+      const startedAt = now();
       await wal.write({ hardState, isRestart, entries, last: last.index });
+      record(flushDurations, now() - startedAt);
     }
     reportPersisted(jobs);
   }, fail);
@@ -94,6 +103,6 @@ export function openLogStore({ post, fail }: ActorContext<"storage">, stored: St
         commits.enqueue({ type: "barrier", restartAfter: restartAfter ?? null, done, failed });
       }),
     stop: commits.stop,
-    inspect: () => ({ lastIndex: last.index, entriesAppended, commits: commits.count() }),
+    inspect: () => ({ lastIndex: last.index, entriesAppended, commits: commits.count(), flushDurations }),
   };
 }

@@ -189,7 +189,8 @@ function runStorage(
       snapshotIndex: snapshots.installed()?.index ?? 0,
       snapshotCommits: commits.count(),
       usedBytes: database.usedBytes() + wal.usedBytes(),
-      roomScarce: diskSpace.isDiskLow() ? 1 : 0,
+      usedShare: diskSpace.usedShare(),
+      spaceLow: diskSpace.isDiskLow() ? 1 : 0,
     }),
     stop: async () => {
       isStopped = true;

@@ -68,7 +68,7 @@ function registered(): string[] {
   addLeasedRoutes(app, context, newLeasedProcedures(context), metrics);
   addNodeRoutes(
     app,
-    { contentType: "", scrape: async () => "" },
+    { contentType: "", scrape: async () => "", activity: () => ({ intervalMs: 1, samples: [] }) },
     newReadiness({ leaderWaitMs: millis(1), hasRegions: () => false, onChange: () => undefined }),
   );
   addNativeRoutes(app, { context, metrics, streams: newOpenStreams() });
@@ -132,7 +132,7 @@ test("every example is a valid request, and its response has a status of the doc
     const body = requestBody?.content["application/json"].example;
     const result = await requestJson(server, `${verb} ${target}${query.size > 0 ? `?${query}` : ""}`, body);
     assert.ok(result.status !== 400 && String(result.status) in responses, `${verb} ${target}: ${result.text}`);
-    if (path.startsWith("/v1/")) assert.ok(server.messages.length > before, path);
+    if (path.startsWith("/v1/") && path !== "/v1/activity") assert.ok(server.messages.length > before, path);
   }
 });
 

@@ -112,7 +112,7 @@ test("with a single region, status and metrics contain no regions", async () => 
   assert.equal(await statuses(server), []);
   const { text } = await http(server, "GET", "/v1/status");
   assert.not.ok("regions" in JSON.parse(text));
-  assert.not.ok((await http(server, "GET", "/metrics")).text.includes("lockmgr_region_"));
+  assert.not.match((await http(server, "GET", "/metrics")).text, /^lockmgr_region_/m);
   await server.stop();
 });
 

@@ -2,7 +2,7 @@
 
 import { type MethodDefinition, status } from "@grpc/grpc-js";
 import type { CallId } from "../../../actors/messages.ts";
-import { millis } from "../../../actors/scalars.ts";
+import { type Instant, millis } from "../../../actors/scalars.ts";
 import type { Headers } from "../../http2/hpack.ts";
 import type { Caller } from "../../security/access.ts";
 import type { Meter } from "../metrics.ts";
@@ -19,6 +19,8 @@ export interface ReceivedCall {
   readonly caller: Caller;
   /** How long the client still waits, in milliseconds; Infinity if it has given no deadline. */
   readonly left: number;
+  /** For a request that may wait: to be called when it is in its queues. */
+  readonly onQueued: (() => void) | undefined;
 }
 
 /** How a unary call is served. */
@@ -52,9 +54,11 @@ export function addUnary<Request, Response extends object>(
     // Dropped when the call begins, because the call may wait for hours.
     let unused: Headers | null = headers;
     let startedAt = now();
+    /** The latency of a request ends when it begins to wait for a lock. */
+    let queuedAt: Instant | null = null;
     let id: CallId | null = null;
     const fail = (error: GrpcError): void => {
-      meter.count(error.code, 0, millis(now() - startedAt));
+      meter.count(error.code, 0, millis((queuedAt ?? now()) - startedAt));
       call.fail(error);
     };
     const end = (failure: Failure): void => {
@@ -63,7 +67,7 @@ export function addUnary<Request, Response extends object>(
     const respond = (result: Response | Failure): void => {
       waiting?.streams.delete(end);
       if (isFailure(result)) return fail(toError(result));
-      meter.count(status.OK, lockStatus?.(result) ?? 0, millis(now() - startedAt));
+      meter.count(status.OK, lockStatus?.(result) ?? 0, millis((queuedAt ?? now()) - startedAt));
       const message = responseSerialize(result);
       const response = responses.begin(call.caller.socket, message.length, () => call.cut());
       call.send(message, () => responses.end(response));
@@ -76,12 +80,18 @@ export function addUnary<Request, Response extends object>(
         startedAt = now();
         const request = decode(bytes);
         if (request === null) return fail(malformedRequest(path));
-        id = begin({ bytes, headers, caller: call.caller, left: call.left() }, request, respond);
-        if (id !== null && waiting?.mayWait(request)) waiting.streams.add(end, call.caller);
+        const mayWait = waiting?.mayWait(request);
+        const onQueued = mayWait
+          ? (): void => {
+              queuedAt ??= now();
+            }
+          : undefined;
+        id = begin({ bytes, headers, caller: call.caller, left: call.left(), onQueued }, request, respond);
+        if (id !== null && mayWait) waiting?.streams.add(end, call.caller);
       },
       cancelled: (code) => {
         waiting?.streams.delete(end);
-        if (id !== null && calls.cancel(id)) meter.count(code, 0, millis(now() - startedAt));
+        if (id !== null && calls.cancel(id)) meter.count(code, 0, millis((queuedAt ?? now()) - startedAt));
       },
     };
   };

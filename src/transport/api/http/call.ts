@@ -9,7 +9,7 @@ import { status } from "@grpc/grpc-js";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { CallId } from "../../../actors/messages.ts";
 import type { Result } from "../../../actors/operations.ts";
-import { millis } from "../../../actors/scalars.ts";
+import { type Instant, millis } from "../../../actors/scalars.ts";
 import type { CampaignResponse } from "../../generated/lockmgr/v1/election.ts";
 import type { AcquireResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Queued } from "../calls.ts";
@@ -54,7 +54,8 @@ export function serveCall(route: NativeRoute, method: NativeMethod<Message, obje
   const write = writer(route, context, methodNamed(route.call).output);
   return ({ message: received, size, request, reply }) => {
     const startedAt = context.now();
-    const count = (code: status): void => meter.count(code, 0, millis(context.now() - startedAt));
+    let queuedAt: Instant | null = null;
+    const count = (code: status): void => meter.count(code, 0, millis((queuedAt ?? context.now()) - startedAt));
     const waitMs = method.wait(received);
     // The client needs a request id to find its waiting request again.
     const message = waitMs > 0 && received.requestId === "" ? { ...received, requestId: randomUUID() } : received;
@@ -82,8 +83,12 @@ export function serveCall(route: NativeRoute, method: NativeMethod<Message, obje
       last = result;
       return method.fromResult(result, request);
     };
+    const onQueued = (queued: Queued): void => {
+      queuedAt ??= context.now();
+      hold.onQueued(queued);
+    };
     const left = waitMs > 0 ? holdMs + context.settings.requestMsMax : Number.POSITIVE_INFINITY;
-    const nativeCall = { request: message, size, caller: request.caller, left, onQueued: hold.onQueued };
+    const nativeCall = { request: message, size, caller: request.caller, left, onQueued };
     call = beginNative(context, { ...method, fromResult }, nativeCall, done);
     if (call === null) return;
     if (waitMs > 0) {

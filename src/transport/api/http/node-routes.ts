@@ -1,11 +1,13 @@
-// Adds the HTTP routes for operators: the health checks and the metrics of this node.
+// Adds the HTTP routes for operators: the health checks, the metrics and the activity of this node.
 
 import type { FastifyInstance, RouteHandlerMethod } from "fastify";
-import type { MetricsPage } from "../metrics.ts";
+import type { Monitoring } from "../monitoring/monitoring.ts";
 import type { Readiness } from "../readiness.ts";
 import { addRoute, sendProtocolError } from "./server.ts";
 
-export function addNodeRoutes(app: FastifyInstance, page: MetricsPage, { problem }: Readiness): void {
+type Pages = Pick<Monitoring, "contentType" | "scrape" | "activity">;
+
+export function addNodeRoutes(app: FastifyInstance, pages: Pages, { problem }: Readiness): void {
   const add = (url: string, handler: RouteHandlerMethod): void => addRoute(app, { method: "GET", url, handler });
   add("/healthz", (_request, reply) => {
     reply.type("application/json").send('{"status":"alive"}');
@@ -15,5 +17,8 @@ export function addNodeRoutes(app: FastifyInstance, page: MetricsPage, { problem
     if (reason === null) reply.type("application/json").send('{"status":"ready"}');
     else sendProtocolError(reply, 503, reason);
   });
-  add("/metrics", async (_request, reply) => reply.type(page.contentType).send(await page.scrape()));
+  add("/metrics", async (_request, reply) => reply.type(pages.contentType).send(await pages.scrape()));
+  add("/v1/activity", (_request, reply) => {
+    reply.type("application/json").send(JSON.stringify(pages.activity()));
+  });
 }

@@ -83,8 +83,8 @@ const unaryCall = <Request, Response extends object>(
   method: NativeMethod<Request, Response>,
 ): UnaryCall<Request, Response> => ({
   waiting: { streams, mayWait: (request) => method.wait(request) > 0 },
-  begin: ({ bytes, caller, left }, request, done) =>
-    beginNative(context, method, { request, size: bytes.length, caller, left }, done),
+  begin: ({ bytes, caller, left, onQueued }, request, done) =>
+    beginNative(context, method, { request, size: bytes.length, caller, left, onQueued }, done),
   toError: nativeError,
 });
 

@@ -198,12 +198,12 @@ test("an observer receives every change of the leader", async ({ server }) => {
 
 test("calls of both services are counted", async ({ server }) => {
   const { text } = await http(server, "GET", "/metrics");
-  for (const [method, code] of [
-    ["lockmgr.v1.LockService/Acquire", "OK"],
-    ["lockmgr.v1.LockService/Watch", "OUT_OF_RANGE"],
-    ["lockmgr.v1.ElectionService/Observe", "INVALID_ARGUMENT"],
+  for (const [name, method, code] of [
+    ["requests", "lockmgr.v1.LockService/Acquire", "OK"],
+    ["streams", "lockmgr.v1.LockService/Watch", "OUT_OF_RANGE"],
+    ["streams", "lockmgr.v1.ElectionService/Observe", "INVALID_ARGUMENT"],
   ])
-    assert.ok(text.includes(`lockmgr_requests_total{method="${method}",interface="grpc",code="${code}"`), method);
+    assert.ok(text.includes(`lockmgr_${name}_total{method="${method}",interface="grpc",code="${code}"`), method);
 });
 
 test("when the node stops, streams end with UNAVAILABLE", async () => {

@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { LargeMap } from "../../../../actors/large-map.ts";
 import type { CallId } from "../../../../actors/messages.ts";
 import type { WatchOptions } from "../../../../actors/operations.ts";
-import { type LogIndex, logIndex, millis } from "../../../../actors/scalars.ts";
+import { type Instant, type LogIndex, logIndex, millis } from "../../../../actors/scalars.ts";
 import type {
   ClientMessage,
   Hello,
@@ -179,7 +179,9 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     const opened: OpenCall = { call: null, isWatch: false };
     open.set(key, opened);
     let position: number | null = null;
+    let queuedAt: Instant | null = null;
     const onQueued = (queued: Queued): void => {
+      queuedAt ??= context.now();
       if (queued.position !== position) send(id, { $case: "queued", value: toQueued(queued) });
       ({ position } = queued);
     };
@@ -187,7 +189,8 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     opened.call = beginNative(context, method, call, (result) => {
       open.delete(key);
       const hasFailed = isFailure(result);
-      meterOf(method.name).count(hasFailed ? grpcStatus[result.reason] : 0, 0, millis(context.now() - startedAt));
+      const took = millis((queuedAt ?? context.now()) - startedAt);
+      meterOf(method.name).count(hasFailed ? grpcStatus[result.reason] : 0, 0, took);
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   };

@@ -1,0 +1,94 @@
+// What a node shows about itself as a whole: the page for Prometheus, and the activity of the last minutes. It exists
+// once, in the thread that serves HTTP, and asks the other threads for their numbers.
+
+import { collectDefaultMetrics, Registry } from "prom-client";
+import type { Inspection } from "../../../actors/actor.ts";
+import type { ClusterStatus } from "../../../actors/operations.ts";
+import type { Term } from "../../../actors/scalars.ts";
+import type { NodeInspection } from "../../host/control.ts";
+import type { Metrics } from "../metrics.ts";
+import type { RequestContext } from "../request-context.ts";
+import { type Activity, intervalMs, newActivity } from "./activity.ts";
+import { linesOf } from "./metric.ts";
+import { metricTable } from "./table.ts";
+
+export interface Monitoring {
+  readonly contentType: string;
+  /** All metrics, in the text format of Prometheus. */
+  readonly scrape: () => Promise<string>;
+  readonly activity: Activity["report"];
+  readonly update: (clusterStatus: ClusterStatus) => void;
+  readonly inspect: () => Inspection;
+  readonly stop: () => void;
+}
+
+interface MonitoringOptions {
+  readonly context: Pick<RequestContext, "settings" | "now" | "wallNow" | "regions">;
+  /** The meters of this thread. */
+  readonly metrics: Metrics;
+  /** Collects the numbers of all actors of the node. */
+  readonly inspectNode: () => Promise<NodeInspection>;
+}
+
+export function startMonitoring(options: MonitoringOptions): Monitoring {
+  const activity = newActivity();
+  const sampling = startSampling(options, activity);
+  /** The term of the last leader that was known. A term has at most one. */
+  let ledTerm: Term | null = null;
+  let leaderChanges = 0;
+  let hasLeader = false;
+  return {
+    ...newPage(options),
+    activity: activity.report,
+    update: ({ leader, leaderReachable, term }) => {
+      hasLeader = leaderReachable;
+      if (leader === null) return;
+      if (ledTerm !== null && term !== ledTerm) leaderChanges += 1;
+      ledTerm = term;
+    },
+    inspect: () => ({ hasLeader: hasLeader ? 1 : 0, leaderChanges }),
+    stop: () => clearInterval(sampling),
+  };
+}
+
+function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Monitoring, "contentType" | "scrape"> {
+  const registry = new Registry();
+  collectDefaultMetrics({ register: registry });
+  // These are gauges with the names of counters. Each is the sum of another metric.
+  for (const kind of ["handles", "requests", "resources"]) registry.removeSingleMetric(`nodejs_active_${kind}_total`);
+  let scraping: Promise<string> | null = null;
+  const scrape = async (): Promise<string> => {
+    // If the actors do not respond, the metrics of the process are still useful.
+    const [process, node] = await Promise.all([registry.metrics(), inspectNode().catch((): NodeInspection => ({}))]);
+    const { settings, regions, now } = context;
+    const meters = metrics.read(node.clients);
+    const sources = { node, meters, regions: regions.views(), version: settings.version, now: now() };
+    const lines = Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
+    return `${process}\n${lines.join("\n")}\n`;
+  };
+  return {
+    contentType: registry.contentType,
+    // Concurrent scrapes share one result.
+    scrape: () => {
+      scraping ??= scrape().finally(() => {
+        scraping = null;
+      });
+      return scraping;
+    },
+  };
+}
+
+/** If the other threads do not respond in time, a sample is left out, and the next one contains its requests. */
+function startSampling({ context, metrics, inspectNode }: MonitoringOptions, activity: Activity): NodeJS.Timeout {
+  const add = (clients?: Inspection): void => activity.addSample(metrics.read(clients), context.wallNow());
+  let isAsking = false;
+  const sample = async (): Promise<void> => {
+    if (context.settings.ioThreads === 1) return add();
+    if (isAsking) return;
+    isAsking = true;
+    const node = await inspectNode().catch(() => null);
+    isAsking = false;
+    if (node !== null) add(node.clients);
+  };
+  return setInterval(sample, intervalMs).unref();
+}

@@ -1,0 +1,165 @@
+// All metrics of a node. `/metrics` is written from this table, and a test compares it with docs/METRICS.md.
+
+import type { RegionView } from "../../../actors/messages.ts";
+import type { Reading } from "../metrics.ts";
+import { by, counter, derived, gauge, histogram, long, type Metric, type Source, short } from "./metric.ts";
+
+const isRequest = ({ isStream }: Reading): boolean => !isStream;
+const isStream = ({ isStream }: Reading): boolean => isStream;
+
+const callEnds = (isShown: (meter: Reading) => boolean, labels: readonly string[]): Source => ({
+  labels: ["method", "interface", ...labels],
+  read: ({ meters }) =>
+    meters
+      .filter(isShown)
+      .flatMap(({ labels, ends }) =>
+        ends.map(({ code, status, count }) => [[labels.method, labels.interface, code, status], count] as const),
+      ),
+});
+
+const callDurations = (isShown: (meter: Reading) => boolean): Source => ({
+  labels: ["method", "interface"],
+  read: ({ meters }) =>
+    meters.filter(isShown).map(({ labels, durations }) => [[labels.method, labels.interface], durations]),
+});
+
+const byRegion = (read: (view: RegionView) => number | null): Source => ({
+  labels: ["region"],
+  read: ({ regions }) => regions.map((view) => [[view.region], read(view)]),
+});
+
+const refusals = by("reason", {
+  "no-leader": "gateway.refusedNoLeader",
+  "no-quorum": "gateway.refusedNoQuorum",
+  "unknown-outcome": "gateway.refusedUnknownOutcome",
+  overloaded: "gateway.refusedOverloaded",
+  "waiting-full": "gateway.refusedWaitingFull",
+  "disk-full": "gateway.refusedDiskFull",
+  "log-full": "gateway.refusedLogFull",
+  "lock-table-full": "gateway.refusedLockTableFull",
+  "not-upgraded": "gateway.refusedNotUpgraded",
+  stopping: "gateway.refusedStopping",
+});
+
+const waits = by("outcome", {
+  granted: "lock.waitsGranted",
+  "timed-out": "lock.waitsTimedOut",
+  cancelled: "lock.waitsCancelled",
+  "lease-ended": "lock.waitsLeaseEnded",
+});
+
+const holds = by("ending", {
+  released: "lock.holdsReleased",
+  expired: "lock.holdsExpired",
+  revoked: "lock.holdsRevoked",
+  forced: "lock.holdsForced",
+});
+
+const longestWait = derived("lock.waitingSince", (since, { now }) =>
+  typeof since === "number" ? Math.max(0, Math.round(now - since)) / 1e3 : 0,
+);
+const isLeader = derived("raft.role", (role) => (role === "leader" ? 1 : 0));
+const stalled = derived("lease.stalledMs", (ms) => Number(ms) / 1e3);
+const reachable = byRegion(({ isReachable }) => (isReachable ? 1 : 0));
+const roundTrips = byRegion(({ roundTrip }) => (roundTrip === null ? null : roundTrip / 1e3));
+const version: Source = { labels: ["version"], read: ({ version }) => [[[version], 1]] };
+const certificates = by("for", { clients: "clients.tlsExpiresSeconds", nodes: "peers.tlsExpiresSeconds" });
+
+/** By the sections of docs/METRICS.md. */
+export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
+  Requests: [
+    counter("requests_total", callEnds(isRequest, ["code", "status"]), "Requests that have ended, also in sessions."),
+    histogram("request_seconds", callDurations(isRequest), short, "Latency of requests, without waiting for locks."),
+    counter("streams_total", callEnds(isStream, ["code"]), "Sessions, watches and backups that have ended."),
+    histogram("stream_seconds", callDurations(isStream), long, "Lifetime of sessions, watches and backups."),
+    counter("gateway_refused_total", refusals, "Requests that were rejected, or got no response from a leader."),
+    counter("gateway_responses_total", "gateway.requestsAnswered", "Outcomes sent to clients and to other nodes."),
+    gauge("gateway_inflight", "gateway.inflight", "Requests in progress that do not wait for a lock."),
+    gauge("gateway_inflight_bytes", "gateway.inflightBytes", "Size of the requests in progress."),
+    gauge("gateway_waiting", "gateway.waiting", "Requests that may wait for a lock through this node."),
+    gauge("gateway_waiting_bytes", "gateway.waitingBytes", "Size of the requests that may wait."),
+  ],
+  Locks: [
+    histogram("lock_wait_seconds", waits, long, "Time that requests have spent in queues. Counted by the leader."),
+    histogram("lock_hold_seconds", holds, long, "Time from a grant to its end. Counted by the leader."),
+    counter("lock_leases_expired_total", "lock.leasesExpired", "Leases that have expired. Counted by the leader."),
+    counter("lock_deadlocks_total", "lock.deadlocksRejected", "Requests rejected as deadlocks. Counted by the leader."),
+    gauge("lock_locks", "lock.locks", "Locks that are held."),
+    gauge("lock_leases", "lock.leases", "Live leases."),
+    gauge("lock_waiters", "lock.waiters", "Requests that wait in queues."),
+    gauge("lock_queues", "lock.queues", "Locks for which requests wait."),
+    gauge("lock_queue_length_max", "lock.queueLengthMax", "Requests in the longest queue."),
+    gauge("lock_longest_wait_seconds", longestWait, "How long the oldest request in any queue has waited so far."),
+    gauge("lock_delays", "lock.delays", "Ended grants whose lock-delay or minimum hold still lasts."),
+    gauge("lock_fencing_token", "lock.fencingToken", "The last fencing token."),
+    gauge("lock_lease_id", "lock.leaseId", "The id of the last lease that a client has opened."),
+    gauge("lock_bytes", "lock.bytes", "Estimated memory of the lock table."),
+    gauge("lock_bytes_max", "lock.bytesMax", "LOCK_TABLE_BYTES_MAX."),
+    gauge("lock_history_bytes", "lock.bytesOfPast", "Estimated memory of recent outcomes and ended grants."),
+    gauge("lock_outcomes", "lock.outcomes", "Outcomes that are kept to deduplicate retries."),
+    gauge("lock_ended_grants", "lock.endedGrants", "Ended grants that are kept for late releases and retries."),
+    gauge("lock_watches", "lock.watches", "Watches that this node serves, including one for each session."),
+  ],
+  "Lease timers": [
+    gauge("lease_alarms", "lease.alarms", "Timed waits, lock-delays, minimum holds and grace periods."),
+    gauge("lease_renewals_pending", "lease.renewalsUnanswered", "Renewals that wait for their confirmation."),
+    gauge("lease_stalled_seconds", stalled, "On the leader: by how much pauses of the process have extended leases."),
+    counter("lease_expiries_proposed_total", "lease.expiriesProposed", "Expiries that this node has proposed."),
+    counter("lease_alarms_proposed_total", "lease.alarmsProposed", "Ends of alarms that this node has proposed."),
+  ],
+  Replication: [
+    gauge("raft_is_leader", isLeader, "1 if this node is the leader, otherwise 0."),
+    gauge("raft_has_leader", "clients.hasLeader", "1 if this node can reach a leader, otherwise 0."),
+    counter("raft_leader_changes_total", "clients.leaderChanges", "Leaders that this node has seen after its first."),
+    gauge("raft_term", "raft.term", "The current term, which grows with every election."),
+    gauge("raft_voters", "raft.voters", "Voters that this node knows, including itself."),
+    gauge("raft_transferring", "raft.transferring", "1 while this node transfers its leadership, otherwise 0."),
+    gauge("raft_behind_max", "raft.behindMax", "On the leader: log entries that the slowest follower lacks."),
+    gauge("raft_last_index", "raft.lastIndex", "The last entry of the log."),
+    gauge("raft_durable_index", "raft.durableIndex", "The last entry that is flushed to disk."),
+    gauge("raft_commit_index", "raft.commitIndex", "The last entry that is known to be committed."),
+    gauge("lock_applied_index", "lock.appliedIndex", "The last entry that is applied to the lock table."),
+    histogram("lock_apply_seconds", "lock.applyDurations", short, "Time to apply a batch of log entries."),
+    gauge("raft_log_entries", "raft.logEntries", "Log entries in memory."),
+    gauge("raft_log_bytes", "raft.logBytes", "Estimated memory of the log."),
+    gauge("raft_log_bytes_max", "raft.logBytesMax", "The limit for the memory of the log."),
+  ],
+  Disk: [
+    histogram("storage_flush_seconds", "storage.flushDurations", short, "Time to write and flush a batch of the log."),
+    counter("storage_entries_appended_total", "storage.entriesAppended", "Log entries that were written."),
+    gauge("storage_used_bytes", "storage.usedBytes", "Size of the log and the snapshots on disk."),
+    gauge("storage_used_ratio", "storage.usedShare", "Used share of the disk, or of STORAGE_MAP_BYTES if higher."),
+    gauge("storage_space_low", "storage.spaceLow", "1 while disk space is low, otherwise 0."),
+    gauge("storage_snapshot_index", "storage.snapshotIndex", "The last entry in the newest snapshot."),
+    counter("storage_snapshot_commits_total", "storage.snapshotCommits", "Commits to the database of snapshots."),
+    gauge("lock_snapshot_in_progress", "lock.snapshotUnderWay", "1 while a snapshot is taken, otherwise 0."),
+  ],
+  "Other nodes and regions": [
+    gauge("peers_links_up", "peers.linksUp", "Nodes to which this node has a connection."),
+    gauge("peers_streams_open", "peers.streamsOpen", "Connections from other nodes."),
+    counter("peers_streams_refused_total", "peers.streamsRefused", "Connections from other nodes that were rejected."),
+    counter("peers_messages_dropped_total", "peers.messagesDropped", "Messages that could not be sent to members."),
+    gauge("peers_pending_bytes", "peers.pendingBytes", "Bytes that wait to be sent to other nodes."),
+    gauge("region_regions", "region.regions", "Regions that have voters."),
+    gauge("region_has_quorum", "region.hasQuorum", "0 while this node reaches too few regions, otherwise 1."),
+    gauge("region_reachable", reachable, "1 if this node reaches a majority of the nodes of another region."),
+    gauge("region_round_trip_seconds", roundTrips, "The last round trip to the nearest node of another region."),
+  ],
+  "The node and its clients": [
+    gauge("info", version, "Always 1. The label has the version of the node."),
+    gauge("clients_ready", "clients.ready", "1 if /readyz succeeds, otherwise 0."),
+    gauge("tls_expires_seconds", certificates, "With TLS: how long the certificates for clients and nodes are valid."),
+    gauge("clients_grpc_port", "clients.grpcPort", "The port for gRPC."),
+    gauge("clients_grpc_connections", "clients.grpcConnections", "Open gRPC connections."),
+    gauge("clients_http_connections", "clients.httpConnections", "Open HTTP connections."),
+    gauge("clients_calls", "clients.callsUnderWay", "Open requests and watches."),
+    gauge("clients_streams", "clients.streams", "Open streams, and single calls that may wait for a lock."),
+    gauge("clients_watches", "clients.watches", "Watches that clients have opened."),
+    gauge("clients_reads_running", "clients.readsRunning", "Lists and other reads that are in progress."),
+    gauge("clients_reads_waiting", "clients.readsWaiting", "Reads that wait for their turn."),
+    gauge("clients_unsent_bytes", "clients.unsentBytes", "Bytes of responses that clients have not read."),
+    counter("clients_slow_consumers_total", "clients.slowConsumers", "Responses aborted because they were not read."),
+    gauge("clients_unfinished_bytes", "clients.unfinishedBytes", "Bytes of requests that have partly arrived."),
+    counter("clients_slow_senders_total", "clients.unfinishedRequestsAborted", "Requests aborted while they arrived."),
+  ],
+};
