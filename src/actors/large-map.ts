@@ -58,7 +58,7 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
 
   get(key: Key): Value | undefined {
     const place = this.#find(key);
-    return place === nowhere ? undefined : this.#valueAt(place);
+    return place === nowhere ? undefined : this.valueAt(place);
   }
 
   /** The values of a few keys. In a large map this takes less time than one look-up after the other. */
@@ -68,7 +68,7 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
     for (const hash of hashes) prefetched[0] = this.#index.prefetch(hash);
     return keys.map((key, at) => {
       const place = this.#index.find(key, hashes[at] as number, this);
-      return place === nowhere ? undefined : this.#valueAt(place);
+      return place === nowhere ? undefined : this.valueAt(place);
     });
   }
 
@@ -93,7 +93,7 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
     const last = --this.#indexed;
     if (place < last) {
       this.#index.move(this.#hashAt(last), last, place);
-      this.#write(place, this.keyAt(last), this.#valueAt(last), this.#hashAt(last));
+      this.#write(place, this.keyAt(last), this.valueAt(last), this.#hashAt(last));
     }
     this.#dropLast();
     return true;
@@ -111,19 +111,19 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
   }
 
   values(): Value[] {
-    return this.#every((place) => this.#valueAt(place));
+    return this.#every((place) => this.valueAt(place));
   }
 
   [Symbol.iterator](): IterableIterator<[Key, Value]> {
-    return this.#every((place): [Key, Value] => [this.keyAt(place), this.#valueAt(place)]).values();
+    return this.#every((place): [Key, Value] => [this.keyAt(place), this.valueAt(place)]).values();
   }
 
-  /** For `HashIndex`. */
+  /** The entries have the places from 0 to `size` − 1. An entry only ever moves to a lower place. */
   keyAt(place: number): Key {
     return this.#pageOf(place)[entryLength * (place & pageMask)] as Key;
   }
 
-  #valueAt(place: number): Value {
+  valueAt(place: number): Value {
     return this.#pageOf(place)[entryLength * (place & pageMask) + 1] as Value;
   }
 
@@ -153,10 +153,10 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
       const hash = this.#hashAt(from);
       const place = this.#index.find(key, hash, this);
       if (place !== nowhere) {
-        this.#write(place, key, this.#merge(this.#valueAt(place), this.#valueAt(from)), hash);
+        this.#write(place, key, this.#merge(this.valueAt(place), this.valueAt(from)), hash);
         continue;
       }
-      if (this.#indexed < from) this.#write(this.#indexed, key, this.#valueAt(from), hash);
+      if (this.#indexed < from) this.#write(this.#indexed, key, this.valueAt(from), hash);
       this.#index.add(hash, this.#indexed++);
     }
     while (this.#size > this.#indexed) this.#dropLast();

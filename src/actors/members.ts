@@ -87,6 +87,13 @@ export interface MemberView extends Member {
   readonly version: string | null;
 }
 
+/** The connection from this node to another voter. */
+export interface LinkView extends Pick<Member, "node" | "region"> {
+  readonly isUp: boolean;
+  /** The last round trip. Null before the first. */
+  readonly roundTrip: Millis | null;
+}
+
 /** How this node sees another region. */
 export interface RegionView {
   readonly region: RegionId;

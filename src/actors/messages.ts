@@ -2,11 +2,12 @@
 // raft → lock → lease → gateway → client. `Channels` at the end lists which actor may send which messages to which
 // other actor. Messages are plain data, so they can be copied between threads and read in a trace.
 
-import type { Introduction, MemberChange, Membership, RegionView } from "./members.ts";
+import type { Introduction, MemberChange, Membership } from "./members.ts";
 import type {
   ClusterStatus,
   Counts,
   Limit,
+  LocalQuery,
   LockEvent,
   Operation,
   Result,
@@ -15,8 +16,9 @@ import type {
 } from "./operations.ts";
 import type { LocalQuotas, Principal } from "./principals.ts";
 import type { LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts";
+import type * as region from "./region-messages.ts";
 import type { AlarmId, Command, Entry, HardState, RaftMessage, SnapshotChunk, StateDigest } from "./replication.ts";
-import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
+import type { LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
 
 export type { RegionView } from "./members.ts";
 export type {
@@ -86,8 +88,10 @@ export type ClientsToGateway =
   /** The client has disconnected or given up. The call gets no response. */
   | { readonly type: "cancelled"; readonly call: CallId };
 
+export type Responded = { readonly type: "responded"; readonly call: CallId; readonly result: Result };
+
 export type GatewayToClients =
-  | { readonly type: "responded"; readonly call: CallId; readonly result: Result }
+  | Responded
   /** The request waits in the queues of its locks. `responded` follows when the wait ends. */
   | { readonly type: "waiting"; readonly call: CallId; readonly result: Extract<Result, { type: "queued" }> }
   | { readonly type: "counted"; readonly call: CallId; readonly counts: Counts }
@@ -155,6 +159,7 @@ export interface Renewal {
 
 type GatewayToLock =
   | { readonly type: "count"; readonly call: CallId }
+  | { readonly type: "query"; readonly call: CallId; readonly query: LocalQuery }
   | { readonly type: "watch"; readonly call: CallId; readonly options: WatchOptions }
   | BackUp
   | ContinueWatch
@@ -373,6 +378,8 @@ export type LockToRaft =
 type LockToGateway =
   | { readonly type: "results"; readonly applied: LogIndex; readonly results: readonly RequestResult[] }
   | { readonly type: "counted"; readonly call: CallId; readonly counts: Counts }
+  /** The outcome of a `query`. */
+  | Responded
   | Watched
   | BackedUp;
 
@@ -412,34 +419,7 @@ export type RaftToLease = Leadership;
 
 // Region ↔ region of another node, through `peers`. Region → raft, gateway, clients.
 
-export type RegionMessage =
-  /** `sentAt` is a moment of the sender's clock. The `pong` returns it. */
-  { readonly type: "ping"; readonly sentAt: Instant } | { readonly type: "pong"; readonly sentAt: Instant };
-
-export type RegionToPeers = {
-  readonly type: "sendRegionMessage";
-  readonly to: NodeId;
-  readonly message: RegionMessage;
-};
-
-type PeersToRegion =
-  | { readonly type: "received"; readonly from: NodeId; readonly message: RegionMessage }
-  /** A connection to another node was established or lost. */
-  | { readonly type: "link"; readonly node: NodeId; readonly isUp: boolean };
-
-/** Makes the leader transfer its leadership to one of these nodes, which are in the preferred regions. */
-type RegionToRaft = { readonly type: "transfer"; readonly to: readonly NodeId[] };
-
-/**
- * Whether this node can reach a quorum, and the number of regions. Sent at every change. Always true with one region.
- */
-type RegionToGateway = { readonly type: "quorum"; readonly isReachable: boolean; readonly regions: number };
-
-/**
- * How this node sees the other regions, and the number of all voters. Sent when the members change. With several
- * regions also whenever a connection is established or lost, and about twice a second.
- */
-type RegionToClients = { readonly type: "regions"; readonly regions: readonly RegionView[]; readonly voters: number };
+export type { RegionMessage, RegionToPeers } from "./region-messages.ts";
 
 // Snapshots: lock ↔ storage.
 
@@ -457,7 +437,7 @@ export type StorageToLock =
 /** Sender → receiver → messages. Sending any other message does not compile. */
 export interface Channels {
   supervisor: { raft: TransferLeadership; gateway: Drain };
-  clients: { gateway: ClientsToGateway };
+  clients: { gateway: ClientsToGateway; region: region.ListLinks };
   gateway: {
     clients: GatewayToClients;
     raft: GatewayToRaft;
@@ -474,7 +454,7 @@ export interface Channels {
     region: Leadership | Voters;
   };
   storage: { raft: StorageToRaft; peers: Envelope; lock: StorageToLock; gateway: LimitChanged };
-  peers: { raft: PeersToRaft; gateway: PeersToGateway; region: PeersToRegion };
+  peers: { raft: PeersToRaft; gateway: PeersToGateway; region: region.PeersToRegion };
   lock: {
     raft: LockToRaft;
     lease: LockToLease;
@@ -483,10 +463,10 @@ export interface Channels {
   };
   lease: { raft: LeaseToRaft; gateway: Results };
   region: {
-    raft: RegionToRaft;
-    gateway: RegionToGateway;
-    peers: RegionToPeers;
-    clients: RegionToClients;
+    raft: region.RegionToRaft;
+    gateway: region.RegionToGateway;
+    peers: region.RegionToPeers;
+    clients: region.RegionToClients | region.Links;
   };
 }
 
@@ -503,7 +483,7 @@ export interface Timers {
   raft: "election" | "heartbeat" | "append" | "confirm" | "transfer" | "snapshot";
   storage: never;
   peers: never;
-  lock: "apply";
+  lock: "apply" | "scan";
   lease: "tick";
   region: "tick";
 }

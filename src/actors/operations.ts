@@ -1,11 +1,14 @@
 // The operations that clients can request, and their outcomes. All interfaces and all actors use these types.
 
 import type { MemberChange, MemberProblem, MemberView } from "./members.ts";
+import type { LocalQuery, QueueView, Visible } from "./overview.ts";
 import type { Principal } from "./principals.ts";
-import type { FencingToken, Instant, LeaseId, LogIndex, Millis, NodeId, RequestId, Term, WallTime } from "./scalars.ts";
+import type { FencingToken, Instant, LeaseId, LogIndex, Millis, RequestId, WallTime } from "./scalars.ts";
+
+export type { ClusterStatus, Counts, LocalQuery, QueuesQuery, QueueView } from "./overview.ts";
 
 /** A valid request with its limits applied, independent of the interface that the client used. */
-export type Operation = Write | Renew | Read | MemberOperation;
+export type Operation = Write | Renew | Read | LocalQuery | MemberOperation;
 
 /** Lists or changes the members of the cluster. The leader's raft actor executes it. */
 export type MemberOperation = { readonly type: "listMembers" } | MemberChange;
@@ -179,12 +182,6 @@ export type ViewQuery =
     }
   /** The wait-for graph. */
   | { readonly type: "waits"; readonly visible?: Visible; readonly limit: number };
-
-/**
- * Prefixes of the locks that the client may see, in order. None begins with another one, and all begin with the prefix
- * of the query, if it has one. Absent: all locks.
- */
-type Visible = readonly string[];
 
 /** A holder of a lock. */
 export interface Holder {
@@ -368,6 +365,15 @@ export type Outcome =
   | { readonly type: "waiterList"; readonly waiters: readonly WaiterView[]; readonly total: number }
   | { readonly type: "leaseList"; readonly leases: readonly LeaseView[]; readonly next: LeaseId | null }
   | { readonly type: "waitGraph"; readonly waits: readonly WaitEdge[]; readonly isWhole: boolean }
+  /** `total` is the number of queues that match. `isWhole`: whether all queues were examined. */
+  | {
+      readonly type: "queueList";
+      readonly queues: readonly QueueView[];
+      readonly total: number;
+      readonly isWhole: boolean;
+    }
+  /** Newest first. */
+  | { readonly type: "deadlockList"; readonly events: readonly LockEvent[] }
   /** The members after the requested change. */
   | { readonly type: "memberList"; readonly members: readonly MemberView[] }
   /** The change of the members was rejected, and nothing was done. */
@@ -401,6 +407,8 @@ export interface LockEvent {
   readonly queue: number;
   /** `forced`, `yieldAsked`: the principal that has requested it, if it is known. */
   readonly by?: string;
+  /** `deadlock`: the cycle, as in the outcome of the request. */
+  readonly cycle?: readonly WaitEdge[];
 }
 
 export type EventKind =
@@ -418,7 +426,9 @@ export type EventKind =
   /** Left the queue without a grant. */
   | "unqueued"
   | "proclaimed"
-  | "yieldAsked";
+  | "yieldAsked"
+  /** A request for the lock was rejected, because it would have caused a deadlock. Nothing has changed. */
+  | "deadlock";
 
 /** What a watch covers, and where it starts. */
 export interface WatchOptions {
@@ -431,6 +441,10 @@ export interface WatchOptions {
   readonly visible?: Visible;
   /** The watch starts after this revision. Null: it starts now, with the locks that are held. */
   readonly after: LogIndex | null;
+  /** Without `after`, the watch starts with this many of the latest events instead of the locks that are held. */
+  readonly recent?: number;
+  /** Whether it receives `deadlock` events. Older clients do not know them. */
+  readonly hasDeadlocks?: boolean;
 }
 
 /** Why a request was rejected, or why its outcome is unknown. */
@@ -464,22 +478,3 @@ export type Limit =
   | "lock-table-full";
 
 export type Result = Outcome | { readonly type: "refused"; readonly refusal: Refusal };
-
-/** How this node sees its group, for status calls and readiness. */
-export interface ClusterStatus {
-  readonly role: "leader" | "follower" | "candidate";
-  readonly term: Term;
-  /** The leader if one is known; this node itself included. */
-  readonly leader: NodeId | null;
-  /** The client address of the leader as "host:port", if known. */
-  readonly leaderAddress: string | null;
-  /** Whether requests can reach the leader: it is this node, or there is a connection to it. */
-  readonly leaderReachable: boolean;
-}
-
-/** The size of a node's lock table. */
-export interface Counts {
-  readonly leases: number;
-  readonly locks: number;
-  readonly fencingCounter: FencingToken;
-}

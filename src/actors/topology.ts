@@ -6,7 +6,7 @@ import type { ActorName, Channels } from "./messages.ts";
 /** Sender → receivers. */
 export const topology = {
   supervisor: ["raft", "gateway"],
-  clients: ["gateway"],
+  clients: ["gateway", "region"],
   gateway: ["clients", "raft", "lease", "lock", "peers"],
   raft: ["storage", "peers", "lock", "lease", "gateway", "region"],
   storage: ["raft", "peers", "lock", "gateway"],

@@ -29,6 +29,7 @@ export const eventKinds: Words<EventKind> = [
   "unqueued",
   "proclaimed",
   "yield-asked",
+  "deadlock",
 ];
 
 export const demandToWire = ({ lock, mode, permits, limit }: Demand): wire.Demand => ({

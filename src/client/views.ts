@@ -146,6 +146,8 @@ export type EventKind =
   | "unqueued"
   | "proclaimed"
   | "yield-asked"
+  /** A request was rejected because of a deadlock. `watch` does not request these events. */
+  | "deadlock"
   | "unknown";
 
 /** An event of a watch. */

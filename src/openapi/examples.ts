@@ -28,6 +28,18 @@ const wait = {
   blocker: { lease_id: 7, context: "", owner: "billing-1" },
   blocker_holds: true,
 };
+const waiter = {
+  request: "q7mZ0d0pVb3xkYQhY4mC1w2e",
+  owner: "billing-2",
+  lease_id: 8,
+  context: "",
+  demands: [{ lock: "invoices/2026", mode: "exclusive", permits: 0, limit: 0 }],
+  priority: 0,
+  metadata: "",
+  asked_at_ms: 1_767_225_600_500,
+  position: 1,
+  estimate_ms: 1_600,
+};
 const leader = {
   node_id: "node-1",
   region_id: "default",
@@ -114,20 +126,7 @@ export const examples: Readonly<Record<string, Examples>> = {
   "GET /v1/locks/{name}/waiters": {
     parameters: { name },
     response: {
-      waiters: [
-        {
-          request: "q7mZ0d0pVb3xkYQhY4mC1w2e",
-          owner: "billing-2",
-          lease_id: 8,
-          context: "",
-          demands: [{ lock: "invoices/2026", mode: "exclusive", permits: 0, limit: 0 }],
-          priority: 0,
-          metadata: "",
-          asked_at_ms: 1_767_225_600_500,
-          position: 1,
-          estimate_ms: 1_600,
-        },
-      ],
+      waiters: [waiter],
       next_page_token: "",
       total: 1,
     },
@@ -168,6 +167,49 @@ export const examples: Readonly<Record<string, Examples>> = {
     response: { tokens: [42] },
   },
   "GET /v1/waits": { parameters: { limit: 100 }, response: { waits: [wait], complete: true } },
+  "GET /v1/queues": {
+    parameters: { prefix: "invoices/", order: "waiting_time" },
+    response: {
+      queues: [
+        {
+          lock: name,
+          length: 2,
+          asked_at_ms: 1_767_225_600_500,
+          waited_ms: 1_100,
+          holders: 1,
+          owner: "billing-1",
+          ...held,
+          granted_at_ms: 1_767_225_600_000,
+        },
+      ],
+      total: 1,
+      complete: true,
+    },
+  },
+  "GET /v1/leases/{lease_id}/waiters": {
+    parameters: { lease_id: 8 },
+    response: { waiters: [waiter], next_page_token: "", total: 1 },
+  },
+  "GET /v1/deadlocks": {
+    response: {
+      events: [
+        {
+          revision: 1_235,
+          kind: "deadlock",
+          lock: "printers",
+          owner: "billing-1",
+          lease_id: 7,
+          token: 0,
+          text: "",
+          span_ms: 0,
+          queue_length: 0,
+          principal: "",
+          at_ms: 1_767_225_601_000,
+          deadlock: { cycle: [{ ...wait, waiter: wait.blocker, lock: "printers", blocker: wait.waiter }, wait] },
+        },
+      ],
+    },
+  },
   "POST /v1/elections/{name}:campaign": {
     parameters: { name: "scheduler" },
     body: { owner: "billing-1", lease_id: 7, value: "10.0.0.1:8080", wait_ms: 30_000, request_id: "campaign-1" },
@@ -183,6 +225,23 @@ export const examples: Readonly<Record<string, Examples>> = {
     response: { leader: { owner: "billing-1", lease_id: 7, token: 42, value: "10.0.0.1:8080" }, revision: 1_234 },
   },
   "POST /v1/elections/{name}:resign": { parameters: { name: "scheduler" }, body: held, response: {} },
+  "GET /v1/cluster": {
+    response: {
+      node: {
+        node_id: "node-1",
+        region_id: "default",
+        version: "0.1.0",
+        uptime_ms: 81_000,
+        term: 3,
+        data_bytes: 1_048_576,
+        disk_used_percent: 41,
+        disk_low: false,
+      },
+      leader: "node-1",
+      members: [leader, { ...learner, role: "follower" }],
+      links: [{ node_id: "node-2", region_id: "default", connected: true, round_trip_ms: 0.4 }],
+    },
+  },
   "GET /v1/members": { response: { members: [leader, learner] } },
   "POST /v1/members": {
     body: { node_id: "node-2", address: "10.0.0.2:9091" },

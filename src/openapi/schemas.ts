@@ -156,7 +156,10 @@ function enumSchema(type: DescEnum): JsonSchema {
 /** A comment with the values of enums as JSON has them, and without a reference to another comment. */
 const inJsonTerms = (comment: string): string =>
   comment
-    .replace(/\b(?:MODE|ENDING|EVENT_KIND|WAIT_END)_([A-Z_]+)\b/g, (_name, word: string) => `\`${word.toLowerCase()}\``)
+    .replace(
+      /\b(?:MODE|ENDING|EVENT_KIND|WAIT_END|QUEUE_ORDER)_([A-Z_]+)\b/g,
+      (_name, word: string) => `\`${word.toLowerCase()}\``,
+    )
     .replace(
       /^See LockService\./,
       "Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once.",

@@ -94,6 +94,16 @@ test("waiting requests and the wait graph show only visible locks", async ({ bil
   };
   assert.equal(await locksFor(billing), [[["shared/x2"]], ["shared/x2"]]);
   assert.equal(await locksFor(operator), [[["orders/2", "shared/x2"]], ["orders/2", "shared/x2"]]);
+  const queuesFor = async ({ stub }: Client) => {
+    const { queues, total } = await call(stub, "listQueues", {});
+    const { waiters } = await call(stub, "listLeaseWaiters", { leaseId: lease });
+    return [queues.map(({ lock }) => lock), total, waiters.length];
+  };
+  for (const client of [operator, orders]) {
+    await until("the node has the queues", async () => (await call(client.stub, "listQueues", {})).total === 2);
+    assert.equal(await queuesFor(client), [["orders/2", "shared/x2"], 2, 1]);
+  }
+  assert.equal(await queuesFor(billing), [["shared/x2"], 1, 0]);
   await call(orders.stub, "revokeLease", { leaseId: lease });
   await ended;
 });
@@ -134,7 +144,7 @@ test("a watch has only the events of visible locks", async ({ billing, orders })
   }
 });
 
-test("the error of a deadlock names only visible locks and their holders", async ({ billing, orders }) => {
+test("the error and the event of a deadlock name only visible locks and their holders", async ({ billing, orders }) => {
   const first = await hold(orders, "common/a");
   const second = await hold(orders, "orders/5");
   const own = await hold(billing, "common/b");
@@ -150,6 +160,15 @@ test("the error of a deadlock names only visible locks and their holders", async
     ["common/a", "billing", "orders"],
     ["common/b", "orders", "billing"],
   ]);
+  const what = { $case: "lock", value: "common/a" } as const;
+  const stream = billing.stub.watch({ what, afterRevision: 0n, recent: 1, deadlocks: true });
+  const watched: Event[] = [];
+  stream.on("data", ({ events }: WatchResponse) => watched.push(...events));
+  stream.on("error", () => undefined);
+  await until("the watch has the deadlock", () => watched.at(-1)?.deadlock !== undefined);
+  stream.cancel();
+  const [listed] = (await call(billing.stub, "listDeadlocks", {})).events;
+  assert.equal([watched.at(-1)?.deadlock, listed?.deadlock], [{ cycle }, { cycle }]);
   for (const { lease } of [first, second]) await call(orders.stub, "revokeLease", { leaseId: lease });
   await Promise.all(waiting);
 });

@@ -1,7 +1,14 @@
 // Classifies operations for the gateway: which go through the log, which add state, and when two requests are the same.
 
 import { firstLevel, holdLevel } from "../members.ts";
-import { type AcquireAll, mayWait, type Operation, type ViewQuery, type Write } from "../operations.ts";
+import {
+  type AcquireAll,
+  type LocalQuery,
+  mayWait,
+  type Operation,
+  type ViewQuery,
+  type Write,
+} from "../operations.ts";
 
 export function isViewQuery(operation: Operation): operation is ViewQuery {
   switch (operation.type) {
@@ -16,6 +23,9 @@ export function isViewQuery(operation: Operation): operation is ViewQuery {
   }
 }
 
+export const isLocalQuery = (operation: Operation): operation is LocalQuery =>
+  operation.type === "queues" || operation.type === "leaseWaiters" || operation.type === "deadlocks";
+
 /** The level that the cluster needs for an operation. */
 export const levelOf = (operation: Operation): number =>
   operation.type === "acquireAll" && operation.demands.some(({ hold }) => hold !== undefined) ? holdLevel : firstLevel;
@@ -27,6 +37,7 @@ export const isWrite = (operation: Operation): operation is Write =>
   operation.type !== "check" &&
   operation.type !== "renewLease" &&
   !isViewQuery(operation) &&
+  !isLocalQuery(operation) &&
   !isMemberOperation(operation);
 
 /** Whether the operation adds state that needs memory and disk space. All other operations must work at every limit. */
@@ -108,6 +119,9 @@ export function isSameOperation(known: Operation, retry: Operation): boolean {
     case "waiters":
     case "leases":
     case "waits":
+    case "queues":
+    case "leaseWaiters":
+    case "deadlocks":
     case "listMembers":
     case "addMember":
     case "removeMember":

@@ -4,8 +4,7 @@
 // Invariants: every admitted call gets exactly one final response or is cancelled. The number and size of requests in
 // progress and of waiting requests are bounded. A request from another node is never forwarded.
 
-import { type Behaviour, both, type Inbox, send, setTimer } from "../actor.ts";
-import { nextDeadline } from "../deadlines.ts";
+import { type Behaviour, both, type Inbox, send } from "../actor.ts";
 import type {
   AttemptResult,
   CallId,
@@ -15,20 +14,12 @@ import type {
   RaftToGateway,
   RequestResult,
 } from "../messages.ts";
-import { after, between, type Instant, type LogIndex, type Millis, millis, type NodeId } from "../scalars.ts";
+import { after, type Instant, type LogIndex, type Millis, millis, type NodeId } from "../scalars.ts";
 import { reportStatus } from "./cluster-status.ts";
-import { isReleaseOrRenewal, isSameOperation, isWrite } from "./operation-kinds.ts";
+import { deadlineTimer, onDeadline } from "./deadline-timer.ts";
+import { isLocalQuery, isReleaseOrRenewal, isSameOperation, isWrite } from "./operation-kinds.ts";
 import { countRequest } from "./quotas.ts";
-import {
-  failOverdue,
-  messagesOf,
-  nothingOutgoing,
-  refuseCall,
-  refusePeer,
-  reply,
-  respond,
-  settles,
-} from "./responses.ts";
+import { messagesOf, nothingOutgoing, refuseCall, refusePeer, reply, respond, settles } from "./responses.ts";
 import { immediately, resendTimer } from "./retries.ts";
 import { onLevel, proposeElapsed, rerouteAll, resend, resume, route, routeAll } from "./routing.ts";
 import {
@@ -51,8 +42,6 @@ import {
 } from "./state.ts";
 import { cancelWatch, onBackUp, onContinueWatch, onWatch, onWatched } from "./watches.ts";
 
-/** The shortest interval between two checks of the deadlines. */
-const deadlineIntervalMs: Millis = millis(10);
 /** How long a request waits for the level that it needs, if a leader is known. Shorter than timeouts of clients. */
 const levelWaitMs: Millis = millis(3_000);
 
@@ -79,7 +68,8 @@ function receive(state: GatewayState, message: Inbox<"gateway">, now: Instant): 
     case "results":
       return onResults(state, message, now);
     case "counted":
-      return [send("clients", { type: "counted", call: message.call, counts: message.counts })];
+    case "responded":
+      return [send("clients", message)];
     case "forwarded":
       return onForwarded(state, message.from, message.requests, now);
     case "replied":
@@ -122,6 +112,7 @@ function onRequest(
   // A client that sends too many requests must not lose its leases, or keep locks that others wait for.
   const overQuota = isReleaseOrRenewal(operation) ? null : countRequest(state.activities, request.quotas, now);
   if (overQuota !== null) return [send("clients", { type: "responded", call, result: overQuota })];
+  if (isLocalQuery(operation)) return [send("lock", { type: "query", call, query: operation })];
   const caller = { from: { call }, deadline: after(now, request.budget) };
 
   // Reads and renewals are never deduplicated, because the response to an earlier one would be older than this call. A
@@ -306,23 +297,6 @@ function onLink(
   const effects = reportStatus(state);
   if (clientAddress === null || node !== state.clusterStatus.leader) return effects;
   return [...effects, ...routeAll(state, now)];
-}
-
-function onDeadline(state: GatewayState, now: Instant): GatewayEffect[] {
-  state.deadlineAt = null;
-  const effects = failOverdue(state, now);
-  return [...effects, ...deadlineTimer(state, now)];
-}
-
-/** Sets the timer for all deadlines, unless it already expires early enough. */
-function deadlineTimer(state: GatewayState, now: Instant): GatewayEffect[] {
-  const next = nextDeadline(state.deadlines);
-  if (next === null) return [];
-  const span = millis(Math.max(between(now, next), deadlineIntervalMs));
-  const at = after(now, span);
-  if (state.deadlineAt !== null && state.deadlineAt <= at) return [];
-  state.deadlineAt = at;
-  return [setTimer("deadline", span)];
 }
 
 /** Admission control, deadlines, forwarding and retries. */

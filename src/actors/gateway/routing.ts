@@ -113,6 +113,11 @@ function submit(state: GatewayState, requests: readonly Pending[], now: Instant)
       case "waits":
         queries.push({ type: "view", requestId, view: operation });
         break;
+      case "queues":
+      case "leaseWaiters":
+      case "deadlocks":
+        // No node forwards these, and this one passes them to its lock table without admitting them.
+        break;
       case "listMembers":
         outgoing.effects.push(send("raft", { type: "memberRequest", requestId, change: null }));
         break;

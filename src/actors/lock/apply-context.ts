@@ -91,16 +91,19 @@ export const termsOf = ({ terms }: LockRecord): GrantTerms => terms ?? plainTerm
 export const changeTerms = (table: Table, record: LockRecord, changed: Partial<GrantTerms>): void =>
   replaceLock(table, record, { ...record, terms: { ...termsOf(record), ...changed } });
 
+type EventSubject = Pick<LockEvent, "lock" | "owner" | "lease"> &
+  Partial<Pick<LockEvent, "token" | "text" | "span" | "by">>;
+
 /** Adds an event for watchers. */
-export function addEvent(
-  context: ApplyContext,
-  kind: EventKind,
-  about: Pick<LockEvent, "lock" | "owner" | "lease"> & Partial<Pick<LockEvent, "token" | "text" | "span" | "by">>,
-): void {
+export function addEvent(context: ApplyContext, kind: EventKind, about: EventSubject): void {
+  context.events.push(newEvent(context, kind, about));
+}
+
+export function newEvent(context: ApplyContext, kind: EventKind, about: EventSubject): LockEvent {
   const { lock, owner, lease, token = fencingToken(0), text = "", span = millis(0), by } = about;
   const queue = queueLength(context.table, lock);
   const event = { revision: context.index, at: context.at, kind, lock, owner, lease, token, text, span, queue };
-  context.events.push(by === undefined ? event : { ...event, by });
+  return by === undefined ? event : { ...event, by };
 }
 
 /** Adds a lease, and tells the lease actor about it. */

@@ -4,7 +4,7 @@
 import { holdAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../alarms.ts";
 import { invariant } from "../invariant.ts";
 import type { AlarmId, LeaseChange, LeaseRecord, LockRecord, WaiterRecord } from "../messages.ts";
-import type { AcquireAll, Blocker, Outcome, Write } from "../operations.ts";
+import type { AcquireAll, Blocker, Outcome, WaitEdge, Write } from "../operations.ts";
 import { isWithin, mayUse, type Principal } from "../principals.ts";
 import {
   type FencingToken,
@@ -22,6 +22,7 @@ import {
   endUnusedLease,
   finishGrant,
   finishWait,
+  newEvent,
   plainTerms,
   termsOf,
 } from "./apply-context.ts";
@@ -68,11 +69,11 @@ export function acquireAll(context: ApplyContext, request: WriteOf<"acquireAll">
   if (blocker === null) {
     // A request that is granted ahead of others blocks them. That is a deadlock if its own party waits for one of them.
     const cycle = overtakes(table, waiter) ? cycleWith(table, waiter) : null;
-    return cycle === null ? grant(context, waiter, clientLease) : { type: "deadlock", cycle };
+    return cycle === null ? grant(context, waiter, clientLease) : deadlock(context, waiter, cycle);
   }
   if (table.waiters.size >= waitersMax) return { type: "queueFull", limit: waitersMax };
   const cycle = cycleWith(table, waiter);
-  if (cycle !== null) return { type: "deadlock", cycle };
+  if (cycle !== null) return deadlock(context, waiter, cycle);
   return enqueue(context, waiter, blocker.lock);
 }
 
@@ -165,6 +166,14 @@ function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleO
   const cycle = cycleOf(table, waiter);
   removeWaiter(table, waiter);
   return cycle;
+}
+
+/** Rejects a request. Its event belongs to the first lock of the cycle that the request names. */
+function deadlock(context: ApplyContext, { demands, owner, lease }: WaiterRecord, cycle: readonly WaitEdge[]): Outcome {
+  const named = cycle.find((edge) => demands.some(({ lock }) => lock === edge.lock)) ?? demands[0];
+  invariant(named !== undefined, "a request names at least one lock");
+  context.events.push({ ...newEvent(context, "deadlock", { lock: named.lock, owner, lease }), cycle });
+  return { type: "deadlock", cycle };
 }
 
 /** Ends a grant, identified by its token, on all its locks. */

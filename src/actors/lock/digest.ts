@@ -241,6 +241,8 @@ function foldOutcome(hash: Digest, outcome: Outcome): void {
     case "waiterList":
     case "leaseList":
     case "waitGraph":
+    case "queueList":
+    case "deadlockList":
       invariant(false, `queries and interim results are not stored for deduplication: ${outcome.type}`);
   }
 }

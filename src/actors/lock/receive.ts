@@ -16,6 +16,7 @@ import { newApplyContext, openingOf } from "./apply-context.ts";
 import { abandonBackup, backUp, beginBackup, continueBackup, endBackup } from "./backup.ts";
 import { alarmsOf } from "./commands.ts";
 import { holder } from "./grants.ts";
+import { continueScan, keepDeadlocks, onQuery } from "./local-queries.ts";
 import { addSlice, capture, finishRestoration, nextSlice } from "./snapshot.ts";
 import { type Applying, type LockMessage, type LockState, startLock } from "./state.ts";
 import { inspectStatistics, markTimelines, restartTimelines } from "./statistics.ts";
@@ -48,7 +49,7 @@ function receive(state: LockState, message: Inbox<"lock">, now: Instant): Effect
 /** Messages that arrive while an entry is being applied wait until it is complete. */
 function dispatch(state: LockState, message: Inbox<"lock">, now: Instant): Effects {
   const slice = { now, stepsLeft: stepsMax };
-  if (message.type === "timeout") return resume(state, slice);
+  if (message.type === "timeout") return message.timer === "scan" ? continueScan(state) : resume(state, slice);
   if (isBusy(state)) {
     // A large entry can have more events than the buffer holds, so watchers may read while it is applied.
     if (message.type === "continueWatch" && needsOnlyEvents(state.watching, message.call)) {
@@ -89,6 +90,8 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
       return state.restoration === null ? onRead(state, message.queries) : [];
     case "count":
       return onCount(state, message.call);
+    case "query":
+      return onQuery(state, message.call, message.query);
     case "watch":
       return watch(state.watching, state.table, message.call, message.options);
     case "backUp":
@@ -152,6 +155,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   if (changes.length > 0) effects.push(send("lease", { type: "changed", changes }));
   effects.push(...respondAll(state, results), ...digests);
   if (events.length > 0) updatePaces(state.paces, events, slice.now);
+  keepDeadlocks(state, events);
   // Added one by one: a spread could exceed the maximum number of arguments.
   for (const result of notifyWatchers(state.watching, events, table)) effects.push(result);
   if (state.applying === null) effects.push(...beginBackup(state));

@@ -4,10 +4,12 @@ import type { Inbox } from "../actor.ts";
 import type { Config } from "../config.ts";
 import { emptyFifo, type Fifo } from "../fifo.ts";
 import type { Audience, Entry } from "../messages.ts";
+import type { LockEvent } from "../operations.ts";
 import { type Instant, type LogIndex, logIndex, type Millis } from "../scalars.ts";
 import type { Application } from "./apply.ts";
 import type { ApplyContext } from "./apply-context.ts";
 import type { Backup } from "./backup.ts";
+import type { QueueScan } from "./queue-scan.ts";
 import type { Capture, Restoration } from "./snapshot.ts";
 import { noStatistics, type Statistics } from "./statistics.ts";
 import { emptyTable, type Table } from "./table.ts";
@@ -44,6 +46,10 @@ export interface LockState {
   /** For locks with a queue: the time of the last grant, and the average time between two grants. Not replicated. */
   readonly paces: Map<string, Pacing>;
   readonly statistics: Statistics;
+  /** The last `deadlock` events, newest first. They stay when `watching` has dropped them. */
+  lastDeadlocks: readonly LockEvent[];
+  /** The queries for queues that need more than one turn of the event loop. The first one is in progress. */
+  readonly scans: Fifo<QueueScan>;
 }
 
 /** All messages except timeouts. */
@@ -84,5 +90,7 @@ export function startLock({ cluster, node }: Config): LockState {
     watching: noWatching(),
     paces: new Map(),
     statistics: noStatistics(),
+    lastDeadlocks: [],
+    scans: emptyFifo(),
   };
 }

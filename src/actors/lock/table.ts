@@ -39,7 +39,7 @@ export type GrantOfLock = Pick<LockRecord, "lock" | "token">;
 export type QueuePosition = Pick<WaiterRecord, "index" | "priority">;
 
 /** The requests that wait for one lock. */
-interface Queue {
+export interface Queue {
   readonly waiters: Sorted<WaiterRecord, QueuePosition>;
   /** The requests with another mode than shared. Only these block a shared request. */
   readonly barriers: Sorted<WaiterRecord, QueuePosition>;

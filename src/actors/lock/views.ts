@@ -2,6 +2,7 @@
 // wait-for graph. The lease actor fills in remaining times. The cost of a query is bounded: a list continues where the
 // previous page ended, and a page ends early if few records match.
 
+import type { WaiterRecord } from "../messages.ts";
 import type {
   DelayView,
   GrantView,
@@ -47,7 +48,7 @@ const charactersOfView = 100;
 const skippedMax = 10_000;
 
 /** An examined record: the cursor after it, and its view; null if it does not match. */
-type Examined<View, Cursor> = readonly [cursor: Cursor, view: View | null];
+export type Examined<View, Cursor> = readonly [cursor: Cursor, view: View | null];
 
 interface Page<View, Cursor> {
   readonly page: readonly View[];
@@ -56,7 +57,7 @@ interface Page<View, Cursor> {
 }
 
 /** Returns as many views as `limit` and the size of a message allow, and at least one if there is one. */
-function pageOf<View, Cursor>(
+export function pageOf<View, Cursor>(
   records: Iterable<Examined<View, Cursor>>,
   limit: number,
   charactersOf: (view: View) => number,
@@ -179,16 +180,18 @@ function* waiterViews(
   let position = after;
   for (const waiter of itemsFrom(queue.waiters, after)) {
     position += 1;
-    const { requestId, owner, lease, context, demands, priority, metadata, requestedAt } = waiter;
-    const estimate = span === null ? null : millis(span * position);
-    yield [
-      position,
-      { requestId, owner, lease, context, demands, priority, metadata, requestedAt, position, estimate },
-    ];
+    yield [position, waiterView(waiter, position, span)];
   }
 }
 
-const charactersOfWaiter = ({ owner, context, metadata, demands }: WaiterView): number =>
+/** `span` is the average time between two grants in the queue. */
+export function waiterView(waiter: WaiterRecord, position: number, span: Millis | null): WaiterView {
+  const { requestId, owner, lease, context, demands, priority, metadata, requestedAt } = waiter;
+  const estimate = span === null ? null : millis(span * position);
+  return { requestId, owner, lease, context, demands, priority, metadata, requestedAt, position, estimate };
+}
+
+export const charactersOfWaiter = ({ owner, context, metadata, demands }: WaiterView): number =>
   demands.reduce((sum, { lock }) => sum + lock.length, owner.length + context.length + metadata.length);
 
 function leases(table: Table, query: Extract<ViewQuery, { type: "leases" }>): Outcome {
@@ -228,3 +231,6 @@ function* allWaits(table: Table, visible: readonly string[] | undefined): Iterab
 
 const charactersOfWait = ({ lock, waiter, blocker }: WaitEdge): number =>
   lock.length + waiter.owner.length + waiter.context.length + blocker.owner.length + blocker.context.length;
+
+export const charactersOfCycle = (cycle: readonly WaitEdge[]): number =>
+  cycle.reduce((sum, edge) => sum + charactersOfView + charactersOfWait(edge), 0);

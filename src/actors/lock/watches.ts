@@ -5,15 +5,13 @@
 
 import { type Effect, send } from "../actor.ts";
 import { dropOldest, emptyFifo, type Fifo, fifoSize, itemOf, oldest, pushLast } from "../fifo.ts";
-import type { CallId, LockRecord } from "../messages.ts";
+import type { CallId } from "../messages.ts";
 import type { LockEvent, WatchOptions } from "../operations.ts";
 import { isWithin } from "../principals.ts";
-import { type FencingToken, fencingToken, type LeaseId, type LogIndex, logIndex, millis } from "../scalars.ts";
-import { termsOf } from "./apply-context.ts";
-import { holdersOf } from "./grants.ts";
-import { queueLength } from "./queue-table.ts";
-import { countUntil, itemsFrom } from "./sorted-list.ts";
+import { fencingToken, type LeaseId, type LogIndex, logIndex } from "../scalars.ts";
+import { type GrantPosition, isAfter, presentEvent, presentFrom } from "./initial-grants.ts";
 import { addToSet, removeFromSet, type Table } from "./table.ts";
+import { charactersOfCycle } from "./views.ts";
 
 type Effects = Effect<"lock">[];
 
@@ -24,16 +22,11 @@ const charactersKept = 8_000_000;
 export const pageEventsMax = 256;
 export const pageCharactersMax = 16_384;
 
-/** A grant of a lock: all grants are ordered by the lock's name, then by their tokens. */
-interface GrantPosition {
-  readonly lock: string;
-  readonly token: FencingToken;
-}
-
 interface Watcher {
   readonly call: CallId;
   readonly what: WatchOptions["what"];
   readonly visible: WatchOptions["visible"];
+  readonly hasDeadlocks: boolean;
   /** The number of the next event to check. Has no meaning while the watcher is ready. */
   next: number;
   /**
@@ -82,12 +75,16 @@ export const noWatching = (): Watching => ({
   ahead: new Set(),
 });
 
-export function watch(watching: Watching, table: Table, call: CallId, { what, visible, after }: WatchOptions): Effects {
+export function watch(watching: Watching, table: Table, call: CallId, options: WatchOptions): Effects {
+  const { what, visible, recent, hasDeadlocks = false } = options;
+  const filter = { what, visible, hasDeadlocks, present: null };
+  const after = options.after ?? (recent === undefined ? null : revisionBefore(watching, table, filter, recent));
   if (after !== null && after < watching.oldest) return [tooOld(watching, call)];
   const watcher: Watcher = {
     call,
     what,
     visible,
+    hasDeadlocks,
     next: after === null ? endOf(watching) : numberAfter(watching, after),
     present: after === null && !("holder" in what) ? { lock: "", token: fencingToken(0) } : null,
     sentThrough: after ?? logIndex(0),
@@ -96,6 +93,20 @@ export function watch(watching: Watching, table: Table, call: CallId, { what, vi
   };
   watching.watchers.set(call, watcher);
   return [sendPage(watcher, pageOf(watching, table, watcher))];
+}
+
+type Filter = Pick<Watcher, "what" | "visible" | "hasDeadlocks" | "present">;
+
+/** The revision after which the last `count` matching events have happened, or all of them that are still there. */
+function revisionBefore({ events, oldest }: Watching, table: Table, filter: Filter, count: number): LogIndex {
+  let before = table.index;
+  for (let place = fifoSize(events) - 1, left = count; place >= 0 && left > 0; place -= 1) {
+    const event = itemOf(events, place) as LockEvent;
+    if (!matches(filter, event)) continue;
+    before = logIndex(event.revision - 1);
+    left -= 1;
+  }
+  return laterOf(before, oldest);
 }
 
 const endOf = ({ first, events }: Watching): number => first + fifoSize(events);
@@ -182,48 +193,19 @@ function newPage(): Page {
   };
 }
 
-function matches({ what, visible, present }: Watcher, event: LockEvent): boolean {
-  if ((present !== null && isAfter(event, present)) || !isWithin(event.lock, visible)) return false;
+function matches(filter: Filter, event: LockEvent): boolean {
+  const { what, present } = filter;
+  if ((present !== null && isAfter(event, present)) || !isShown(filter, event)) return false;
   if ("prefix" in what) return event.lock.startsWith(what.prefix);
   if ("lock" in what) return event.lock === what.lock;
   return "lease" in what ? event.lease === what.lease : event.lease === what.holder && isNewsToHolder(event);
 }
 
+const isShown = ({ visible, hasDeadlocks }: Filter, { kind, lock }: LockEvent): boolean =>
+  (hasDeadlocks || kind !== "deadlock") && isWithin(lock, visible);
+
 const isNewsToHolder = ({ kind }: LockEvent): boolean =>
   kind === "expired" || kind === "revoked" || kind === "forced" || kind === "yieldAsked";
-
-const isAfter = (a: GrantPosition, b: GrantPosition): boolean =>
-  a.lock === b.lock ? a.token > b.token : a.lock > b.lock;
-
-/** The initial grants for a watcher, from a position on. */
-function* presentFrom(
-  table: Table,
-  { what, visible }: Pick<Watcher, "what" | "visible">,
-  { lock, token }: GrantPosition,
-): Iterable<LockRecord> {
-  const from = { lock, token: fencingToken(token + 1) };
-  if ("lock" in what) return yield* holdersOf(table, what.lock, from.token);
-  if ("holder" in what) return;
-  if ("lease" in what) {
-    const held = table.locksOf.get(what.lease);
-    if (held === undefined) return;
-    for (const record of itemsFrom(held, countUntil(held, from))) if (isWithin(record.lock, visible)) yield record;
-    return;
-  }
-  const { names } = table;
-  for (const prefix of visible ?? [what.prefix]) {
-    for (const name of itemsFrom(names, countUntil(names, lock < prefix ? prefix : lock))) {
-      if (!name.startsWith(prefix)) break;
-      yield* holdersOf(table, name, name === lock ? from.token : fencingToken(0));
-    }
-  }
-}
-
-function presentEvent(table: Table, record: LockRecord): LockEvent {
-  const { lock, owner, lease, token } = record;
-  const [text, queue] = [termsOf(record).metadata, queueLength(table, lock)];
-  return { revision: table.index, kind: "present", lock, owner, lease, token, text, span: millis(0), queue };
-}
 
 /** Sends a page. The watcher receives nothing else until it has read this page. */
 function sendPage(watcher: Watcher, events: readonly LockEvent[]): Effects[number] {
@@ -246,7 +228,7 @@ export function notifyWatchers(watching: Watching, events: readonly LockEvent[],
     if (!mayHaveWatchers(watching, event)) continue;
     for (const watcher of watchersOf(watching, event)) {
       if (event.revision <= watcher.sentThrough) continue;
-      if (!isWithin(event.lock, watcher.visible)) continue;
+      if (!isShown(watcher, event)) continue;
       const page = pages.get(watcher) ?? newPage();
       pages.set(watcher, page);
       if (page.add(event)) continue;
@@ -335,7 +317,8 @@ function dropEvent(watching: Watching): LockEvent | undefined {
   return event;
 }
 
-const sizeOf = ({ lock, owner, text }: LockEvent): number => lock.length + owner.length + text.length;
+const sizeOf = ({ lock, owner, text, cycle }: LockEvent): number =>
+  lock.length + owner.length + text.length + (cycle === undefined ? 0 : charactersOfCycle(cycle));
 
 /**
  * The table has been replaced by a snapshot, so the events in between are missing. Ends the watches that would need

@@ -1,5 +1,6 @@
 // The region actor: it monitors the members of all regions, and decides whether a quorum can be reached and in which
-// region the leader should be. It takes no part in granting locks. With one region it does nothing.
+// region the leader should be. It takes no part in granting locks. With one region it only reports
+// the connections on request.
 
 import { type Behaviour, type Inbox, type Inspection, send, setTimer } from "../actor.ts";
 import { isMajority, isQuorum } from "../electorate.ts";
@@ -29,6 +30,8 @@ function receive(state: RegionState, message: Inbox<"region">, now: Instant): Re
       return onLink(state, message, now);
     case "received":
       return onReceived(state, message, now);
+    case "listLinks":
+      return onListLinks(state, now);
     case "leading":
       state.leadingSince = now;
       return [];
@@ -73,6 +76,24 @@ function onReceived({ contacts }: RegionState, { from, message }: Message<"recei
 
 const sendMessage = (to: NodeId, message: RegionMessage): RegionEffect =>
   send("peers", { type: "sendRegionMessage", to, message });
+
+/** With one region there are no regular pings. So a request starts a measurement, which the next response contains. */
+function onListLinks(state: RegionState, now: Instant): RegionEffect[] {
+  const { self, electorate, contacts, measuredAt } = state;
+  const links = [...electorate].flatMap(([region, voters]) =>
+    voters
+      .filter((node) => node !== self)
+      .map((node) => {
+        const { isUp = false, roundTrip = null } = contacts.get(node) ?? {};
+        return { node, region, isUp, roundTrip };
+      }),
+  );
+  const response: RegionEffect = send("clients", { type: "links", links });
+  if (state.isObserving || (measuredAt !== null && between(measuredAt, now) < pingMs)) return [response];
+  state.measuredAt = now;
+  const pings = links.filter(({ isUp }) => isUp).map(({ node }) => sendMessage(node, { type: "ping", sentAt: now }));
+  return [response, ...pings];
+}
 
 function onTick(state: RegionState, now: Instant): RegionEffect[] {
   if (state.electorate.size === 1) {

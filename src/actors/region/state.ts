@@ -30,6 +30,8 @@ export interface RegionState {
   readonly healthySince: Map<RegionId, Instant>;
   /** Whether the timer for pings is set. */
   isObserving: boolean;
+  /** When `listLinks` last caused pings. */
+  measuredAt: Instant | null;
   /** The last values that were reported to the gateway. */
   hasQuorum: boolean;
   reportedRegions: number;
@@ -44,6 +46,7 @@ export const start = ({ cluster, node }: Config): RegionState => ({
   leadingSince: null,
   healthySince: new Map(),
   isObserving: false,
+  measuredAt: null,
   hasQuorum: cluster.regions.length === 1,
   reportedRegions: cluster.regions.length,
 });

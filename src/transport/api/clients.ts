@@ -26,7 +26,7 @@ import { addLeasedService, addStatelessService, leasedService, statelessService 
 import { type Metrics, newMetrics } from "./metrics.ts";
 import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
-import { newRegions } from "./regions.ts";
+import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, stopping } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";
 import { addNativeServices, clusterService, electionService, nativeService } from "./v1/services.ts";
@@ -57,6 +57,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const calls = newCalls(post, { instance, instances: settings.ioThreads });
   const admission = newAdmission(settings, now);
   const regions = newRegions(settings.config.cluster, log, now);
+  const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);
   const audit = newAudit(settings.audit, actor.log);
   const context: RequestContext = {
@@ -68,6 +69,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     admission,
     clusterStatus: () => clusterStatus,
     regions,
+    links: links.list,
+    inspectNode: () => actor.nodeStarted().then(inspectNode),
     access,
     audit,
   };
@@ -119,6 +122,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           return calls.count(message.call, message.counts);
         case "regions":
           return regions.update(message);
+        case "links":
+          return links.received(message.links);
         case "clusterStatus":
           clusterStatus = message.clusterStatus;
           log.info(clusterStatus, describe(clusterStatus, settings.config.node.nodeId));

@@ -1,7 +1,16 @@
 // The error messages that people read: one for each way in which a request can fail, the same on every interface.
 
 import type { MemberProblem } from "../../actors/members.ts";
-import type { Blocker, ClusterStatus, Ending, Holder, Party, Refusal, Result } from "../../actors/operations.ts";
+import type {
+  Blocker,
+  ClusterStatus,
+  Ending,
+  Holder,
+  Party,
+  Refusal,
+  Result,
+  WaitEdge,
+} from "../../actors/operations.ts";
 import { regionsMax, votersMax } from "../../actors/scalars.ts";
 
 /** In quotes and on one line, whatever the text contains. */
@@ -96,6 +105,8 @@ const memberProblems: Readonly<Record<MemberProblem, string>> = {
 const partyName = ({ owner, context }: Party): string =>
   context === "" ? quote(owner) : `${quote(owner)} (context ${quote(context)})`;
 
+const waitText = ({ waiter, lock }: WaitEdge): string => `${partyName(waiter)} waits for lock ${quote(lock)}`;
+
 /** Why the request did not succeed. Empty if it did. `lock` is the lock that the request names, or "". */
 export function errorMessage(result: Result, lock: string, clusterStatus: ClusterStatus | null): string {
   if (isAboutAccess(result)) return accessMessage(result);
@@ -137,9 +148,7 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
     case "requestCancelled":
       return "the request was cancelled; send a new request";
     case "deadlock":
-      return `deadlock: ${result.cycle
-        .map(({ waiter, lock: wanted }) => `${partyName(waiter)} waits for lock ${quote(wanted)}`)
-        .join(", ")}`;
+      return `deadlock: ${result.cycle.map(waitText).join(", ")}`;
     case "limitDiffers":
       return `lock ${quote(result.lock)} is in use as a semaphore with limit ${result.limit}; use the same limit`;
     case "queueFull":
@@ -158,6 +167,8 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
     case "waiterList":
     case "leaseList":
     case "waitGraph":
+    case "queueList":
+    case "deadlockList":
     case "free":
     case "locked":
     case "granted":

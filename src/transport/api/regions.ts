@@ -1,13 +1,14 @@
 // The latest report of the region actor on the voters and the other regions, for status and metrics. Changes are
-// logged.
+// logged. The connections to single nodes are reported only on request.
 
 import type { Logger } from "pino";
 import type { ClusterConfig } from "../../actors/config.ts";
+import type { LinkView } from "../../actors/members.ts";
 import type { Channels, RegionView } from "../../actors/messages.ts";
 import { type Instant, millis } from "../../actors/scalars.ts";
 
 export interface Regions {
-  readonly update: (report: Channels["region"]["clients"]) => void;
+  readonly update: (report: Extract<Channels["region"]["clients"], { type: "regions" }>) => void;
   /** The current state of the other regions, by name. */
   readonly views: () => readonly RegionView[];
   /** The number of voters in all regions. */
@@ -39,5 +40,24 @@ export function newRegions({ regionId, regions, voters }: ClusterConfig, log: Lo
         ...view,
         sinceLastContact: view.sinceLastContact === null ? null : millis(view.sinceLastContact + now() - updatedAt),
       })),
+  };
+}
+
+export interface Links {
+  readonly list: () => Promise<readonly LinkView[]>;
+  readonly received: (links: readonly LinkView[]) => void;
+}
+
+/** `request` makes the region actor report the connections. All callers that wait share the next report. */
+export function newLinks(request: () => void): Links {
+  const waiting: ((links: readonly LinkView[]) => void)[] = [];
+  return {
+    list: () =>
+      new Promise((resolve) => {
+        if (waiting.push(resolve) === 1) request();
+      }),
+    received: (links) => {
+      for (const resolve of waiting.splice(0)) resolve(links);
+    },
   };
 }

@@ -1,5 +1,7 @@
 // What the calls of all interfaces share: the services of the node that they use, and the time that a request may take.
 
+import type { Inspection } from "../../actors/actor.ts";
+import type { LinkView } from "../../actors/members.ts";
 import type { ClientsToGateway } from "../../actors/messages.ts";
 import type { ClusterStatus } from "../../actors/operations.ts";
 import { type Instant, type Millis, millis, type WallTime } from "../../actors/scalars.ts";
@@ -26,6 +28,10 @@ export interface RequestContext {
   readonly access: Access;
   readonly audit: Audit;
   readonly regions: Pick<Regions, "views" | "voters">;
+  /** The connections to the other voters. */
+  readonly links: () => Promise<readonly LinkView[]>;
+  /** The state that each actor reports, once all have started. */
+  readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;
 }
 
 /** The memory that a request needs in addition to its encoded size. */

@@ -23,6 +23,8 @@ type Success =
   | "waiterList"
   | "leaseList"
   | "waitGraph"
+  | "queueList"
+  | "deadlockList"
   | "memberList";
 
 /** Why a request has failed, for interfaces that report failures as a status. */
@@ -204,6 +206,8 @@ export const lockStatus = {
   waiterList: null,
   leaseList: null,
   waitGraph: null,
+  queueList: null,
+  deadlockList: null,
   memberList: null,
   memberRejected: null,
   unserved: null,

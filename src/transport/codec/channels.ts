@@ -1,7 +1,7 @@
 // The encoding of all messages between the actors of a node. src/actors/messages.ts describes the fields. Messages to
 // another thread are sent as bytes, which costs much less than a copy of every object.
 
-import type { Introduction } from "../../actors/members.ts";
+import type { Introduction, LinkView } from "../../actors/members.ts";
 import type {
   ActorName,
   AttemptResult,
@@ -19,17 +19,10 @@ import type {
   RequestResult,
   StateDigest,
 } from "../../actors/messages.ts";
-import type {
-  ClusterStatus,
-  Counts,
-  EventKind,
-  Limit,
-  LockEvent,
-  Result,
-  WatchOptions,
-} from "../../actors/operations.ts";
+import type { ClusterStatus, Counts, Limit, Result, WatchOptions } from "../../actors/operations.ts";
 import type { LocalQuotas } from "../../actors/principals.ts";
-import { by, memberChange, operation, result, viewQuery, visible } from "./operations.ts";
+import { by, memberChange, operation, result, viewQuery } from "./operations.ts";
+import { event, localQuery, visible } from "./overview.ts";
 import { chunk, commands, entry, hardState, membership, position, raftMessage, since, slice } from "./replication.ts";
 import {
   type Codec,
@@ -50,33 +43,6 @@ type ChannelCodecs = {
   readonly [From in keyof Channels]: { readonly [To in keyof Channels[From]]: Codec<Channels[From][To]> };
 };
 
-const event = record<LockEvent>({
-  revision: integer,
-  at: optional(real),
-  kind: oneOf<EventKind>(
-    "event",
-    "present",
-    "granted",
-    "released",
-    "expired",
-    "revoked",
-    "forced",
-    "delayed",
-    "available",
-    "queued",
-    "unqueued",
-    "proclaimed",
-    "yieldAsked",
-  ),
-  lock: text,
-  owner: text,
-  lease: integer,
-  token: integer,
-  text,
-  span: integer,
-  queue: integer,
-  by: optional(text),
-});
 const counts = record<Counts>({ leases: integer, locks: integer, fencingCounter: integer });
 const watched = { call: integer, revision: integer, events: list(event) };
 const watchTooOld = { call: integer, oldest: integer };
@@ -88,6 +54,8 @@ const watch = {
     what: either<WatchOptions["what"]>("watch", { prefix: text, lock: text, lease: integer, holder: integer }),
     visible,
     after: nullable(integer),
+    recent: optional(integer),
+    hasDeadlocks: optional(flag),
   }),
 };
 const quotas = optional(
@@ -155,6 +123,8 @@ type Voters = Extract<Channels["raft"]["region"], { type: "electorate" }>["regio
 type LeaseResult = Extract<LockToLease, { type: "leases" }>["results"][number];
 const leaseOutcome = oneOf<LeaseOutcome>("lease outcome", "live", "unknown", "ended");
 
+const linkView = record<LinkView>({ node: text, region: text, isUp: flag, roundTrip: nullable(real) });
+
 /** Sender → receiver → codec. */
 export const channelCodecs: ChannelCodecs = {
   supervisor: {
@@ -170,6 +140,7 @@ export const channelCodecs: ChannelCodecs = {
       continueWatch: { call: integer },
       cancelled: { call: integer },
     }),
+    region: union("message", { listLinks: {} }),
   },
   gateway: {
     clients: union("message", {
@@ -198,6 +169,7 @@ export const channelCodecs: ChannelCodecs = {
     }),
     lock: union("message", {
       count: { call: integer },
+      query: { call: integer, query: localQuery },
       watch,
       backUp,
       continueWatch: { call: integer },
@@ -283,6 +255,7 @@ export const channelCodecs: ChannelCodecs = {
     }),
     gateway: union("message", {
       results: { applied: integer, results },
+      responded: { call: integer, result },
       counted: { call: integer, counts },
       watched,
       watchTooOld,
@@ -296,7 +269,10 @@ export const channelCodecs: ChannelCodecs = {
     raft: union("message", { transfer: { to: list(text) } }),
     gateway: union("message", { quorum: { isReachable: flag, regions: integer } }),
     peers: union("message", { sendRegionMessage: { to: text, message: regionMessage } }),
-    clients: union("message", { regions: { regions: list(regionView), voters: integer } }),
+    clients: union("message", {
+      regions: { regions: list(regionView), voters: integer },
+      links: { links: list(linkView) },
+    }),
   },
 };
 

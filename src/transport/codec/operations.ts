@@ -14,18 +14,17 @@ import type {
   Mode,
   Operation,
   Outcome,
-  Party,
   Quota,
   Refusal,
   Result,
   ViewQuery,
-  WaitEdge,
   WaiterView,
   Write,
   Yielding,
 } from "../../actors/operations.ts";
 import type { Principal, Quotas } from "../../actors/principals.ts";
 import { MalformedError } from "./errors.ts";
+import { localOutcomes, localQueries, visible, waitEdge } from "./overview.ts";
 import {
   added,
   checked,
@@ -101,7 +100,6 @@ const writes = {
 
 export const write = union<Write>("operation", writes);
 
-export const visible = optional(list(text));
 const views = {
   inspect: { lock: text, token: nullable(integer) },
   list: {
@@ -133,6 +131,7 @@ export const operation = union<Operation>("operation", {
   check: { lock: text },
   listMembers: {},
   ...memberChanges,
+  ...localQueries,
 });
 
 export const yielding = record<Yielding>({ reason: text, grace: integer, force: flag, by: optional(text) });
@@ -188,9 +187,6 @@ const leaseView = record<LeaseView>({
   locks: integer,
   waiting: integer,
 });
-
-const party = record<Party>({ lease: integer, context: text, owner: text });
-const waitEdge = record<WaitEdge>({ waiter: party, lock: text, blocker: party, isHolder: flag });
 
 const blocker = record<Blocker>({
   lock: text,
@@ -267,7 +263,8 @@ const outcomes = {
   },
 };
 
-export const outcome = union<Outcome>("outcome", outcomes);
+// Local queries and their outcomes come last, so that all other kinds keep their numbers. Add new kinds before them.
+export const outcome = union<Outcome>("outcome", { ...outcomes, ...localOutcomes });
 
 const refusal = oneOf<Refusal>(
   "refusal",
@@ -283,4 +280,4 @@ const refusal = oneOf<Refusal>(
   "not-upgraded",
 );
 
-export const result = union<Result>("result", { ...outcomes, refused: { refusal } });
+export const result = union<Result>("result", { ...outcomes, refused: { refusal }, ...localOutcomes });

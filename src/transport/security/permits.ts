@@ -1,7 +1,7 @@
 // Decides which operations a principal may execute. Every request is judged once, by the node that its client has sent
 // it to. What depends on the state of the lock table is decided there: see src/actors/principals.ts.
 
-import type { Operation, Outcome, WaitEdge, WatchOptions } from "../../actors/operations.ts";
+import type { LockEvent, Operation, Outcome, WaitEdge, WatchOptions } from "../../actors/operations.ts";
 import { isWithin } from "../../actors/principals.ts";
 import type { Identity, Right } from "./access-file.ts";
 
@@ -25,11 +25,14 @@ function needOf(operation: Operation): readonly [Right, readonly string[]] | nul
     case "endLease":
     case "cancel":
     case "leases":
+    case "leaseWaiters":
     case "listMembers":
       return null;
     // Narrowed to the locks that the principal may see.
     case "list":
     case "waits":
+    case "queues":
+    case "deadlocks":
       return null;
     case "check":
     case "inspect":
@@ -79,12 +82,15 @@ export function permit(identity: Identity, operation: Operation): Operation | Mi
   }
   switch (operation.type) {
     case "list":
-    case "waits": {
-      const prefix = operation.type === "list" ? operation.prefix : "";
+    case "waits":
+    case "queues":
+    case "deadlocks": {
+      const prefix = "prefix" in operation ? operation.prefix : "";
       const visible = visibleWithin(prefix, identity);
       return visible.length === 0 ? { right: "see", lock: prefix } : { ...operation, visible };
     }
     case "leases":
+    case "leaseWaiters":
       return isWithin("", identity.may.see) ? operation : { ...operation, principal: identity.name };
     case "check":
     case "inspect":
@@ -122,7 +128,9 @@ function visibleWithin(prefix: string, { may }: Pick<Identity, "may">): readonly
 export function redact({ may }: Identity, outcome: Outcome): Outcome {
   switch (outcome.type) {
     case "deadlock":
-      return { ...outcome, cycle: outcome.cycle.map((edge) => (isWithin(edge.lock, may.see) ? edge : hidden(edge))) };
+      return { ...outcome, cycle: redactCycle(may.see, outcome.cycle) };
+    case "deadlockList":
+      return { ...outcome, events: outcome.events.map((event) => redactEvent({ may }, event)) };
     case "waiterList":
       return {
         ...outcome,
@@ -137,6 +145,13 @@ export function redact({ may }: Identity, outcome: Outcome): Outcome {
       return outcome;
   }
 }
+
+/** As `redact`, for an event of a visible lock. */
+export const redactEvent = ({ may }: Pick<Identity, "may">, event: LockEvent): LockEvent =>
+  event.cycle === undefined ? event : { ...event, cycle: redactCycle(may.see, event.cycle) };
+
+const redactCycle = (visible: readonly string[], cycle: readonly WaitEdge[]): readonly WaitEdge[] =>
+  cycle.map((edge) => (isWithin(edge.lock, visible) ? edge : hidden(edge)));
 
 const hiddenText = "(hidden)";
 

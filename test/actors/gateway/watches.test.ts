@@ -8,7 +8,7 @@ import type { BackedUp, BackUp, CallId, Watched } from "../../../src/actors/mess
 import type { WatchOptions } from "../../../src/actors/operations.ts";
 import { emptySlice } from "../../../src/actors/records.ts";
 import { fencingToken, leaseId, logIndex, millis, requestId } from "../../../src/actors/scalars.ts";
-import { at, cancelled, expect, following, gatewayAfter, leading, refusal, responded } from "./builders.ts";
+import { at, cancelled, expect, following, gatewayAfter, leading, refusal, request, responded } from "./builders.ts";
 
 const { receive } = gateway;
 const test = suite("actors/gateway: watches");
@@ -86,6 +86,16 @@ test("a draining node rejects new watches and backups", () => {
   const draining = gatewayAfter({ type: "drain" });
   expect(draining, 0, backUp, [responded(1, refusal("stopping"))]);
   expect(draining, 0, watch(1), [responded(1, refusal("stopping"))]);
+});
+
+test("a local query goes to this node's lock actor, with or without a leader, and its outcome to the client", () => {
+  const query = { type: "deadlocks" } as const;
+  const result = { type: "deadlockList", events: [] } as const;
+  for (const messages of [leading, following, []]) {
+    const state = gatewayAfter(...messages);
+    expect(state, 0, request(1, query), [send("lock", { type: "query", call: 1, query })]);
+    expect(state, 0, { type: "responded", call: 1, result }, [responded(1, result)]);
+  }
 });
 
 test.run();

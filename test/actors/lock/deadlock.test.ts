@@ -12,6 +12,7 @@ import {
   applyEntry,
   cancel,
   enqueue,
+  eventOf,
   forceRelease,
   grantAtOnce,
   granted,
@@ -45,10 +46,11 @@ test("of two parties that would wait for each other, the second is rejected with
   grantAtOnce(state, acquireAll(1, "x"));
   grantAtOnce(state, acquireAll(2, "y"));
   enqueue(state, acquireAll(1, "y"), "q1");
-  assert.equal(
-    applyEntry(state, acquireAll(2, "x"), "q2"),
-    onlyResponse({ type: "deadlock", cycle: [edge(2, "x", 1), edge(1, "y", 2)] }),
-  );
+  const cycle = [edge(2, "x", 1), edge(1, "y", 2)];
+  assert.equal(applyEntry(state, acquireAll(2, "x"), "q2"), {
+    ...onlyResponse({ type: "deadlock", cycle }),
+    events: [eventOf("deadlock", 8, { lease: 2, token: 0, cycle })],
+  });
   assert.equal([queuedIds(state, "x"), queuedIds(state, "y")], [[], ["q1"]]);
   assert.is(state.table.waitersOf.size, 1);
 });

@@ -187,7 +187,7 @@ test("a client that reconnects or reads slowly gets every event once and in orde
         const before = received.messages;
         recordMessages(received, applyNext(state, entryOf(state, step)));
         if (received.messages > before) isReading = true;
-        expected.push(...eventsOfLast(state));
+        expected.push(...eventsOfLast(state).filter(({ kind }) => kind !== "deadlock"));
       }
       readOn();
       assert.equal(received.events, expected);

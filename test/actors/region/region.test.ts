@@ -39,7 +39,7 @@ function world({ leaderRegions = [] as string[], silent = [] as string[] } = {})
       if (mute.has(message.to)) continue;
       receive({ type: "received", from: message.to, message: { type: "pong", sentAt: message.message.sentAt } });
     }
-    for (const effect of sent) if (effect.to === "clients") views = effect.message.regions;
+    for (const effect of sent) if (effect.message.type === "regions") views = effect.message.regions;
     return sent.filter(({ to }) => to === "gateway" || to === "raft");
   };
   receive({ type: "electorate", regions: regions.map((region) => ({ region, voters: membersOf(region) })) });
@@ -75,6 +75,25 @@ test("with one region nothing is sent and no timer is set", () => {
   for (const message of [linked("b"), leading, linked("b", false), following]) {
     assert.equal(region.receive(state, message, instant(0)), []);
   }
+});
+
+test("with one region a request for the connections measures their round trips, at most twice a second", () => {
+  const state = region.start(
+    configOf({ cluster: { voters: ["a", "b", "c"].map(nodeId) }, node: { nodeId: nodeId("a") } }),
+  );
+  const receive = (message: Message, now: number) => region.receive(state, message, instant(now));
+  const links = (roundTrip: number | null) => {
+    const other = (node: string, fields: object) => ({ node, region: state.regionId, ...fields });
+    const links = [other("b", { isUp: true, roundTrip }), other("c", { isUp: false, roundTrip: null })];
+    return { type: "send", to: "clients", message: { type: "links", links } };
+  };
+  const ping = (now: number) =>
+    send("peers", { type: "sendRegionMessage", to: nodeId("b"), message: { type: "ping", sentAt: instant(now) } });
+  receive(linked("b"), 0);
+  assert.equal(receive({ type: "listLinks" }, 10), [links(null), ping(10)]);
+  receive({ type: "received", from: nodeId("b"), message: { type: "pong", sentAt: instant(10) } }, 13);
+  assert.equal(receive({ type: "listLinks" }, 509), [links(3)]);
+  assert.equal(receive({ type: "listLinks" }, 510), [links(3), ping(510)]);
 });
 
 test("the first connection starts the pings, two a second", () => {

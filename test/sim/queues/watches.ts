@@ -59,7 +59,7 @@ function connect(watcher: Watcher): void {
     });
   });
   if (host?.isRunning && !crowd.unreachable.has(node)) {
-    const options: WatchOptions = { what: watcher.what, after: watcher.revision };
+    const options: WatchOptions = { what: watcher.what, after: watcher.revision, hasDeadlocks: true };
     bring(host, "clients", "gateway", { type: "watch", call, options });
   }
   scheduleIn(crowd.timetable, random.between(0, stayMax), () => leave(watcher, call, node));

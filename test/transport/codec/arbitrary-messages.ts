@@ -9,7 +9,7 @@ import type {
   RegionMessage,
   SnapshotSlice,
 } from "../../../src/actors/messages.ts";
-import type { Operation, Refusal, Write } from "../../../src/actors/operations.ts";
+import type { LocalQuery, Operation, Refusal, Write } from "../../../src/actors/operations.ts";
 import { fc } from "../../fast-check.ts";
 import { outcome } from "./arbitrary-outcomes.ts";
 import {
@@ -191,7 +191,7 @@ const operations = {
   listMembers: fc.record({}),
   addMember: fc.record({ node: name, region: name, address: word, directory: fc.option(word) }),
   removeMember: fc.record({ node: name }),
-} satisfies Kinds<Operation["type"]>;
+} satisfies Kinds<Exclude<Operation, LocalQuery>["type"]>;
 export const operationsOfEachKind = eachOf(operations) as fc.Arbitrary<Operation>[];
 export const writesOfEachKind = eachOf(writes) as fc.Arbitrary<Write>[];
 export const request = fc.record({

@@ -71,6 +71,7 @@ const memberView = fc.record({
   version: fc.option(word),
 });
 
+/** Without the outcomes of local queries, which are neither stored nor sent to other nodes. */
 const kinds = {
   leaseOpened: leaseSpan,
   leaseRenewed: leaseSpan,
@@ -111,7 +112,7 @@ const kinds = {
   waitGraph: fc.record({ waits: few(edge), isWhole: fc.boolean() }),
   memberList: fc.record({ members: few(memberView) }),
   memberRejected: fc.record({ problem: fc.constantFrom("lostData", "tooMany", "quorumLost") }),
-} satisfies Kinds<Outcome["type"]>;
+} satisfies Kinds<Exclude<Outcome["type"], "queueList" | "deadlockList">>;
 
 export const outcome = anyOf(kinds) as fc.Arbitrary<Outcome>;
 export const outcomesOfEachKind = eachOf(kinds) as fc.Arbitrary<Outcome>[];

@@ -83,6 +83,59 @@ func (WaitEnd) EnumDescriptor() ([]byte, []int) {
 	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{0}
 }
 
+// An order of queues.
+type QueueOrder int32
+
+const (
+	// The same as QUEUE_ORDER_LENGTH.
+	QueueOrder_QUEUE_ORDER_UNSPECIFIED QueueOrder = 0
+	// The queue with the most requests first.
+	QueueOrder_QUEUE_ORDER_LENGTH QueueOrder = 1
+	// The queue whose first request has waited longest first.
+	QueueOrder_QUEUE_ORDER_WAITING_TIME QueueOrder = 2
+)
+
+// Enum value maps for QueueOrder.
+var (
+	QueueOrder_name = map[int32]string{
+		0: "QUEUE_ORDER_UNSPECIFIED",
+		1: "QUEUE_ORDER_LENGTH",
+		2: "QUEUE_ORDER_WAITING_TIME",
+	}
+	QueueOrder_value = map[string]int32{
+		"QUEUE_ORDER_UNSPECIFIED":  0,
+		"QUEUE_ORDER_LENGTH":       1,
+		"QUEUE_ORDER_WAITING_TIME": 2,
+	}
+)
+
+func (x QueueOrder) Enum() *QueueOrder {
+	p := new(QueueOrder)
+	*p = x
+	return p
+}
+
+func (x QueueOrder) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (QueueOrder) Descriptor() protoreflect.EnumDescriptor {
+	return file_lockmgr_v1_lock_proto_enumTypes[1].Descriptor()
+}
+
+func (QueueOrder) Type() protoreflect.EnumType {
+	return &file_lockmgr_v1_lock_proto_enumTypes[1]
+}
+
+func (x QueueOrder) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use QueueOrder.Descriptor instead.
+func (QueueOrder) EnumDescriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{1}
+}
+
 // Opens a lease.
 type OpenLeaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1789,6 +1842,11 @@ type WatchRequest struct {
 	// Resumes after this revision. 0: the watch begins with the current grants (EVENT_KIND_PRESENT). If events after this
 	// revision are no longer available, the call fails with OUT_OF_RANGE (HTTP 410). Then begin again with 0.
 	AfterRevision uint64 `protobuf:"varint,4,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
+	// Begins with this many of the latest events, 1 to 10000, instead of the current grants. There are fewer if the node
+	// no longer has them, and more if the first one shares its revision. It has no effect with `after_revision`.
+	Recent *uint32 `protobuf:"varint,5,opt,name=recent,proto3,oneof" json:"recent,omitempty"`
+	// Whether the watch also receives EVENT_KIND_DEADLOCK.
+	Deadlocks     *bool `protobuf:"varint,6,opt,name=deadlocks,proto3,oneof" json:"deadlocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1862,6 +1920,20 @@ func (x *WatchRequest) GetAfterRevision() uint64 {
 		return x.AfterRevision
 	}
 	return 0
+}
+
+func (x *WatchRequest) GetRecent() uint32 {
+	if x != nil && x.Recent != nil {
+		return *x.Recent
+	}
+	return 0
+}
+
+func (x *WatchRequest) GetDeadlocks() bool {
+	if x != nil && x.Deadlocks != nil {
+		return *x.Deadlocks
+	}
+	return false
 }
 
 type isWatchRequest_What interface {
@@ -2422,6 +2494,345 @@ func (x *GetWaitGraphResponse) GetComplete() bool {
 	return false
 }
 
+// Lists queues.
+type ListQueuesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only locks whose names have this prefix.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Which queues come first.
+	Order QueueOrder `protobuf:"varint,2,opt,name=order,proto3,enum=lockmgr.v1.QueueOrder" json:"order,omitempty"`
+	// The maximum number of queues, 1 to 1000; 0 means 100. With long names there may be fewer.
+	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesRequest) Reset() {
+	*x = ListQueuesRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesRequest) ProtoMessage() {}
+
+func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
+func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ListQueuesRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *ListQueuesRequest) GetOrder() QueueOrder {
+	if x != nil {
+		return x.Order
+	}
+	return QueueOrder_QUEUE_ORDER_UNSPECIFIED
+}
+
+func (x *ListQueuesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// The first queues in the requested order.
+type ListQueuesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The queues. A lock without waiting requests has none.
+	Queues []*Queue `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	// The number of all queues with the prefix. It is approximate if there are thousands, and they change.
+	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// Whether all queues were compared. A call examines at most 200000.
+	Complete      bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesResponse) Reset() {
+	*x = ListQueuesResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesResponse) ProtoMessage() {}
+
+func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
+func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ListQueuesResponse) GetQueues() []*Queue {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+func (x *ListQueuesResponse) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ListQueuesResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+// Lists the waiting requests of a lease.
+type ListLeaseWaitersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lease. An unknown lease has no requests.
+	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The page size, 1 to 1000; 0 means 100.
+	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The `next_page_token` of the previous page; empty for the first page.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLeaseWaitersRequest) Reset() {
+	*x = ListLeaseWaitersRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLeaseWaitersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLeaseWaitersRequest) ProtoMessage() {}
+
+func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLeaseWaitersRequest.ProtoReflect.Descriptor instead.
+func (*ListLeaseWaitersRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *ListLeaseWaitersRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *ListLeaseWaitersRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListLeaseWaitersRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// A page of the waiting requests of a lease.
+type ListLeaseWaitersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The requests, oldest first. The position of each is that in the queue in which it is furthest back.
+	Waiters []*Waiter `protobuf:"bytes,1,rep,name=waiters,proto3" json:"waiters,omitempty"`
+	// The token of the next page; empty if this is the last one.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The number of all waiting requests of the lease.
+	Total         uint32 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLeaseWaitersResponse) Reset() {
+	*x = ListLeaseWaitersResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLeaseWaitersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLeaseWaitersResponse) ProtoMessage() {}
+
+func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLeaseWaitersResponse.ProtoReflect.Descriptor instead.
+func (*ListLeaseWaitersResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ListLeaseWaitersResponse) GetWaiters() []*Waiter {
+	if x != nil {
+		return x.Waiters
+	}
+	return nil
+}
+
+func (x *ListLeaseWaitersResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListLeaseWaitersResponse) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+// Lists deadlocks.
+type ListDeadlocksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeadlocksRequest) Reset() {
+	*x = ListDeadlocksRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeadlocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeadlocksRequest) ProtoMessage() {}
+
+func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeadlocksRequest.ProtoReflect.Descriptor instead.
+func (*ListDeadlocksRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
+}
+
+// The last requests that were rejected because of a deadlock.
+type ListDeadlocksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Events of the kind EVENT_KIND_DEADLOCK, newest first. A node keeps the last 100.
+	Events        []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeadlocksResponse) Reset() {
+	*x = ListDeadlocksResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeadlocksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeadlocksResponse) ProtoMessage() {}
+
+func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeadlocksResponse.ProtoReflect.Descriptor instead.
+func (*ListDeadlocksResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ListDeadlocksResponse) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
 // Requests a backup.
 type BackUpRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2431,7 +2842,7 @@ type BackUpRequest struct {
 
 func (x *BackUpRequest) Reset() {
 	*x = BackUpRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2854,7 @@ func (x *BackUpRequest) String() string {
 func (*BackUpRequest) ProtoMessage() {}
 
 func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2867,7 @@ func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpRequest.ProtoReflect.Descriptor instead.
 func (*BackUpRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
 }
 
 // The next bytes of the backup.
@@ -2470,7 +2881,7 @@ type BackUpResponse struct {
 
 func (x *BackUpResponse) Reset() {
 	*x = BackUpResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2893,7 @@ func (x *BackUpResponse) String() string {
 func (*BackUpResponse) ProtoMessage() {}
 
 func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2906,7 @@ func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpResponse.ProtoReflect.Descriptor instead.
 func (*BackUpResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BackUpResponse) GetContent() []byte {
@@ -2525,7 +2936,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2948,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2961,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SessionRequest) GetMessages() []*ClientMessage {
@@ -2596,7 +3007,7 @@ type ClientMessage struct {
 
 func (x *ClientMessage) Reset() {
 	*x = ClientMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +3019,7 @@ func (x *ClientMessage) String() string {
 func (*ClientMessage) ProtoMessage() {}
 
 func (x *ClientMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +3032,7 @@ func (x *ClientMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMessage.ProtoReflect.Descriptor instead.
 func (*ClientMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClientMessage) GetId() uint64 {
@@ -2979,7 +3390,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3402,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3415,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Hello) GetLeaseId() uint64 {
@@ -3039,7 +3450,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3462,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3475,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SessionResponse) GetMessages() []*ServerMessage {
@@ -3111,7 +3522,7 @@ type ServerMessage struct {
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3534,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3547,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ServerMessage) GetId() uint64 {
@@ -3508,7 +3919,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3931,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3944,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Welcome) GetLease() *OpenLeaseResponse {
@@ -3570,7 +3981,7 @@ type Queued struct {
 
 func (x *Queued) Reset() {
 	*x = Queued{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3993,7 @@ func (x *Queued) String() string {
 func (*Queued) ProtoMessage() {}
 
 func (x *Queued) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +4006,7 @@ func (x *Queued) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queued.ProtoReflect.Descriptor instead.
 func (*Queued) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Queued) GetPosition() uint32 {
@@ -3627,7 +4038,7 @@ type CallError struct {
 
 func (x *CallError) Reset() {
 	*x = CallError{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +4050,7 @@ func (x *CallError) String() string {
 func (*CallError) ProtoMessage() {}
 
 func (x *CallError) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +4063,7 @@ func (x *CallError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallError.ProtoReflect.Descriptor instead.
 func (*CallError) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CallError) GetCode() uint32 {
@@ -3685,7 +4096,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3697,7 +4108,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3710,7 +4121,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
 }
 
 // The response to a Ping.
@@ -3722,7 +4133,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3734,7 +4145,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3747,7 +4158,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
 }
 
 var File_lockmgr_v1_lock_proto protoreflect.FileDescriptor
@@ -3868,13 +4279,18 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x13ListWaitersResponse\x12,\n" +
 	"\awaiters\x18\x01 \x03(\v2\x12.lockmgr.v1.WaiterR\awaiters\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x14\n" +
-	"\x05total\x18\x03 \x01(\rR\x05total\"\x8a\x01\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\"\xe3\x01\n" +
 	"\fWatchRequest\x12\x18\n" +
 	"\x06prefix\x18\x01 \x01(\tH\x00R\x06prefix\x12\x14\n" +
 	"\x04lock\x18\x02 \x01(\tH\x00R\x04lock\x12\x1b\n" +
 	"\blease_id\x18\x03 \x01(\x04H\x00R\aleaseId\x12%\n" +
-	"\x0eafter_revision\x18\x04 \x01(\x04R\rafterRevisionB\x06\n" +
-	"\x04what\"V\n" +
+	"\x0eafter_revision\x18\x04 \x01(\x04R\rafterRevision\x12\x1b\n" +
+	"\x06recent\x18\x05 \x01(\rH\x01R\x06recent\x88\x01\x01\x12!\n" +
+	"\tdeadlocks\x18\x06 \x01(\bH\x02R\tdeadlocks\x88\x01\x01B\x06\n" +
+	"\x04whatB\t\n" +
+	"\a_recentB\f\n" +
+	"\n" +
+	"_deadlocks\"V\n" +
 	"\rWatchResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.lockmgr.v1.EventR\x06events\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"\x91\x01\n" +
@@ -3908,7 +4324,27 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\"Z\n" +
 	"\x14GetWaitGraphResponse\x12&\n" +
 	"\x05waits\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05waits\x12\x1a\n" +
-	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x0f\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"o\n" +
+	"\x11ListQueuesRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12,\n" +
+	"\x05order\x18\x02 \x01(\x0e2\x16.lockmgr.v1.QueueOrderR\x05order\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"q\n" +
+	"\x12ListQueuesResponse\x12)\n" +
+	"\x06queues\x18\x01 \x03(\v2\x11.lockmgr.v1.QueueR\x06queues\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\x12\x1a\n" +
+	"\bcomplete\x18\x03 \x01(\bR\bcomplete\"p\n" +
+	"\x17ListLeaseWaitersRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"\x86\x01\n" +
+	"\x18ListLeaseWaitersResponse\x12,\n" +
+	"\awaiters\x18\x01 \x03(\v2\x12.lockmgr.v1.WaiterR\awaiters\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\"\x16\n" +
+	"\x14ListDeadlocksRequest\"B\n" +
+	"\x15ListDeadlocksResponse\x12)\n" +
+	"\x06events\x18\x01 \x03(\v2\x11.lockmgr.v1.EventR\x06events\"\x0f\n" +
 	"\rBackUpRequest\"*\n" +
 	"\x0eBackUpResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"G\n" +
@@ -3993,8 +4429,12 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x14WAIT_END_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WAIT_END_TIMEOUT\x10\x01\x12\x16\n" +
 	"\x12WAIT_END_CANCELLED\x10\x02\x12\x18\n" +
-	"\x14WAIT_END_LEASE_ENDED\x10\x032\xa2\n" +
+	"\x14WAIT_END_LEASE_ENDED\x10\x03*_\n" +
 	"\n" +
+	"QueueOrder\x12\x1b\n" +
+	"\x17QUEUE_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12QUEUE_ORDER_LENGTH\x10\x01\x12\x1c\n" +
+	"\x18QUEUE_ORDER_WAITING_TIME\x10\x022\xa4\f\n" +
 	"\vLockService\x12H\n" +
 	"\tOpenLease\x12\x1c.lockmgr.v1.OpenLeaseRequest\x1a\x1d.lockmgr.v1.OpenLeaseResponse\x12K\n" +
 	"\n" +
@@ -4013,7 +4453,11 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\bProclaim\x12\x1b.lockmgr.v1.ProclaimRequest\x1a\x1c.lockmgr.v1.ProclaimResponse\x12E\n" +
 	"\bAskYield\x12\x1b.lockmgr.v1.AskYieldRequest\x1a\x1c.lockmgr.v1.AskYieldResponse\x12Q\n" +
 	"\fForceRelease\x12\x1f.lockmgr.v1.ForceReleaseRequest\x1a .lockmgr.v1.ForceReleaseResponse\x12Q\n" +
-	"\fGetWaitGraph\x12\x1f.lockmgr.v1.GetWaitGraphRequest\x1a .lockmgr.v1.GetWaitGraphResponse\x12A\n" +
+	"\fGetWaitGraph\x12\x1f.lockmgr.v1.GetWaitGraphRequest\x1a .lockmgr.v1.GetWaitGraphResponse\x12K\n" +
+	"\n" +
+	"ListQueues\x12\x1d.lockmgr.v1.ListQueuesRequest\x1a\x1e.lockmgr.v1.ListQueuesResponse\x12]\n" +
+	"\x10ListLeaseWaiters\x12#.lockmgr.v1.ListLeaseWaitersRequest\x1a$.lockmgr.v1.ListLeaseWaitersResponse\x12T\n" +
+	"\rListDeadlocks\x12 .lockmgr.v1.ListDeadlocksRequest\x1a!.lockmgr.v1.ListDeadlocksResponse\x12A\n" +
 	"\x06BackUp\x12\x19.lockmgr.v1.BackUpRequest\x1a\x1a.lockmgr.v1.BackUpResponse0\x01\x12F\n" +
 	"\aSession\x12\x1a.lockmgr.v1.SessionRequest\x1a\x1b.lockmgr.v1.SessionResponse(\x010\x01B\x81\x01\n" +
 	"\x0ecom.lockmgr.v1B\tLockProtoP\x01Z\x1blockmgr/generated/lockmgrv1\xa2\x02\x03LXX\xaa\x02\n" +
@@ -4032,172 +4476,190 @@ func file_lockmgr_v1_lock_proto_rawDescGZIP() []byte {
 	return file_lockmgr_v1_lock_proto_rawDescData
 }
 
-var file_lockmgr_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_lockmgr_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_lockmgr_v1_lock_proto_goTypes = []any{
-	(WaitEnd)(0),                 // 0: lockmgr.v1.WaitEnd
-	(*OpenLeaseRequest)(nil),     // 1: lockmgr.v1.OpenLeaseRequest
-	(*OpenLeaseResponse)(nil),    // 2: lockmgr.v1.OpenLeaseResponse
-	(*RenewLeaseRequest)(nil),    // 3: lockmgr.v1.RenewLeaseRequest
-	(*RenewLeaseResponse)(nil),   // 4: lockmgr.v1.RenewLeaseResponse
-	(*RevokeLeaseRequest)(nil),   // 5: lockmgr.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil),  // 6: lockmgr.v1.RevokeLeaseResponse
-	(*ListLeasesRequest)(nil),    // 7: lockmgr.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),   // 8: lockmgr.v1.ListLeasesResponse
-	(*AcquireRequest)(nil),       // 9: lockmgr.v1.AcquireRequest
-	(*AcquireResponse)(nil),      // 10: lockmgr.v1.AcquireResponse
-	(*WaitEnded)(nil),            // 11: lockmgr.v1.WaitEnded
-	(*Deadlock)(nil),             // 12: lockmgr.v1.Deadlock
-	(*GrantEnded)(nil),           // 13: lockmgr.v1.GrantEnded
-	(*ReleaseRequest)(nil),       // 14: lockmgr.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),      // 15: lockmgr.v1.ReleaseResponse
-	(*CancelRequest)(nil),        // 16: lockmgr.v1.CancelRequest
-	(*CancelResponse)(nil),       // 17: lockmgr.v1.CancelResponse
-	(*VerifyRequest)(nil),        // 18: lockmgr.v1.VerifyRequest
-	(*VerifyResponse)(nil),       // 19: lockmgr.v1.VerifyResponse
-	(*CheckRequest)(nil),         // 20: lockmgr.v1.CheckRequest
-	(*CheckResponse)(nil),        // 21: lockmgr.v1.CheckResponse
-	(*ListLocksRequest)(nil),     // 22: lockmgr.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),    // 23: lockmgr.v1.ListLocksResponse
-	(*ListWaitersRequest)(nil),   // 24: lockmgr.v1.ListWaitersRequest
-	(*ListWaitersResponse)(nil),  // 25: lockmgr.v1.ListWaitersResponse
-	(*WatchRequest)(nil),         // 26: lockmgr.v1.WatchRequest
-	(*WatchResponse)(nil),        // 27: lockmgr.v1.WatchResponse
-	(*ProclaimRequest)(nil),      // 28: lockmgr.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),     // 29: lockmgr.v1.ProclaimResponse
-	(*AskYieldRequest)(nil),      // 30: lockmgr.v1.AskYieldRequest
-	(*AskYieldResponse)(nil),     // 31: lockmgr.v1.AskYieldResponse
-	(*ForceReleaseRequest)(nil),  // 32: lockmgr.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil), // 33: lockmgr.v1.ForceReleaseResponse
-	(*GetWaitGraphRequest)(nil),  // 34: lockmgr.v1.GetWaitGraphRequest
-	(*GetWaitGraphResponse)(nil), // 35: lockmgr.v1.GetWaitGraphResponse
-	(*BackUpRequest)(nil),        // 36: lockmgr.v1.BackUpRequest
-	(*BackUpResponse)(nil),       // 37: lockmgr.v1.BackUpResponse
-	(*SessionRequest)(nil),       // 38: lockmgr.v1.SessionRequest
-	(*ClientMessage)(nil),        // 39: lockmgr.v1.ClientMessage
-	(*Hello)(nil),                // 40: lockmgr.v1.Hello
-	(*SessionResponse)(nil),      // 41: lockmgr.v1.SessionResponse
-	(*ServerMessage)(nil),        // 42: lockmgr.v1.ServerMessage
-	(*Welcome)(nil),              // 43: lockmgr.v1.Welcome
-	(*Queued)(nil),               // 44: lockmgr.v1.Queued
-	(*CallError)(nil),            // 45: lockmgr.v1.CallError
-	(*Ping)(nil),                 // 46: lockmgr.v1.Ping
-	(*Pong)(nil),                 // 47: lockmgr.v1.Pong
-	(*Lease)(nil),                // 48: lockmgr.v1.Lease
-	(*Demand)(nil),               // 49: lockmgr.v1.Demand
-	(*Grant)(nil),                // 50: lockmgr.v1.Grant
-	(*Obstacle)(nil),             // 51: lockmgr.v1.Obstacle
-	(*Wait)(nil),                 // 52: lockmgr.v1.Wait
-	(Ending)(0),                  // 53: lockmgr.v1.Ending
-	(*Holder)(nil),               // 54: lockmgr.v1.Holder
-	(*Lock)(nil),                 // 55: lockmgr.v1.Lock
-	(*Waiter)(nil),               // 56: lockmgr.v1.Waiter
-	(*Event)(nil),                // 57: lockmgr.v1.Event
+	(WaitEnd)(0),                     // 0: lockmgr.v1.WaitEnd
+	(QueueOrder)(0),                  // 1: lockmgr.v1.QueueOrder
+	(*OpenLeaseRequest)(nil),         // 2: lockmgr.v1.OpenLeaseRequest
+	(*OpenLeaseResponse)(nil),        // 3: lockmgr.v1.OpenLeaseResponse
+	(*RenewLeaseRequest)(nil),        // 4: lockmgr.v1.RenewLeaseRequest
+	(*RenewLeaseResponse)(nil),       // 5: lockmgr.v1.RenewLeaseResponse
+	(*RevokeLeaseRequest)(nil),       // 6: lockmgr.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),      // 7: lockmgr.v1.RevokeLeaseResponse
+	(*ListLeasesRequest)(nil),        // 8: lockmgr.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),       // 9: lockmgr.v1.ListLeasesResponse
+	(*AcquireRequest)(nil),           // 10: lockmgr.v1.AcquireRequest
+	(*AcquireResponse)(nil),          // 11: lockmgr.v1.AcquireResponse
+	(*WaitEnded)(nil),                // 12: lockmgr.v1.WaitEnded
+	(*Deadlock)(nil),                 // 13: lockmgr.v1.Deadlock
+	(*GrantEnded)(nil),               // 14: lockmgr.v1.GrantEnded
+	(*ReleaseRequest)(nil),           // 15: lockmgr.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),          // 16: lockmgr.v1.ReleaseResponse
+	(*CancelRequest)(nil),            // 17: lockmgr.v1.CancelRequest
+	(*CancelResponse)(nil),           // 18: lockmgr.v1.CancelResponse
+	(*VerifyRequest)(nil),            // 19: lockmgr.v1.VerifyRequest
+	(*VerifyResponse)(nil),           // 20: lockmgr.v1.VerifyResponse
+	(*CheckRequest)(nil),             // 21: lockmgr.v1.CheckRequest
+	(*CheckResponse)(nil),            // 22: lockmgr.v1.CheckResponse
+	(*ListLocksRequest)(nil),         // 23: lockmgr.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),        // 24: lockmgr.v1.ListLocksResponse
+	(*ListWaitersRequest)(nil),       // 25: lockmgr.v1.ListWaitersRequest
+	(*ListWaitersResponse)(nil),      // 26: lockmgr.v1.ListWaitersResponse
+	(*WatchRequest)(nil),             // 27: lockmgr.v1.WatchRequest
+	(*WatchResponse)(nil),            // 28: lockmgr.v1.WatchResponse
+	(*ProclaimRequest)(nil),          // 29: lockmgr.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),         // 30: lockmgr.v1.ProclaimResponse
+	(*AskYieldRequest)(nil),          // 31: lockmgr.v1.AskYieldRequest
+	(*AskYieldResponse)(nil),         // 32: lockmgr.v1.AskYieldResponse
+	(*ForceReleaseRequest)(nil),      // 33: lockmgr.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),     // 34: lockmgr.v1.ForceReleaseResponse
+	(*GetWaitGraphRequest)(nil),      // 35: lockmgr.v1.GetWaitGraphRequest
+	(*GetWaitGraphResponse)(nil),     // 36: lockmgr.v1.GetWaitGraphResponse
+	(*ListQueuesRequest)(nil),        // 37: lockmgr.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),       // 38: lockmgr.v1.ListQueuesResponse
+	(*ListLeaseWaitersRequest)(nil),  // 39: lockmgr.v1.ListLeaseWaitersRequest
+	(*ListLeaseWaitersResponse)(nil), // 40: lockmgr.v1.ListLeaseWaitersResponse
+	(*ListDeadlocksRequest)(nil),     // 41: lockmgr.v1.ListDeadlocksRequest
+	(*ListDeadlocksResponse)(nil),    // 42: lockmgr.v1.ListDeadlocksResponse
+	(*BackUpRequest)(nil),            // 43: lockmgr.v1.BackUpRequest
+	(*BackUpResponse)(nil),           // 44: lockmgr.v1.BackUpResponse
+	(*SessionRequest)(nil),           // 45: lockmgr.v1.SessionRequest
+	(*ClientMessage)(nil),            // 46: lockmgr.v1.ClientMessage
+	(*Hello)(nil),                    // 47: lockmgr.v1.Hello
+	(*SessionResponse)(nil),          // 48: lockmgr.v1.SessionResponse
+	(*ServerMessage)(nil),            // 49: lockmgr.v1.ServerMessage
+	(*Welcome)(nil),                  // 50: lockmgr.v1.Welcome
+	(*Queued)(nil),                   // 51: lockmgr.v1.Queued
+	(*CallError)(nil),                // 52: lockmgr.v1.CallError
+	(*Ping)(nil),                     // 53: lockmgr.v1.Ping
+	(*Pong)(nil),                     // 54: lockmgr.v1.Pong
+	(*Lease)(nil),                    // 55: lockmgr.v1.Lease
+	(*Demand)(nil),                   // 56: lockmgr.v1.Demand
+	(*Grant)(nil),                    // 57: lockmgr.v1.Grant
+	(*Obstacle)(nil),                 // 58: lockmgr.v1.Obstacle
+	(*Wait)(nil),                     // 59: lockmgr.v1.Wait
+	(Ending)(0),                      // 60: lockmgr.v1.Ending
+	(*Holder)(nil),                   // 61: lockmgr.v1.Holder
+	(*Lock)(nil),                     // 62: lockmgr.v1.Lock
+	(*Waiter)(nil),                   // 63: lockmgr.v1.Waiter
+	(*Event)(nil),                    // 64: lockmgr.v1.Event
+	(*Queue)(nil),                    // 65: lockmgr.v1.Queue
 }
 var file_lockmgr_v1_lock_proto_depIdxs = []int32{
-	48, // 0: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
-	49, // 1: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
-	50, // 2: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
-	51, // 3: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
-	11, // 4: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
-	12, // 5: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
-	13, // 6: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
+	55, // 0: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
+	56, // 1: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
+	57, // 2: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
+	58, // 3: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
+	12, // 4: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
+	13, // 5: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
+	14, // 6: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
 	0,  // 7: lockmgr.v1.WaitEnded.reason:type_name -> lockmgr.v1.WaitEnd
-	52, // 8: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
-	53, // 9: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
-	53, // 10: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
-	54, // 11: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
-	55, // 12: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
-	55, // 13: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
-	56, // 14: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	57, // 15: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
-	52, // 16: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
-	39, // 17: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
-	40, // 18: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
-	3,  // 19: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
-	9,  // 20: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
-	14, // 21: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
-	16, // 22: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
-	18, // 23: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
-	20, // 24: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
-	22, // 25: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
-	24, // 26: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
-	7,  // 27: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
-	26, // 28: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
-	28, // 29: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
-	30, // 30: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
-	32, // 31: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
-	34, // 32: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
-	5,  // 33: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	46, // 34: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
-	47, // 35: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
-	1,  // 36: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
-	1,  // 37: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
-	42, // 38: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
-	43, // 39: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
-	4,  // 40: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
-	44, // 41: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
-	10, // 42: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
-	15, // 43: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
-	17, // 44: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
-	19, // 45: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
-	21, // 46: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
-	23, // 47: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
-	25, // 48: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
-	8,  // 49: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
-	27, // 50: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
-	29, // 51: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
-	31, // 52: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
-	33, // 53: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
-	35, // 54: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
-	6,  // 55: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
-	46, // 56: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
-	47, // 57: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
-	45, // 58: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
-	2,  // 59: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
-	2,  // 60: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
-	51, // 61: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
-	1,  // 62: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
-	3,  // 63: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	5,  // 64: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	7,  // 65: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	9,  // 66: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	14, // 67: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	16, // 68: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	18, // 69: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	20, // 70: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	22, // 71: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	24, // 72: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	26, // 73: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	28, // 74: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	30, // 75: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	32, // 76: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	34, // 77: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	36, // 78: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	38, // 79: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	2,  // 80: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	4,  // 81: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	6,  // 82: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	8,  // 83: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	10, // 84: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	15, // 85: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	17, // 86: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	19, // 87: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	21, // 88: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	23, // 89: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	25, // 90: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	27, // 91: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	29, // 92: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	31, // 93: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	33, // 94: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	35, // 95: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	37, // 96: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	41, // 97: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	80, // [80:98] is the sub-list for method output_type
-	62, // [62:80] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	59, // 8: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
+	60, // 9: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
+	60, // 10: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
+	61, // 11: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
+	62, // 12: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
+	62, // 13: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
+	63, // 14: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	64, // 15: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
+	59, // 16: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
+	1,  // 17: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
+	65, // 18: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
+	63, // 19: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	64, // 20: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
+	46, // 21: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
+	47, // 22: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
+	4,  // 23: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
+	10, // 24: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
+	15, // 25: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
+	17, // 26: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
+	19, // 27: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
+	21, // 28: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
+	23, // 29: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
+	25, // 30: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
+	8,  // 31: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
+	27, // 32: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
+	29, // 33: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
+	31, // 34: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
+	33, // 35: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
+	35, // 36: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
+	6,  // 37: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	53, // 38: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
+	54, // 39: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
+	2,  // 40: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
+	2,  // 41: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
+	49, // 42: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
+	50, // 43: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
+	5,  // 44: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
+	51, // 45: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
+	11, // 46: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
+	16, // 47: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
+	18, // 48: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
+	20, // 49: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
+	22, // 50: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
+	24, // 51: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
+	26, // 52: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
+	9,  // 53: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
+	28, // 54: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
+	30, // 55: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
+	32, // 56: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
+	34, // 57: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
+	36, // 58: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
+	7,  // 59: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
+	53, // 60: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
+	54, // 61: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
+	52, // 62: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
+	3,  // 63: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
+	3,  // 64: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
+	58, // 65: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
+	2,  // 66: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
+	4,  // 67: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
+	6,  // 68: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	8,  // 69: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	10, // 70: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	15, // 71: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	17, // 72: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	19, // 73: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	21, // 74: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	23, // 75: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	25, // 76: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	27, // 77: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	29, // 78: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	31, // 79: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	33, // 80: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	35, // 81: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	37, // 82: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	39, // 83: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	41, // 84: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	43, // 85: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	45, // 86: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	3,  // 87: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	5,  // 88: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	7,  // 89: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	9,  // 90: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	11, // 91: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	16, // 92: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	18, // 93: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	20, // 94: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	22, // 95: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	24, // 96: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	26, // 97: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	28, // 98: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	30, // 99: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	32, // 100: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	34, // 101: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	36, // 102: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	38, // 103: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	40, // 104: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	42, // 105: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	44, // 106: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	48, // 107: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	87, // [87:108] is the sub-list for method output_type
+	66, // [66:87] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_lock_proto_init() }
@@ -4228,7 +4690,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*WatchRequest_Lock)(nil),
 		(*WatchRequest_LeaseId)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[38].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[44].OneofWrappers = []any{
 		(*ClientMessage_Hello)(nil),
 		(*ClientMessage_Renew)(nil),
 		(*ClientMessage_Acquire)(nil),
@@ -4250,7 +4712,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_Pong)(nil),
 		(*ClientMessage_OpenLease)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[41].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[47].OneofWrappers = []any{
 		(*ServerMessage_Welcome)(nil),
 		(*ServerMessage_Renewed)(nil),
 		(*ServerMessage_Queued)(nil),
@@ -4278,8 +4740,8 @@ func file_lockmgr_v1_lock_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockmgr_v1_lock_proto_rawDesc), len(file_lockmgr_v1_lock_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   47,
+			NumEnums:      2,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

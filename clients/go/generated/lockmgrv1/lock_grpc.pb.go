@@ -24,24 +24,27 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	LockService_OpenLease_FullMethodName    = "/lockmgr.v1.LockService/OpenLease"
-	LockService_RenewLease_FullMethodName   = "/lockmgr.v1.LockService/RenewLease"
-	LockService_RevokeLease_FullMethodName  = "/lockmgr.v1.LockService/RevokeLease"
-	LockService_ListLeases_FullMethodName   = "/lockmgr.v1.LockService/ListLeases"
-	LockService_Acquire_FullMethodName      = "/lockmgr.v1.LockService/Acquire"
-	LockService_Release_FullMethodName      = "/lockmgr.v1.LockService/Release"
-	LockService_Cancel_FullMethodName       = "/lockmgr.v1.LockService/Cancel"
-	LockService_Verify_FullMethodName       = "/lockmgr.v1.LockService/Verify"
-	LockService_Check_FullMethodName        = "/lockmgr.v1.LockService/Check"
-	LockService_ListLocks_FullMethodName    = "/lockmgr.v1.LockService/ListLocks"
-	LockService_ListWaiters_FullMethodName  = "/lockmgr.v1.LockService/ListWaiters"
-	LockService_Watch_FullMethodName        = "/lockmgr.v1.LockService/Watch"
-	LockService_Proclaim_FullMethodName     = "/lockmgr.v1.LockService/Proclaim"
-	LockService_AskYield_FullMethodName     = "/lockmgr.v1.LockService/AskYield"
-	LockService_ForceRelease_FullMethodName = "/lockmgr.v1.LockService/ForceRelease"
-	LockService_GetWaitGraph_FullMethodName = "/lockmgr.v1.LockService/GetWaitGraph"
-	LockService_BackUp_FullMethodName       = "/lockmgr.v1.LockService/BackUp"
-	LockService_Session_FullMethodName      = "/lockmgr.v1.LockService/Session"
+	LockService_OpenLease_FullMethodName        = "/lockmgr.v1.LockService/OpenLease"
+	LockService_RenewLease_FullMethodName       = "/lockmgr.v1.LockService/RenewLease"
+	LockService_RevokeLease_FullMethodName      = "/lockmgr.v1.LockService/RevokeLease"
+	LockService_ListLeases_FullMethodName       = "/lockmgr.v1.LockService/ListLeases"
+	LockService_Acquire_FullMethodName          = "/lockmgr.v1.LockService/Acquire"
+	LockService_Release_FullMethodName          = "/lockmgr.v1.LockService/Release"
+	LockService_Cancel_FullMethodName           = "/lockmgr.v1.LockService/Cancel"
+	LockService_Verify_FullMethodName           = "/lockmgr.v1.LockService/Verify"
+	LockService_Check_FullMethodName            = "/lockmgr.v1.LockService/Check"
+	LockService_ListLocks_FullMethodName        = "/lockmgr.v1.LockService/ListLocks"
+	LockService_ListWaiters_FullMethodName      = "/lockmgr.v1.LockService/ListWaiters"
+	LockService_Watch_FullMethodName            = "/lockmgr.v1.LockService/Watch"
+	LockService_Proclaim_FullMethodName         = "/lockmgr.v1.LockService/Proclaim"
+	LockService_AskYield_FullMethodName         = "/lockmgr.v1.LockService/AskYield"
+	LockService_ForceRelease_FullMethodName     = "/lockmgr.v1.LockService/ForceRelease"
+	LockService_GetWaitGraph_FullMethodName     = "/lockmgr.v1.LockService/GetWaitGraph"
+	LockService_ListQueues_FullMethodName       = "/lockmgr.v1.LockService/ListQueues"
+	LockService_ListLeaseWaiters_FullMethodName = "/lockmgr.v1.LockService/ListLeaseWaiters"
+	LockService_ListDeadlocks_FullMethodName    = "/lockmgr.v1.LockService/ListDeadlocks"
+	LockService_BackUp_FullMethodName           = "/lockmgr.v1.LockService/BackUp"
+	LockService_Session_FullMethodName          = "/lockmgr.v1.LockService/Session"
 )
 
 // LockServiceClient is the client API for LockService service.
@@ -97,6 +100,15 @@ type LockServiceClient interface {
 	// GET /v1/waits. Returns the wait-for graph. It has no cycles, because a request that would cause a deadlock is
 	// rejected.
 	GetWaitGraph(ctx context.Context, in *GetWaitGraphRequest, opts ...grpc.CallOption) (*GetWaitGraphResponse, error)
+	// GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
+	// lock table, also without a leader, so the response may be out of date.
+	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
+	// GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
+	// own lock table.
+	ListLeaseWaiters(ctx context.Context, in *ListLeaseWaitersRequest, opts ...grpc.CallOption) (*ListLeaseWaitersResponse, error)
+	// GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
+	// has applied since it started.
+	ListDeadlocks(ctx context.Context, in *ListDeadlocksRequest, opts ...grpc.CallOption) (*ListDeadlocksResponse, error)
 	// GET /v1/backup. Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything
 	// that was acknowledged before the call.
 	BackUp(ctx context.Context, in *BackUpRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackUpResponse], error)
@@ -281,6 +293,36 @@ func (c *lockServiceClient) GetWaitGraph(ctx context.Context, in *GetWaitGraphRe
 	return out, nil
 }
 
+func (c *lockServiceClient) ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListQueuesResponse)
+	err := c.cc.Invoke(ctx, LockService_ListQueues_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *lockServiceClient) ListLeaseWaiters(ctx context.Context, in *ListLeaseWaitersRequest, opts ...grpc.CallOption) (*ListLeaseWaitersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListLeaseWaitersResponse)
+	err := c.cc.Invoke(ctx, LockService_ListLeaseWaiters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *lockServiceClient) ListDeadlocks(ctx context.Context, in *ListDeadlocksRequest, opts ...grpc.CallOption) (*ListDeadlocksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeadlocksResponse)
+	err := c.cc.Invoke(ctx, LockService_ListDeadlocks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *lockServiceClient) BackUp(ctx context.Context, in *BackUpRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackUpResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &LockService_ServiceDesc.Streams[1], LockService_BackUp_FullMethodName, cOpts...)
@@ -366,6 +408,15 @@ type LockServiceServer interface {
 	// GET /v1/waits. Returns the wait-for graph. It has no cycles, because a request that would cause a deadlock is
 	// rejected.
 	GetWaitGraph(context.Context, *GetWaitGraphRequest) (*GetWaitGraphResponse, error)
+	// GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
+	// lock table, also without a leader, so the response may be out of date.
+	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
+	// GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
+	// own lock table.
+	ListLeaseWaiters(context.Context, *ListLeaseWaitersRequest) (*ListLeaseWaitersResponse, error)
+	// GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
+	// has applied since it started.
+	ListDeadlocks(context.Context, *ListDeadlocksRequest) (*ListDeadlocksResponse, error)
 	// GET /v1/backup. Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything
 	// that was acknowledged before the call.
 	BackUp(*BackUpRequest, grpc.ServerStreamingServer[BackUpResponse]) error
@@ -428,6 +479,15 @@ func (UnimplementedLockServiceServer) ForceRelease(context.Context, *ForceReleas
 }
 func (UnimplementedLockServiceServer) GetWaitGraph(context.Context, *GetWaitGraphRequest) (*GetWaitGraphResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetWaitGraph not implemented")
+}
+func (UnimplementedLockServiceServer) ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListQueues not implemented")
+}
+func (UnimplementedLockServiceServer) ListLeaseWaiters(context.Context, *ListLeaseWaitersRequest) (*ListLeaseWaitersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListLeaseWaiters not implemented")
+}
+func (UnimplementedLockServiceServer) ListDeadlocks(context.Context, *ListDeadlocksRequest) (*ListDeadlocksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeadlocks not implemented")
 }
 func (UnimplementedLockServiceServer) BackUp(*BackUpRequest, grpc.ServerStreamingServer[BackUpResponse]) error {
 	return status.Error(codes.Unimplemented, "method BackUp not implemented")
@@ -737,6 +797,60 @@ func _LockService_GetWaitGraph_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LockService_ListQueues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListQueuesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LockServiceServer).ListQueues(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LockService_ListQueues_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LockServiceServer).ListQueues(ctx, req.(*ListQueuesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LockService_ListLeaseWaiters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListLeaseWaitersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LockServiceServer).ListLeaseWaiters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LockService_ListLeaseWaiters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LockServiceServer).ListLeaseWaiters(ctx, req.(*ListLeaseWaitersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LockService_ListDeadlocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeadlocksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LockServiceServer).ListDeadlocks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LockService_ListDeadlocks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LockServiceServer).ListDeadlocks(ctx, req.(*ListDeadlocksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LockService_BackUp_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(BackUpRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -821,6 +935,18 @@ var LockService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetWaitGraph",
 			Handler:    _LockService_GetWaitGraph_Handler,
+		},
+		{
+			MethodName: "ListQueues",
+			Handler:    _LockService_ListQueues_Handler,
+		},
+		{
+			MethodName: "ListLeaseWaiters",
+			Handler:    _LockService_ListLeaseWaiters_Handler,
+		},
+		{
+			MethodName: "ListDeadlocks",
+			Handler:    _LockService_ListDeadlocks_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

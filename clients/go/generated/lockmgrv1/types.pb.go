@@ -171,6 +171,9 @@ const (
 	EventKind_EVENT_KIND_PROCLAIMED EventKind = 11
 	// The holder was asked to release the lock within `span_ms`. `text` is the reason.
 	EventKind_EVENT_KIND_YIELD_ASKED EventKind = 12
+	// A request for the lock was rejected, because it would have caused a deadlock. Nothing has changed. A watch receives
+	// this kind only with `deadlocks`.
+	EventKind_EVENT_KIND_DEADLOCK EventKind = 13
 )
 
 // Enum value maps for EventKind.
@@ -189,6 +192,7 @@ var (
 		10: "EVENT_KIND_UNQUEUED",
 		11: "EVENT_KIND_PROCLAIMED",
 		12: "EVENT_KIND_YIELD_ASKED",
+		13: "EVENT_KIND_DEADLOCK",
 	}
 	EventKind_value = map[string]int32{
 		"EVENT_KIND_UNSPECIFIED": 0,
@@ -204,6 +208,7 @@ var (
 		"EVENT_KIND_UNQUEUED":    10,
 		"EVENT_KIND_PROCLAIMED":  11,
 		"EVENT_KIND_YIELD_ASKED": 12,
+		"EVENT_KIND_DEADLOCK":    13,
 	}
 )
 
@@ -1211,7 +1216,9 @@ type Event struct {
 	Principal string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
 	// When the node that sends the event applied the change, in milliseconds since 1970 by its clock. For
 	// EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
-	AtMs          int64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	AtMs int64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// Only for EVENT_KIND_DEADLOCK.
+	Deadlock      *AvoidedDeadlock `protobuf:"bytes,12,opt,name=deadlock,proto3,oneof" json:"deadlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1323,6 +1330,178 @@ func (x *Event) GetAtMs() int64 {
 	return 0
 }
 
+func (x *Event) GetDeadlock() *AvoidedDeadlock {
+	if x != nil {
+		return x.Deadlock
+	}
+	return nil
+}
+
+// The deadlock that a rejected request would have caused.
+type AvoidedDeadlock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cycle in the wait-for graph, at most its first 32 edges. It begins with the party of the rejected request. If
+	// the caller may not see the lock of an edge, that lock and both owners are "(hidden)".
+	Cycle         []*Wait `protobuf:"bytes,1,rep,name=cycle,proto3" json:"cycle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AvoidedDeadlock) Reset() {
+	*x = AvoidedDeadlock{}
+	mi := &file_lockmgr_v1_types_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AvoidedDeadlock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AvoidedDeadlock) ProtoMessage() {}
+
+func (x *AvoidedDeadlock) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_types_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AvoidedDeadlock.ProtoReflect.Descriptor instead.
+func (*AvoidedDeadlock) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_types_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AvoidedDeadlock) GetCycle() []*Wait {
+	if x != nil {
+		return x.Cycle
+	}
+	return nil
+}
+
+// The queue of a lock.
+type Queue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lock's name.
+	Lock string `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
+	// The number of waiting requests.
+	Length uint32 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
+	// When the first request in the queue arrived, in milliseconds since 1970. For people.
+	AskedAtMs int64 `protobuf:"varint,3,opt,name=asked_at_ms,json=askedAtMs,proto3" json:"asked_at_ms,omitempty"`
+	// How long that request has waited, in milliseconds. It is the difference between the clocks of two nodes.
+	WaitedMs int64 `protobuf:"varint,4,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
+	// The number of holders of the lock.
+	Holders uint32 `protobuf:"varint,5,opt,name=holders,proto3" json:"holders,omitempty"`
+	// The owner of the oldest grant; empty if the lock is not held.
+	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The lease of that grant; 0 if there is none.
+	LeaseId uint64 `protobuf:"varint,7,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The fencing token of that grant; 0 if there is none.
+	Token uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
+	// When it was granted, in milliseconds since 1970; 0 if there is none.
+	GrantedAtMs   int64 `protobuf:"varint,9,opt,name=granted_at_ms,json=grantedAtMs,proto3" json:"granted_at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Queue) Reset() {
+	*x = Queue{}
+	mi := &file_lockmgr_v1_types_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Queue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Queue) ProtoMessage() {}
+
+func (x *Queue) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_types_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Queue.ProtoReflect.Descriptor instead.
+func (*Queue) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_types_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Queue) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *Queue) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *Queue) GetAskedAtMs() int64 {
+	if x != nil {
+		return x.AskedAtMs
+	}
+	return 0
+}
+
+func (x *Queue) GetWaitedMs() int64 {
+	if x != nil {
+		return x.WaitedMs
+	}
+	return 0
+}
+
+func (x *Queue) GetHolders() uint32 {
+	if x != nil {
+		return x.Holders
+	}
+	return 0
+}
+
+func (x *Queue) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Queue) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *Queue) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *Queue) GetGrantedAtMs() int64 {
+	if x != nil {
+		return x.GrantedAtMs
+	}
+	return 0
+}
+
 var File_lockmgr_v1_types_proto protoreflect.FileDescriptor
 
 const file_lockmgr_v1_types_proto_rawDesc = "" +
@@ -1406,7 +1585,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\fremaining_ms\x18\x04 \x01(\x03R\vremainingMs\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadata\x12\x14\n" +
 	"\x05locks\x18\x06 \x01(\rR\x05locks\x12\x18\n" +
-	"\awaiting\x18\a \x01(\rR\awaiting\"\xac\x02\n" +
+	"\awaiting\x18\a \x01(\rR\awaiting\"\xf7\x02\n" +
 	"\x05Event\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.lockmgr.v1.EventKindR\x04kind\x12\x12\n" +
@@ -1419,7 +1598,21 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\fqueue_length\x18\t \x01(\rR\vqueueLength\x12\x1c\n" +
 	"\tprincipal\x18\n" +
 	" \x01(\tR\tprincipal\x12\x13\n" +
-	"\x05at_ms\x18\v \x01(\x03R\x04atMs*U\n" +
+	"\x05at_ms\x18\v \x01(\x03R\x04atMs\x12<\n" +
+	"\bdeadlock\x18\f \x01(\v2\x1b.lockmgr.v1.AvoidedDeadlockH\x00R\bdeadlock\x88\x01\x01B\v\n" +
+	"\t_deadlock\"9\n" +
+	"\x0fAvoidedDeadlock\x12&\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\xf5\x01\n" +
+	"\x05Queue\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
+	"\x06length\x18\x02 \x01(\rR\x06length\x12\x1e\n" +
+	"\vasked_at_ms\x18\x03 \x01(\x03R\taskedAtMs\x12\x1b\n" +
+	"\twaited_ms\x18\x04 \x01(\x03R\bwaitedMs\x12\x18\n" +
+	"\aholders\x18\x05 \x01(\rR\aholders\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x19\n" +
+	"\blease_id\x18\a \x01(\x04R\aleaseId\x12\x14\n" +
+	"\x05token\x18\b \x01(\x04R\x05token\x12\"\n" +
+	"\rgranted_at_ms\x18\t \x01(\x03R\vgrantedAtMs*U\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
@@ -1430,7 +1623,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x0fENDING_RELEASED\x10\x01\x12\x12\n" +
 	"\x0eENDING_EXPIRED\x10\x02\x12\x12\n" +
 	"\x0eENDING_REVOKED\x10\x03\x12\x11\n" +
-	"\rENDING_FORCED\x10\x04*\xd0\x02\n" +
+	"\rENDING_FORCED\x10\x04*\xe9\x02\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12EVENT_KIND_PRESENT\x10\x01\x12\x16\n" +
@@ -1445,7 +1638,8 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x13EVENT_KIND_UNQUEUED\x10\n" +
 	"\x12\x19\n" +
 	"\x15EVENT_KIND_PROCLAIMED\x10\v\x12\x1a\n" +
-	"\x16EVENT_KIND_YIELD_ASKED\x10\fB\x82\x01\n" +
+	"\x16EVENT_KIND_YIELD_ASKED\x10\f\x12\x17\n" +
+	"\x13EVENT_KIND_DEADLOCK\x10\rB\x82\x01\n" +
 	"\x0ecom.lockmgr.v1B\n" +
 	"TypesProtoP\x01Z\x1blockmgr/generated/lockmgrv1\xa2\x02\x03LXX\xaa\x02\n" +
 	"Lockmgr.V1\xca\x02\n" +
@@ -1464,23 +1658,25 @@ func file_lockmgr_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_lockmgr_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lockmgr_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_lockmgr_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_lockmgr_v1_types_proto_goTypes = []any{
-	(Mode)(0),        // 0: lockmgr.v1.Mode
-	(Ending)(0),      // 1: lockmgr.v1.Ending
-	(EventKind)(0),   // 2: lockmgr.v1.EventKind
-	(*Demand)(nil),   // 3: lockmgr.v1.Demand
-	(*Holder)(nil),   // 4: lockmgr.v1.Holder
-	(*Yielding)(nil), // 5: lockmgr.v1.Yielding
-	(*Delay)(nil),    // 6: lockmgr.v1.Delay
-	(*Lock)(nil),     // 7: lockmgr.v1.Lock
-	(*Grant)(nil),    // 8: lockmgr.v1.Grant
-	(*Obstacle)(nil), // 9: lockmgr.v1.Obstacle
-	(*Party)(nil),    // 10: lockmgr.v1.Party
-	(*Wait)(nil),     // 11: lockmgr.v1.Wait
-	(*Waiter)(nil),   // 12: lockmgr.v1.Waiter
-	(*Lease)(nil),    // 13: lockmgr.v1.Lease
-	(*Event)(nil),    // 14: lockmgr.v1.Event
+	(Mode)(0),               // 0: lockmgr.v1.Mode
+	(Ending)(0),             // 1: lockmgr.v1.Ending
+	(EventKind)(0),          // 2: lockmgr.v1.EventKind
+	(*Demand)(nil),          // 3: lockmgr.v1.Demand
+	(*Holder)(nil),          // 4: lockmgr.v1.Holder
+	(*Yielding)(nil),        // 5: lockmgr.v1.Yielding
+	(*Delay)(nil),           // 6: lockmgr.v1.Delay
+	(*Lock)(nil),            // 7: lockmgr.v1.Lock
+	(*Grant)(nil),           // 8: lockmgr.v1.Grant
+	(*Obstacle)(nil),        // 9: lockmgr.v1.Obstacle
+	(*Party)(nil),           // 10: lockmgr.v1.Party
+	(*Wait)(nil),            // 11: lockmgr.v1.Wait
+	(*Waiter)(nil),          // 12: lockmgr.v1.Waiter
+	(*Lease)(nil),           // 13: lockmgr.v1.Lease
+	(*Event)(nil),           // 14: lockmgr.v1.Event
+	(*AvoidedDeadlock)(nil), // 15: lockmgr.v1.AvoidedDeadlock
+	(*Queue)(nil),           // 16: lockmgr.v1.Queue
 }
 var file_lockmgr_v1_types_proto_depIdxs = []int32{
 	0,  // 0: lockmgr.v1.Demand.mode:type_name -> lockmgr.v1.Mode
@@ -1494,11 +1690,13 @@ var file_lockmgr_v1_types_proto_depIdxs = []int32{
 	10, // 8: lockmgr.v1.Wait.blocker:type_name -> lockmgr.v1.Party
 	3,  // 9: lockmgr.v1.Waiter.demands:type_name -> lockmgr.v1.Demand
 	2,  // 10: lockmgr.v1.Event.kind:type_name -> lockmgr.v1.EventKind
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 11: lockmgr.v1.Event.deadlock:type_name -> lockmgr.v1.AvoidedDeadlock
+	11, // 12: lockmgr.v1.AvoidedDeadlock.cycle:type_name -> lockmgr.v1.Wait
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_types_proto_init() }
@@ -1509,13 +1707,14 @@ func file_lockmgr_v1_types_proto_init() {
 	file_lockmgr_v1_types_proto_msgTypes[1].OneofWrappers = []any{}
 	file_lockmgr_v1_types_proto_msgTypes[6].OneofWrappers = []any{}
 	file_lockmgr_v1_types_proto_msgTypes[9].OneofWrappers = []any{}
+	file_lockmgr_v1_types_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockmgr_v1_types_proto_rawDesc), len(file_lockmgr_v1_types_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -65,11 +65,11 @@ function readGiven({ verb }: NativeRoute, query: string, body: Uint8Array): obje
 
 /** Converts values from the path or the query to the types that they have in JSON. */
 function fromUrl(values: object, { fields }: Schema): object {
-  const isNumber = (name: string, text: string): boolean =>
-    /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/.test(text) &&
+  const isLiteral = (name: string, text: string): boolean =>
+    /^(?:true|false|-?(?:0|[1-9]\d*)(?:\.\d+)?)$/.test(text) &&
     fields.some((field) => [field.name, field.localName].includes(name) && field.scalar !== ScalarType.STRING);
   return Object.fromEntries(
-    Object.entries(values).map(([name, text]) => [name, isNumber(name, text) ? Number(text) : text]),
+    Object.entries(values).map(([name, text]) => [name, isLiteral(name, text) ? JSON.parse(text) : text]),
   );
 }
 

@@ -6,6 +6,7 @@ import type { OpenStreams } from "../grpc/unary.ts";
 import { keepaliveMs as defaultKeepaliveMs } from "../keepalive.ts";
 import type { Meter, Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
+import { getClusterMethod } from "../v1/cluster-state.ts";
 import { type NativeMethod, newNativeMethods } from "../v1/methods.ts";
 import { type Serve, serveCall } from "./call.ts";
 import { serveFile } from "./file.ts";
@@ -29,8 +30,9 @@ interface Context {
 /** Adds the routes of the native interface. */
 export function addNativeRoutes(app: FastifyInstance, options: Context): void {
   const { context, metrics, streams, keepaliveMs = defaultKeepaliveMs } = options;
+  const rows = newNativeMethods(context);
   const methods = new Map<string, unknown>(
-    Object.values(newNativeMethods(context)).map((method) => [method.name, method]),
+    [...Object.values(rows), getClusterMethod(context, rows)].map((method) => [method.name, method]),
   );
   const meters = new Map<string, Meter>();
   const meterOf = (call: string): Meter => {

@@ -1,12 +1,13 @@
 // Runs the calls of the native interface: sends the operation of a request to the gateway, and converts the result to a
 // response. gRPC, sessions and HTTP share it; they differ in how a client waits.
 
-import { isViewQuery } from "../../../actors/gateway/operation-kinds.ts";
+import { isLocalQuery, isViewQuery } from "../../../actors/gateway/operation-kinds.ts";
 import type { CallId } from "../../../actors/messages.ts";
 import type { WatchOptions } from "../../../actors/operations.ts";
 import { type Millis, millis } from "../../../actors/scalars.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
+import { redactEvent } from "../../security/permits.ts";
 import { watchesMax } from "../admission/admission.ts";
 import { noMemory, type Reads } from "../admission/large-reads.ts";
 import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
@@ -35,9 +36,11 @@ export interface NativeCall<Request> {
 export function beginNative<Request, Response>(
   context: RequestContext,
   method: NativeMethod<Request, Response>,
-  { request, size, caller, left, onQueued }: NativeCall<Request>,
+  nativeCall: NativeCall<Request>,
   done: (result: Response | Failure) => void,
 ): CallId | null {
+  if (method.begin !== undefined) return method.begin(nativeCall, done);
+  const { request, size, caller, left, onQueued } = nativeCall;
   const { calls, post, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   if (requested.type === "rejected") {
@@ -63,7 +66,7 @@ export function beginNative<Request, Response>(
     done(isUnread ? noMemory : method.fromResult(resultFor(context.audit, caller, operation, result), request));
   }, onQueued);
   const message = requestMessage(permitted, { call, bytes, budget: nativeBudget(left, { waitMs, requestMsMax }) });
-  if (!isViewQuery(operation)) {
+  if (!isViewQuery(operation) && !isLocalQuery(operation)) {
     post(message);
     return call;
   }
@@ -169,7 +172,10 @@ export function beginWatch(
       if (result.type !== "watched") return onPage(watchFailure(result, clusterStatus));
       const deliver = (): void => {
         const time = wallNow();
-        const events = result.events.map((event) => toEvent(event, time));
+        const { identity } = caller;
+        const events = result.events.map((event) =>
+          toEvent(identity === null ? event : redactEvent(identity, event), time),
+        );
         const response = { events, revision: BigInt(result.revision) };
         onPage({ response, next: () => post({ type: "continueWatch", call }) });
       };

@@ -82,7 +82,13 @@ export const fixedLimits = {
     pageToken: pageAfterName,
   }),
   ListWaitersRequest: of<lock.ListWaitersRequest>({ lock: name, pageSize, pageToken: pageAfterNumber }),
-  WatchRequest: of<lock.WatchRequest>({ prefix: filter, lock: name, leaseId: id, afterRevision: optionalId }),
+  WatchRequest: of<lock.WatchRequest>({
+    prefix: filter,
+    lock: name,
+    leaseId: id,
+    afterRevision: optionalId,
+    recent: number(0, 10_000),
+  }),
   ProclaimRequest: of<lock.ProclaimRequest>({ ...grant, lock: name, metadata }),
   AskYieldRequest: of<lock.AskYieldRequest>({
     lock: name,
@@ -94,6 +100,9 @@ export const fixedLimits = {
   ForceReleaseRequest: of<lock.ForceReleaseRequest>({ lock: name, token: optionalId, reason, requestId }),
   BackUpRequest: of<lock.BackUpRequest>({}),
   GetWaitGraphRequest: of<lock.GetWaitGraphRequest>({ limit: number(0, 10_000) }),
+  ListQueuesRequest: of<lock.ListQueuesRequest>({ prefix: filter, limit: pageSize }),
+  ListLeaseWaitersRequest: of<lock.ListLeaseWaitersRequest>({ leaseId: id, pageSize, pageToken: pageAfterNumber }),
+  ListDeadlocksRequest: of<lock.ListDeadlocksRequest>({}),
   CampaignRequest: of<election.CampaignRequest>({
     election: name,
     owner: filter,
@@ -106,6 +115,7 @@ export const fixedLimits = {
   ProclaimLeaderRequest: of<election.ProclaimLeaderRequest>({ ...grant, election: name, value: metadata }),
   ObserveRequest: of<election.ObserveRequest>({ election: name, afterRevision: optionalId }),
   ResignRequest: of<election.ResignRequest>(grant),
+  GetClusterRequest: of<cluster.GetClusterRequest>({}),
   ListMembersRequest: of<cluster.ListMembersRequest>({}),
   AddMemberRequest: of<cluster.AddMemberRequest>({
     nodeId: text(1, 64),
@@ -162,7 +172,7 @@ function limitError(message: object, limits: FieldLimits): string | null {
     const field = isChoice(given) ? given.$case : property;
     const value = isChoice(given) ? given.value : given;
     const limit = limits[field];
-    const error = limit === undefined ? null : valueError(value, limit);
+    const error = limit === undefined || value === undefined ? null : valueError(value, limit);
     if (error !== null) return `${field.replace(/[A-Z]/g, (char) => `_${char.toLowerCase()}`)}${error}`;
   }
   return null;

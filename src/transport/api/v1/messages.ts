@@ -2,11 +2,12 @@
 
 import type { MemberView } from "../../../actors/members.ts";
 import type * as domain from "../../../actors/operations.ts";
-import type { Millis, WallTime } from "../../../actors/scalars.ts";
+import { type Millis, millis, type WallTime } from "../../../actors/scalars.ts";
 import { type Member, MemberRole } from "../../generated/lockmgr/v1/cluster.ts";
 import type {
   ListLeasesResponse,
   ListLocksResponse,
+  ListQueuesResponse,
   ListWaitersResponse,
   Queued,
 } from "../../generated/lockmgr/v1/lock.ts";
@@ -22,6 +23,7 @@ import {
   Mode,
   type Obstacle,
   type Party,
+  type Queue,
   type Wait,
   type Waiter,
 } from "../../generated/lockmgr/v1/types.ts";
@@ -54,6 +56,7 @@ const eventKinds = {
   unqueued: EventKind.EVENT_KIND_UNQUEUED,
   proclaimed: EventKind.EVENT_KIND_PROCLAIMED,
   yieldAsked: EventKind.EVENT_KIND_YIELD_ASKED,
+  deadlock: EventKind.EVENT_KIND_DEADLOCK,
 } as const satisfies Record<domain.EventKind, EventKind>;
 
 export const toMembers = (members: readonly MemberView[]) => ({
@@ -195,6 +198,19 @@ export const toEvent = (event: domain.LockEvent, wallNow: WallTime): Event => ({
   queueLength: event.queue,
   principal: event.by ?? "",
   atMs: BigInt(event.at === undefined ? wallNow : wallTimeAt(event.at)),
+  deadlock: event.cycle === undefined ? undefined : { cycle: event.cycle.map(toWait) },
+});
+
+const toQueue = ({ lock, length, requestedAt, holders, oldest }: domain.QueueView, now: WallTime): Queue => ({
+  lock,
+  length,
+  askedAtMs: epochMs(requestedAt),
+  waitedMs: wholeMs(millis(now - requestedAt)),
+  holders,
+  owner: oldest?.owner ?? "",
+  leaseId: BigInt(oldest?.lease ?? 0),
+  token: BigInt(oldest?.token ?? 0),
+  grantedAtMs: epochMs(oldest?.grantedAt ?? 0),
 });
 
 // Pages. A page that would be too large for a message ends early, but has at least one element.
@@ -229,6 +245,12 @@ const waiterUnits = ({ owner, metadata, context, demands }: domain.WaiterView): 
 const leaseUnits = ({ owner, metadata }: domain.LeaseView): number => rowUnits + owner.length + metadata.length;
 
 type OutcomeOf<Type extends domain.Outcome["type"]> = Extract<domain.Outcome, { type: Type }>;
+
+export const toQueues = ({ queues, total, isWhole }: OutcomeOf<"queueList">, now: WallTime): ListQueuesResponse => ({
+  queues: queues.map((queue) => toQueue(queue, now)),
+  total,
+  complete: isWhole,
+});
 
 export function toLocksPage({ locks, next }: OutcomeOf<"lockList">): ListLocksResponse {
   const page = fitting(locks, lockUnits);

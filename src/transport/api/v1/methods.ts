@@ -3,13 +3,14 @@
 // response.
 
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import type { CallId } from "../../../actors/messages.ts";
 import type { ClusterStatus, Operation, Outcome, Result } from "../../../actors/operations.ts";
 import { type Millis, millis, nodeId, type RequestId, type WallTime } from "../../../actors/scalars.ts";
 import type { Settings } from "../../config/settings.ts";
 import * as cluster from "../../generated/lockmgr/v1/cluster.ts";
 import * as election from "../../generated/lockmgr/v1/election.ts";
 import * as lock from "../../generated/lockmgr/v1/lock.ts";
-import { Mode } from "../../generated/lockmgr/v1/types.ts";
+import type { Caller } from "../../security/access.ts";
 import { errorMessage } from "../error-messages.ts";
 import { leaseNamed } from "../field-checks.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
@@ -37,6 +38,8 @@ export interface NativeMethod<Request, Response> {
   readonly wait: (request: Request) => Millis;
   /** The response for a final result. `toQueued` of messages.ts converts results that are not final. */
   readonly fromResult: (result: Result, request: Request) => Response | Failure;
+  /** Replaces `beginNative`, for a method that needs more than the result of its operation. */
+  readonly begin?: (call: { readonly caller: Caller }, done: (result: Response | Failure) => void) => CallId | null;
 }
 
 /** All methods except the streams. */
@@ -45,6 +48,7 @@ export type NativeMethods = ReturnType<typeof newNativeMethods>;
 interface Context {
   readonly settings: Settings;
   readonly clusterStatus: () => ClusterStatus | null;
+  readonly wallNow: () => WallTime;
 }
 
 /** The part of a method that differs from the others. */
@@ -78,6 +82,7 @@ export function newNativeMethods(context: Context) {
     ...leaseRows(row, ttlFormat),
     ...grantRows(row, ttlFormat),
     ...readRows(row),
+    ...localRows(row, context),
     ...operatorRows(row),
     ...electionRows(row, ttlFormat),
     ...memberRows(row, settings),
@@ -188,6 +193,31 @@ const readRows = (row: MakeRow) => ({
   }),
 });
 
+const localRows = (row: MakeRow, { wallNow }: Context) => ({
+  listQueues: row<lock.ListQueuesRequest, lock.ListQueuesResponse>({
+    name: `${lockService}/ListQueues`,
+    codec: lock.ListQueuesRequest,
+    toOperation: requests.listQueues,
+    response: (outcome) => (outcome.type === "queueList" ? messages.toQueues(outcome, wallNow()) : null),
+  }),
+  listLeaseWaiters: row<lock.ListLeaseWaitersRequest, lock.ListLeaseWaitersResponse>({
+    name: `${lockService}/ListLeaseWaiters`,
+    codec: lock.ListLeaseWaitersRequest,
+    toOperation: requests.listLeaseWaiters,
+    response: (outcome, { pageToken }) =>
+      outcome.type === "waiterList" ? messages.toWaitersPage(outcome, numberOfToken(pageToken)) : null,
+  }),
+  listDeadlocks: row<lock.ListDeadlocksRequest, lock.ListDeadlocksResponse>({
+    name: `${lockService}/ListDeadlocks`,
+    codec: lock.ListDeadlocksRequest,
+    toOperation: () => ({ type: "deadlocks" }),
+    response: (outcome) =>
+      outcome.type === "deadlockList"
+        ? { events: outcome.events.map((event) => messages.toEvent(event, wallNow())) }
+        : null,
+  }),
+});
+
 const operatorRows = (row: MakeRow) => ({
   askYield: row<lock.AskYieldRequest, lock.AskYieldResponse>({
     name: `${lockService}/AskYield`,
@@ -211,11 +241,11 @@ const electionRows = (row: MakeRow, ttlFormat: TtlFormat) => ({
   campaign: row<election.CampaignRequest, election.CampaignResponse>({
     name: `${electionService}/Campaign`,
     codec: election.CampaignRequest,
-    toOperation: (request, arrivedAt) => requests.acquire(asAcquire(request), arrivedAt),
+    toOperation: (request, arrivedAt) => requests.acquire(requests.asAcquire(request), arrivedAt),
     scope: ({ leaseId }) => ({ lease: leaseNamed(leaseId) }),
     wait: ({ waitMs }) => requests.waitOf(waitMs),
     response: (outcome, request) => {
-      const result = acquired(outcome, asAcquire(request), ttlFormat);
+      const result = acquired(outcome, requests.asAcquire(request), ttlFormat);
       return result === null ? null : { result };
     },
     lockOf: ({ election }) => election,
@@ -261,20 +291,6 @@ function memberRows(row: MakeRow, { config }: Settings) {
     }),
   };
 }
-
-/** A campaign is an acquire of one lock. */
-const asAcquire = (request: election.CampaignRequest): lock.AcquireRequest => ({
-  demands: [{ lock: request.election, mode: Mode.MODE_EXCLUSIVE, permits: 1, limit: 0 }],
-  owner: request.owner,
-  under: { $case: "leaseId", value: request.leaseId },
-  waitMs: request.waitMs,
-  priority: 0,
-  lockDelayMs: request.lockDelayMs,
-  holdAtLeastMs: 0n,
-  metadata: request.value,
-  context: "",
-  requestId: request.requestId,
-});
 
 /** Adds to a row what all methods have in common. */
 function method<Request extends object, Response>(

@@ -1,7 +1,7 @@
 // Converts requests of the native interface to operations. The limit of each field has been checked before (limits.ts);
 // the checks here concern several fields at once.
 
-import type { Operation, ViewQuery, WatchOptions } from "../../../actors/operations.ts";
+import type { LocalQuery, Operation, ViewQuery, WatchOptions } from "../../../actors/operations.ts";
 import {
   leaseId,
   memberId,
@@ -14,8 +14,8 @@ import {
 } from "../../../actors/scalars.ts";
 import { id, type Kind, peerAddress } from "../../config/kinds.ts";
 import type { AddMemberRequest } from "../../generated/lockmgr/v1/cluster.ts";
-import type { ObserveRequest } from "../../generated/lockmgr/v1/election.ts";
-import type * as lock from "../../generated/lockmgr/v1/lock.ts";
+import type { CampaignRequest, ObserveRequest } from "../../generated/lockmgr/v1/election.ts";
+import * as lock from "../../generated/lockmgr/v1/lock.ts";
 import { type Demand, Mode } from "../../generated/lockmgr/v1/types.ts";
 import { leaseNamed, textProblem, tokenNamed } from "../field-checks.ts";
 import type { Failure } from "../status-codes.ts";
@@ -185,6 +185,26 @@ export const getWaitGraph = ({ limit }: lock.GetWaitGraphRequest): ViewQuery => 
   limit: limit || fields.waitsDefault,
 });
 
+const queueOrders: Readonly<Record<number, "length" | "waitingTime">> = {
+  [lock.QueueOrder.QUEUE_ORDER_UNSPECIFIED]: "length",
+  [lock.QueueOrder.QUEUE_ORDER_LENGTH]: "length",
+  [lock.QueueOrder.QUEUE_ORDER_WAITING_TIME]: "waitingTime",
+};
+
+export function listQueues(request: lock.ListQueuesRequest): LocalQuery | RejectedRequest {
+  const order = queueOrders[request.order];
+  return order === undefined
+    ? invalidField(`invalid order: ${request.order} (use QUEUE_ORDER_LENGTH or QUEUE_ORDER_WAITING_TIME)`)
+    : { type: "queues", prefix: request.prefix, order, limit: request.limit || fields.pageDefault };
+}
+
+export const listLeaseWaiters = ({ leaseId, pageSize, pageToken }: lock.ListLeaseWaitersRequest): LocalQuery => ({
+  type: "leaseWaiters",
+  lease: fields.anyLeaseNamed(leaseId),
+  after: fields.numberOfToken(pageToken),
+  limit: pageSize || fields.pageDefault,
+});
+
 /** By default, the new member is in the region of the node that receives the request. */
 export function addMember(
   { nodeId, regionId: region, address, directoryId }: AddMemberRequest,
@@ -210,19 +230,37 @@ function valueProblem(field: string, text: string, { accepts, parse }: Kind<unkn
 export function watch(request: lock.WatchRequest): WatchOptions | RejectedRequest {
   const problem = limitProblem(request, fixedLimits.WatchRequest);
   if (problem !== null) return invalidField(problem);
-  const after = fields.revisionAfter(request.afterRevision);
-  const { what } = request;
+  const { what, recent = 0, deadlocks } = request;
+  const events = {
+    after: fields.revisionAfter(request.afterRevision),
+    ...(recent > 0 && { recent }),
+    ...(deadlocks === true && { hasDeadlocks: true }),
+  };
   switch (what?.$case) {
     case undefined:
       return invalidField("prefix, lock or lease_id is required; an empty prefix matches all locks");
     case "prefix":
-      return { what: { prefix: what.value }, after };
+      return { what: { prefix: what.value }, ...events };
     case "lock":
-      return { what: { lock: what.value }, after };
+      return { what: { lock: what.value }, ...events };
     case "leaseId":
-      return { what: { lease: fields.anyLeaseNamed(what.value) }, after };
+      return { what: { lease: fields.anyLeaseNamed(what.value) }, ...events };
   }
 }
+
+/** A campaign is an acquire of one lock. */
+export const asAcquire = (request: CampaignRequest): lock.AcquireRequest => ({
+  demands: [{ lock: request.election, mode: Mode.MODE_EXCLUSIVE, permits: 1, limit: 0 }],
+  owner: request.owner,
+  under: { $case: "leaseId", value: request.leaseId },
+  waitMs: request.waitMs,
+  priority: 0,
+  lockDelayMs: request.lockDelayMs,
+  holdAtLeastMs: 0n,
+  metadata: request.value,
+  context: "",
+  requestId: request.requestId,
+});
 
 /** An observer watches the lock of the election. */
 export function observe(request: ObserveRequest): WatchOptions | RejectedRequest {

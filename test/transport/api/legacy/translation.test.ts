@@ -219,6 +219,8 @@ test("every outcome has its status in the stateless interface", () => {
     waiterList: null,
     leaseList: null,
     waitGraph: null,
+    queueList: null,
+    deadlockList: null,
     memberList: null,
     memberRejected: null,
     unserved: null,

@@ -30,6 +30,8 @@ export function openContext(changes: Partial<Settings> = {}) {
     calls: newCalls(post),
     clusterStatus: () => null,
     regions: { views: () => [], voters: () => 1 },
+    links: async () => [],
+    inspectNode: async () => ({}),
     access,
     audit,
   };

@@ -13,10 +13,19 @@ class WaitEnd(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     WAIT_END_TIMEOUT: _ClassVar[WaitEnd]
     WAIT_END_CANCELLED: _ClassVar[WaitEnd]
     WAIT_END_LEASE_ENDED: _ClassVar[WaitEnd]
+
+class QueueOrder(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    QUEUE_ORDER_UNSPECIFIED: _ClassVar[QueueOrder]
+    QUEUE_ORDER_LENGTH: _ClassVar[QueueOrder]
+    QUEUE_ORDER_WAITING_TIME: _ClassVar[QueueOrder]
 WAIT_END_UNSPECIFIED: WaitEnd
 WAIT_END_TIMEOUT: WaitEnd
 WAIT_END_CANCELLED: WaitEnd
 WAIT_END_LEASE_ENDED: WaitEnd
+QUEUE_ORDER_UNSPECIFIED: QueueOrder
+QUEUE_ORDER_LENGTH: QueueOrder
+QUEUE_ORDER_WAITING_TIME: QueueOrder
 
 class OpenLeaseRequest(_message.Message):
     __slots__ = ("owner", "ttl_ms", "metadata", "request_id")
@@ -259,16 +268,20 @@ class ListWaitersResponse(_message.Message):
     def __init__(self, waiters: _Optional[_Iterable[_Union[_types_pb2.Waiter, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., total: _Optional[int] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ("prefix", "lock", "lease_id", "after_revision")
+    __slots__ = ("prefix", "lock", "lease_id", "after_revision", "recent", "deadlocks")
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     AFTER_REVISION_FIELD_NUMBER: _ClassVar[int]
+    RECENT_FIELD_NUMBER: _ClassVar[int]
+    DEADLOCKS_FIELD_NUMBER: _ClassVar[int]
     prefix: str
     lock: str
     lease_id: int
     after_revision: int
-    def __init__(self, prefix: _Optional[str] = ..., lock: _Optional[str] = ..., lease_id: _Optional[int] = ..., after_revision: _Optional[int] = ...) -> None: ...
+    recent: int
+    deadlocks: bool
+    def __init__(self, prefix: _Optional[str] = ..., lock: _Optional[str] = ..., lease_id: _Optional[int] = ..., after_revision: _Optional[int] = ..., recent: _Optional[int] = ..., deadlocks: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ("events", "revision")
@@ -349,6 +362,56 @@ class GetWaitGraphResponse(_message.Message):
     waits: _containers.RepeatedCompositeFieldContainer[_types_pb2.Wait]
     complete: bool
     def __init__(self, waits: _Optional[_Iterable[_Union[_types_pb2.Wait, _Mapping]]] = ..., complete: bool = ...) -> None: ...
+
+class ListQueuesRequest(_message.Message):
+    __slots__ = ("prefix", "order", "limit")
+    PREFIX_FIELD_NUMBER: _ClassVar[int]
+    ORDER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    prefix: str
+    order: QueueOrder
+    limit: int
+    def __init__(self, prefix: _Optional[str] = ..., order: _Optional[_Union[QueueOrder, str]] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ListQueuesResponse(_message.Message):
+    __slots__ = ("queues", "total", "complete")
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    queues: _containers.RepeatedCompositeFieldContainer[_types_pb2.Queue]
+    total: int
+    complete: bool
+    def __init__(self, queues: _Optional[_Iterable[_Union[_types_pb2.Queue, _Mapping]]] = ..., total: _Optional[int] = ..., complete: bool = ...) -> None: ...
+
+class ListLeaseWaitersRequest(_message.Message):
+    __slots__ = ("lease_id", "page_size", "page_token")
+    LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    lease_id: int
+    page_size: int
+    page_token: str
+    def __init__(self, lease_id: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListLeaseWaitersResponse(_message.Message):
+    __slots__ = ("waiters", "next_page_token", "total")
+    WAITERS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    waiters: _containers.RepeatedCompositeFieldContainer[_types_pb2.Waiter]
+    next_page_token: str
+    total: int
+    def __init__(self, waiters: _Optional[_Iterable[_Union[_types_pb2.Waiter, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., total: _Optional[int] = ...) -> None: ...
+
+class ListDeadlocksRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListDeadlocksResponse(_message.Message):
+    __slots__ = ("events",)
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[_types_pb2.Event]
+    def __init__(self, events: _Optional[_Iterable[_Union[_types_pb2.Event, _Mapping]]] = ...) -> None: ...
 
 class BackUpRequest(_message.Message):
     __slots__ = ()

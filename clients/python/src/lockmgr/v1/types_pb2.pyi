@@ -36,6 +36,7 @@ class EventKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     EVENT_KIND_UNQUEUED: _ClassVar[EventKind]
     EVENT_KIND_PROCLAIMED: _ClassVar[EventKind]
     EVENT_KIND_YIELD_ASKED: _ClassVar[EventKind]
+    EVENT_KIND_DEADLOCK: _ClassVar[EventKind]
 MODE_UNSPECIFIED: Mode
 MODE_EXCLUSIVE: Mode
 MODE_SHARED: Mode
@@ -58,6 +59,7 @@ EVENT_KIND_QUEUED: EventKind
 EVENT_KIND_UNQUEUED: EventKind
 EVENT_KIND_PROCLAIMED: EventKind
 EVENT_KIND_YIELD_ASKED: EventKind
+EVENT_KIND_DEADLOCK: EventKind
 
 class Demand(_message.Message):
     __slots__ = ("lock", "mode", "permits", "limit")
@@ -224,7 +226,7 @@ class Lease(_message.Message):
     def __init__(self, lease_id: _Optional[int] = ..., owner: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., remaining_ms: _Optional[int] = ..., metadata: _Optional[str] = ..., locks: _Optional[int] = ..., waiting: _Optional[int] = ...) -> None: ...
 
 class Event(_message.Message):
-    __slots__ = ("revision", "kind", "lock", "owner", "lease_id", "token", "text", "span_ms", "queue_length", "principal", "at_ms")
+    __slots__ = ("revision", "kind", "lock", "owner", "lease_id", "token", "text", "span_ms", "queue_length", "principal", "at_ms", "deadlock")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
@@ -236,6 +238,7 @@ class Event(_message.Message):
     QUEUE_LENGTH_FIELD_NUMBER: _ClassVar[int]
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     AT_MS_FIELD_NUMBER: _ClassVar[int]
+    DEADLOCK_FIELD_NUMBER: _ClassVar[int]
     revision: int
     kind: EventKind
     lock: str
@@ -247,4 +250,33 @@ class Event(_message.Message):
     queue_length: int
     principal: str
     at_ms: int
-    def __init__(self, revision: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., lock: _Optional[str] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., text: _Optional[str] = ..., span_ms: _Optional[int] = ..., queue_length: _Optional[int] = ..., principal: _Optional[str] = ..., at_ms: _Optional[int] = ...) -> None: ...
+    deadlock: AvoidedDeadlock
+    def __init__(self, revision: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., lock: _Optional[str] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., text: _Optional[str] = ..., span_ms: _Optional[int] = ..., queue_length: _Optional[int] = ..., principal: _Optional[str] = ..., at_ms: _Optional[int] = ..., deadlock: _Optional[_Union[AvoidedDeadlock, _Mapping]] = ...) -> None: ...
+
+class AvoidedDeadlock(_message.Message):
+    __slots__ = ("cycle",)
+    CYCLE_FIELD_NUMBER: _ClassVar[int]
+    cycle: _containers.RepeatedCompositeFieldContainer[Wait]
+    def __init__(self, cycle: _Optional[_Iterable[_Union[Wait, _Mapping]]] = ...) -> None: ...
+
+class Queue(_message.Message):
+    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms")
+    LOCK_FIELD_NUMBER: _ClassVar[int]
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
+    ASKED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    WAITED_MS_FIELD_NUMBER: _ClassVar[int]
+    HOLDERS_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    GRANTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    lock: str
+    length: int
+    asked_at_ms: int
+    waited_ms: int
+    holders: int
+    owner: str
+    lease_id: int
+    token: int
+    granted_at_ms: int
+    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ...) -> None: ...

@@ -46,6 +46,56 @@ export namespace MemberRole {
   export type UNRECOGNIZED = typeof MemberRole.UNRECOGNIZED;
 }
 
+/** Returns the state of the cluster. */
+export interface GetClusterRequest {}
+
+/** The cluster, as one node sees it. */
+export interface GetClusterResponse {
+  /** The node that responds. */
+  node: NodeState | undefined;
+  /** The id of the leader; empty if the node cannot reach one. */
+  leader: string;
+  /** All members, as the leader sees them. Empty if no leader has responded within a second. */
+  members: Member[];
+  /** The connections from this node to all other voters. */
+  links: Link[];
+}
+
+/** The state of a node. */
+export interface NodeState {
+  /** Its id, as in Member. */
+  nodeId: string;
+  /** Its region. */
+  regionId: string;
+  /** The version of lockmgr that it runs. */
+  version: string;
+  /** The time since it started, in milliseconds. */
+  uptimeMs: bigint;
+  /** Its term of Raft, which grows with every election. */
+  term: bigint;
+  /** The size of its log and snapshots, in bytes. */
+  dataBytes: bigint;
+  /** How much of the disk with its data directory is in use, 0 to 100. */
+  diskUsedPercent: number;
+  /** Whether disk space is low. A leader then rejects new locks and leases. */
+  diskLow: boolean;
+}
+
+/** The connection to another node. */
+export interface Link {
+  /** The id of the other node, as in Member. */
+  nodeId: string;
+  /** Its region. */
+  regionId: string;
+  /** Whether the connection is established. */
+  connected: boolean;
+  /**
+   * The last round trip, in milliseconds; absent before the first. With one region, each call starts a measurement,
+   * and the next call returns it.
+   */
+  roundTripMs?: number | undefined;
+}
+
 /** Lists the members. */
 export interface ListMembersRequest {}
 
@@ -104,6 +154,340 @@ export interface Member {
   /** The version of lockmgr that it runs. Empty if the leader does not know it. */
   version: string;
 }
+
+function createBaseGetClusterRequest(): GetClusterRequest {
+  return {};
+}
+
+export const GetClusterRequest: MessageFns<GetClusterRequest> = {
+  encode(_: GetClusterRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetClusterRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetClusterRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetClusterResponse(): GetClusterResponse {
+  return { node: undefined, leader: "", members: [], links: [] };
+}
+
+export const GetClusterResponse: MessageFns<GetClusterResponse> = {
+  encode(message: GetClusterResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== undefined) {
+      NodeState.encode(message.node, writer.uint32(10).fork()).join();
+    }
+    if (message.leader !== "") {
+      writer.uint32(18).string(message.leader);
+    }
+    for (const v of message.members) {
+      Member.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.links) {
+      Link.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetClusterResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetClusterResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.node = NodeState.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.leader = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.members.push(Member.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.links.push(Link.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeState(): NodeState {
+  return {
+    nodeId: "",
+    regionId: "",
+    version: "",
+    uptimeMs: 0n,
+    term: 0n,
+    dataBytes: 0n,
+    diskUsedPercent: 0,
+    diskLow: false,
+  };
+}
+
+export const NodeState: MessageFns<NodeState> = {
+  encode(message: NodeState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.regionId !== "") {
+      writer.uint32(18).string(message.regionId);
+    }
+    if (message.version !== "") {
+      writer.uint32(26).string(message.version);
+    }
+    if (message.uptimeMs !== 0n) {
+      if (BigInt.asIntN(64, message.uptimeMs) !== message.uptimeMs) {
+        throw new globalThis.Error("value provided for field message.uptimeMs of type int64 too large");
+      }
+      writer.uint32(32).int64(message.uptimeMs);
+    }
+    if (message.term !== 0n) {
+      if (BigInt.asUintN(64, message.term) !== message.term) {
+        throw new globalThis.Error("value provided for field message.term of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.term);
+    }
+    if (message.dataBytes !== 0n) {
+      if (BigInt.asUintN(64, message.dataBytes) !== message.dataBytes) {
+        throw new globalThis.Error("value provided for field message.dataBytes of type uint64 too large");
+      }
+      writer.uint32(48).uint64(message.dataBytes);
+    }
+    if (message.diskUsedPercent !== 0) {
+      writer.uint32(56).uint32(message.diskUsedPercent);
+    }
+    if (message.diskLow !== false) {
+      writer.uint32(64).bool(message.diskLow);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeState();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.regionId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.uptimeMs = reader.int64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.term = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.dataBytes = reader.uint64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.diskUsedPercent = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.diskLow = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLink(): Link {
+  return { nodeId: "", regionId: "", connected: false, roundTripMs: undefined };
+}
+
+export const Link: MessageFns<Link> = {
+  encode(message: Link, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.regionId !== "") {
+      writer.uint32(18).string(message.regionId);
+    }
+    if (message.connected !== false) {
+      writer.uint32(24).bool(message.connected);
+    }
+    if (message.roundTripMs !== undefined) {
+      writer.uint32(33).double(message.roundTripMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Link {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLink();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.regionId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.connected = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.roundTripMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseListMembersRequest(): ListMembersRequest {
   return {};
@@ -550,6 +934,19 @@ export const Member: MessageFns<Member> = {
  */
 export type ClusterServiceService = typeof ClusterServiceService;
 export const ClusterServiceService = {
+  /**
+   * GET /v1/cluster. Returns the state of the node, of all members, and of the connections to them. It also responds
+   * while there is no leader.
+   */
+  getCluster: {
+    path: "/lockmgr.v1.ClusterService/GetCluster" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: GetClusterRequest): Buffer => Buffer.from(GetClusterRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): GetClusterRequest => GetClusterRequest.decode(value),
+    responseSerialize: (value: GetClusterResponse): Buffer => Buffer.from(GetClusterResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): GetClusterResponse => GetClusterResponse.decode(value),
+  },
   /** GET /v1/members. Lists the members, as the leader sees them. */
   listMembers: {
     path: "/lockmgr.v1.ClusterService/ListMembers" as const,
@@ -590,6 +987,11 @@ export const ClusterServiceService = {
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
+  /**
+   * GET /v1/cluster. Returns the state of the node, of all members, and of the connections to them. It also responds
+   * while there is no leader.
+   */
+  getCluster: handleUnaryCall<GetClusterRequest, GetClusterResponse>;
   /** GET /v1/members. Lists the members, as the leader sees them. */
   listMembers: handleUnaryCall<ListMembersRequest, ListMembersResponse>;
   /**
@@ -605,6 +1007,25 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
 }
 
 export interface ClusterServiceClient extends Client {
+  /**
+   * GET /v1/cluster. Returns the state of the node, of all members, and of the connections to them. It also responds
+   * while there is no leader.
+   */
+  getCluster(
+    request: GetClusterRequest,
+    callback: (error: ServiceError | null, response: GetClusterResponse) => void,
+  ): ClientUnaryCall;
+  getCluster(
+    request: GetClusterRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: GetClusterResponse) => void,
+  ): ClientUnaryCall;
+  getCluster(
+    request: GetClusterRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: GetClusterResponse) => void,
+  ): ClientUnaryCall;
   /** GET /v1/members. Lists the members, as the leader sees them. */
   listMembers(
     request: ListMembersRequest,

@@ -22,7 +22,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { Demand, Ending, Event, Grant, Holder, Lease, Lock, Obstacle, Wait, Waiter } from "./types.ts";
+import { Demand, Ending, Event, Grant, Holder, Lease, Lock, Obstacle, Queue, Wait, Waiter } from "./types.ts";
 
 export const protobufPackage = "lockmgr.v1";
 
@@ -49,6 +49,26 @@ export namespace WaitEnd {
   export type WAIT_END_CANCELLED = typeof WaitEnd.WAIT_END_CANCELLED;
   export type WAIT_END_LEASE_ENDED = typeof WaitEnd.WAIT_END_LEASE_ENDED;
   export type UNRECOGNIZED = typeof WaitEnd.UNRECOGNIZED;
+}
+
+/** An order of queues. */
+export const QueueOrder = {
+  /** QUEUE_ORDER_UNSPECIFIED - The same as QUEUE_ORDER_LENGTH. */
+  QUEUE_ORDER_UNSPECIFIED: 0,
+  /** QUEUE_ORDER_LENGTH - The queue with the most requests first. */
+  QUEUE_ORDER_LENGTH: 1,
+  /** QUEUE_ORDER_WAITING_TIME - The queue whose first request has waited longest first. */
+  QUEUE_ORDER_WAITING_TIME: 2,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type QueueOrder = (typeof QueueOrder)[keyof typeof QueueOrder];
+
+export namespace QueueOrder {
+  export type QUEUE_ORDER_UNSPECIFIED = typeof QueueOrder.QUEUE_ORDER_UNSPECIFIED;
+  export type QUEUE_ORDER_LENGTH = typeof QueueOrder.QUEUE_ORDER_LENGTH;
+  export type QUEUE_ORDER_WAITING_TIME = typeof QueueOrder.QUEUE_ORDER_WAITING_TIME;
+  export type UNRECOGNIZED = typeof QueueOrder.UNRECOGNIZED;
 }
 
 /** Opens a lease. */
@@ -343,6 +363,13 @@ export interface WatchRequest {
    * revision are no longer available, the call fails with OUT_OF_RANGE (HTTP 410). Then begin again with 0.
    */
   afterRevision: bigint;
+  /**
+   * Begins with this many of the latest events, up to 10000; 0: with the current grants. There are fewer if the node no
+   * longer has them, and more if the first one shares its revision. It has no effect with `after_revision`.
+   */
+  recent?: number | undefined;
+  /** Whether the watch also receives EVENT_KIND_DEADLOCK. */
+  deadlocks?: boolean | undefined;
 }
 
 /** A page of events. */
@@ -428,6 +455,58 @@ export interface GetWaitGraphResponse {
   waits: Wait[];
   /** Whether these are all edges. */
   complete: boolean;
+}
+
+/** Lists queues. */
+export interface ListQueuesRequest {
+  /** Only locks whose names have this prefix. */
+  prefix: string;
+  /** Which queues come first. */
+  order: QueueOrder;
+  /**
+   * The maximum number of queues, 1 to 1000; 0 means 100. There may be fewer if their names are long, or if there are
+   * thousands and some of the first ones end during the call.
+   */
+  limit: number;
+}
+
+/** The first queues in the requested order. */
+export interface ListQueuesResponse {
+  /** The queues. A lock without waiting requests has none. */
+  queues: Queue[];
+  /** The number of all queues with the prefix. It is approximate if there are thousands, and they change. */
+  total: number;
+  /** Whether all queues were compared. A call examines at most 200000. */
+  complete: boolean;
+}
+
+/** Lists the waiting requests of a lease. */
+export interface ListLeaseWaitersRequest {
+  /** The lease. An unknown lease has no requests. */
+  leaseId: bigint;
+  /** The page size, 1 to 1000; 0 means 100. */
+  pageSize: number;
+  /** The `next_page_token` of the previous page; empty for the first page. */
+  pageToken: string;
+}
+
+/** A page of the waiting requests of a lease. */
+export interface ListLeaseWaitersResponse {
+  /** The requests, oldest first. The position of each is that in the queue in which it is furthest back. */
+  waiters: Waiter[];
+  /** The token of the next page; empty if this is the last one. */
+  nextPageToken: string;
+  /** The number of all waiting requests of the lease. */
+  total: number;
+}
+
+/** Lists deadlocks. */
+export interface ListDeadlocksRequest {}
+
+/** The last requests that were rejected because of a deadlock. */
+export interface ListDeadlocksResponse {
+  /** Events of the kind EVENT_KIND_DEADLOCK, newest first. A node keeps the last 100. */
+  events: Event[];
 }
 
 /** Requests a backup. */
@@ -2340,7 +2419,7 @@ export const ListWaitersResponse: MessageFns<ListWaitersResponse> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { what: undefined, afterRevision: 0n };
+  return { what: undefined, afterRevision: 0n, recent: undefined, deadlocks: undefined };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
@@ -2364,6 +2443,12 @@ export const WatchRequest: MessageFns<WatchRequest> = {
         throw new globalThis.Error("value provided for field message.afterRevision of type uint64 too large");
       }
       writer.uint32(32).uint64(message.afterRevision);
+    }
+    if (message.recent !== undefined) {
+      writer.uint32(40).uint32(message.recent);
+    }
+    if (message.deadlocks !== undefined) {
+      writer.uint32(48).bool(message.deadlocks);
     }
     return writer;
   },
@@ -2411,6 +2496,22 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             }
 
             message.afterRevision = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.recent = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.deadlocks = reader.bool();
             continue;
           }
         }
@@ -3020,6 +3121,362 @@ export const GetWaitGraphResponse: MessageFns<GetWaitGraphResponse> = {
             }
 
             message.complete = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListQueuesRequest(): ListQueuesRequest {
+  return { prefix: "", order: 0, limit: 0 };
+}
+
+export const ListQueuesRequest: MessageFns<ListQueuesRequest> = {
+  encode(message: ListQueuesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.prefix !== "") {
+      writer.uint32(10).string(message.prefix);
+    }
+    if (message.order !== 0) {
+      writer.uint32(16).int32(message.order);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(24).uint32(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListQueuesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListQueuesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.order = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListQueuesResponse(): ListQueuesResponse {
+  return { queues: [], total: 0, complete: false };
+}
+
+export const ListQueuesResponse: MessageFns<ListQueuesResponse> = {
+  encode(message: ListQueuesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.queues) {
+      Queue.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.total !== 0) {
+      writer.uint32(16).uint32(message.total);
+    }
+    if (message.complete !== false) {
+      writer.uint32(24).bool(message.complete);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListQueuesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListQueuesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.queues.push(Queue.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.total = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.complete = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListLeaseWaitersRequest(): ListLeaseWaitersRequest {
+  return { leaseId: 0n, pageSize: 0, pageToken: "" };
+}
+
+export const ListLeaseWaitersRequest: MessageFns<ListLeaseWaitersRequest> = {
+  encode(message: ListLeaseWaitersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leaseId !== 0n) {
+      if (BigInt.asUintN(64, message.leaseId) !== message.leaseId) {
+        throw new globalThis.Error("value provided for field message.leaseId of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.leaseId);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(16).uint32(message.pageSize);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(26).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListLeaseWaitersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListLeaseWaitersRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leaseId = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListLeaseWaitersResponse(): ListLeaseWaitersResponse {
+  return { waiters: [], nextPageToken: "", total: 0 };
+}
+
+export const ListLeaseWaitersResponse: MessageFns<ListLeaseWaitersResponse> = {
+  encode(message: ListLeaseWaitersResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.waiters) {
+      Waiter.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.total !== 0) {
+      writer.uint32(24).uint32(message.total);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListLeaseWaitersResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListLeaseWaitersResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.waiters.push(Waiter.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.total = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListDeadlocksRequest(): ListDeadlocksRequest {
+  return {};
+}
+
+export const ListDeadlocksRequest: MessageFns<ListDeadlocksRequest> = {
+  encode(_: ListDeadlocksRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListDeadlocksRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListDeadlocksRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListDeadlocksResponse(): ListDeadlocksResponse {
+  return { events: [] };
+}
+
+export const ListDeadlocksResponse: MessageFns<ListDeadlocksResponse> = {
+  encode(message: ListDeadlocksResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.events) {
+      Event.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListDeadlocksResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListDeadlocksResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.events.push(Event.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -4293,6 +4750,48 @@ export const LockServiceService = {
     responseDeserialize: (value: Buffer): GetWaitGraphResponse => GetWaitGraphResponse.decode(value),
   },
   /**
+   * GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
+   * lock table, also without a leader, so the response may be out of date.
+   */
+  listQueues: {
+    path: "/lockmgr.v1.LockService/ListQueues" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListQueuesRequest): Buffer => Buffer.from(ListQueuesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListQueuesRequest => ListQueuesRequest.decode(value),
+    responseSerialize: (value: ListQueuesResponse): Buffer => Buffer.from(ListQueuesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListQueuesResponse => ListQueuesResponse.decode(value),
+  },
+  /**
+   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
+   * own lock table.
+   */
+  listLeaseWaiters: {
+    path: "/lockmgr.v1.LockService/ListLeaseWaiters" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListLeaseWaitersRequest): Buffer =>
+      Buffer.from(ListLeaseWaitersRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListLeaseWaitersRequest => ListLeaseWaitersRequest.decode(value),
+    responseSerialize: (value: ListLeaseWaitersResponse): Buffer =>
+      Buffer.from(ListLeaseWaitersResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListLeaseWaitersResponse => ListLeaseWaitersResponse.decode(value),
+  },
+  /**
+   * GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
+   * has applied since it started.
+   */
+  listDeadlocks: {
+    path: "/lockmgr.v1.LockService/ListDeadlocks" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListDeadlocksRequest): Buffer => Buffer.from(ListDeadlocksRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ListDeadlocksRequest => ListDeadlocksRequest.decode(value),
+    responseSerialize: (value: ListDeadlocksResponse): Buffer =>
+      Buffer.from(ListDeadlocksResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ListDeadlocksResponse => ListDeadlocksResponse.decode(value),
+  },
+  /**
    * GET /v1/backup. Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything
    * that was acknowledged before the call.
    */
@@ -4359,6 +4858,21 @@ export interface LockServiceServer extends UntypedServiceImplementation {
    * rejected.
    */
   getWaitGraph: handleUnaryCall<GetWaitGraphRequest, GetWaitGraphResponse>;
+  /**
+   * GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
+   * lock table, also without a leader, so the response may be out of date.
+   */
+  listQueues: handleUnaryCall<ListQueuesRequest, ListQueuesResponse>;
+  /**
+   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
+   * own lock table.
+   */
+  listLeaseWaiters: handleUnaryCall<ListLeaseWaitersRequest, ListLeaseWaitersResponse>;
+  /**
+   * GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
+   * has applied since it started.
+   */
+  listDeadlocks: handleUnaryCall<ListDeadlocksRequest, ListDeadlocksResponse>;
   /**
    * GET /v1/backup. Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything
    * that was acknowledged before the call.
@@ -4624,6 +5138,63 @@ export interface LockServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetWaitGraphResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
+   * lock table, also without a leader, so the response may be out of date.
+   */
+  listQueues(
+    request: ListQueuesRequest,
+    callback: (error: ServiceError | null, response: ListQueuesResponse) => void,
+  ): ClientUnaryCall;
+  listQueues(
+    request: ListQueuesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListQueuesResponse) => void,
+  ): ClientUnaryCall;
+  listQueues(
+    request: ListQueuesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListQueuesResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
+   * own lock table.
+   */
+  listLeaseWaiters(
+    request: ListLeaseWaitersRequest,
+    callback: (error: ServiceError | null, response: ListLeaseWaitersResponse) => void,
+  ): ClientUnaryCall;
+  listLeaseWaiters(
+    request: ListLeaseWaitersRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListLeaseWaitersResponse) => void,
+  ): ClientUnaryCall;
+  listLeaseWaiters(
+    request: ListLeaseWaitersRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListLeaseWaitersResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
+   * has applied since it started.
+   */
+  listDeadlocks(
+    request: ListDeadlocksRequest,
+    callback: (error: ServiceError | null, response: ListDeadlocksResponse) => void,
+  ): ClientUnaryCall;
+  listDeadlocks(
+    request: ListDeadlocksRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListDeadlocksResponse) => void,
+  ): ClientUnaryCall;
+  listDeadlocks(
+    request: ListDeadlocksRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListDeadlocksResponse) => void,
   ): ClientUnaryCall;
   /**
    * GET /v1/backup. Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything

@@ -88,6 +88,11 @@ export const EventKind = {
   EVENT_KIND_PROCLAIMED: 11,
   /** EVENT_KIND_YIELD_ASKED - The holder was asked to release the lock within `span_ms`. `text` is the reason. */
   EVENT_KIND_YIELD_ASKED: 12,
+  /**
+   * EVENT_KIND_DEADLOCK - A request for the lock was rejected, because it would have caused a deadlock. Nothing has changed. A watch receives
+   * this kind only with `deadlocks`.
+   */
+  EVENT_KIND_DEADLOCK: 13,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -107,6 +112,7 @@ export namespace EventKind {
   export type EVENT_KIND_UNQUEUED = typeof EventKind.EVENT_KIND_UNQUEUED;
   export type EVENT_KIND_PROCLAIMED = typeof EventKind.EVENT_KIND_PROCLAIMED;
   export type EVENT_KIND_YIELD_ASKED = typeof EventKind.EVENT_KIND_YIELD_ASKED;
+  export type EVENT_KIND_DEADLOCK = typeof EventKind.EVENT_KIND_DEADLOCK;
   export type UNRECOGNIZED = typeof EventKind.UNRECOGNIZED;
 }
 
@@ -312,6 +318,39 @@ export interface Event {
    * EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
    */
   atMs: bigint;
+  /** Only for EVENT_KIND_DEADLOCK. */
+  deadlock?: AvoidedDeadlock | undefined;
+}
+
+/** The deadlock that a rejected request would have caused. */
+export interface AvoidedDeadlock {
+  /**
+   * The cycle in the wait-for graph, at most its first 32 edges. It begins with the party of the rejected request. If
+   * the caller may not see the lock of an edge, that lock and both owners are "(hidden)".
+   */
+  cycle: Wait[];
+}
+
+/** The queue of a lock. */
+export interface Queue {
+  /** The lock's name. */
+  lock: string;
+  /** The number of waiting requests. */
+  length: number;
+  /** When the first request in the queue arrived, in milliseconds since 1970. For people. */
+  askedAtMs: bigint;
+  /** How long that request has waited, in milliseconds. It is the difference between the clocks of two nodes. */
+  waitedMs: bigint;
+  /** The number of holders of the lock. */
+  holders: number;
+  /** The owner of the oldest grant; empty if the lock is not held. */
+  owner: string;
+  /** The lease of that grant; 0 if there is none. */
+  leaseId: bigint;
+  /** The fencing token of that grant; 0 if there is none. */
+  token: bigint;
+  /** When it was granted, in milliseconds since 1970; 0 if there is none. */
+  grantedAtMs: bigint;
 }
 
 function createBaseDemand(): Demand {
@@ -1459,6 +1498,7 @@ function createBaseEvent(): Event {
     queueLength: 0,
     principal: "",
     atMs: 0n,
+    deadlock: undefined,
   };
 }
 
@@ -1511,6 +1551,9 @@ export const Event: MessageFns<Event> = {
         throw new globalThis.Error("value provided for field message.atMs of type int64 too large");
       }
       writer.uint32(88).int64(message.atMs);
+    }
+    if (message.deadlock !== undefined) {
+      AvoidedDeadlock.encode(message.deadlock, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1614,6 +1657,219 @@ export const Event: MessageFns<Event> = {
             }
 
             message.atMs = reader.int64() as bigint;
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.deadlock = AvoidedDeadlock.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAvoidedDeadlock(): AvoidedDeadlock {
+  return { cycle: [] };
+}
+
+export const AvoidedDeadlock: MessageFns<AvoidedDeadlock> = {
+  encode(message: AvoidedDeadlock, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.cycle) {
+      Wait.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AvoidedDeadlock {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAvoidedDeadlock();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cycle.push(Wait.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseQueue(): Queue {
+  return {
+    lock: "",
+    length: 0,
+    askedAtMs: 0n,
+    waitedMs: 0n,
+    holders: 0,
+    owner: "",
+    leaseId: 0n,
+    token: 0n,
+    grantedAtMs: 0n,
+  };
+}
+
+export const Queue: MessageFns<Queue> = {
+  encode(message: Queue, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.lock !== "") {
+      writer.uint32(10).string(message.lock);
+    }
+    if (message.length !== 0) {
+      writer.uint32(16).uint32(message.length);
+    }
+    if (message.askedAtMs !== 0n) {
+      if (BigInt.asIntN(64, message.askedAtMs) !== message.askedAtMs) {
+        throw new globalThis.Error("value provided for field message.askedAtMs of type int64 too large");
+      }
+      writer.uint32(24).int64(message.askedAtMs);
+    }
+    if (message.waitedMs !== 0n) {
+      if (BigInt.asIntN(64, message.waitedMs) !== message.waitedMs) {
+        throw new globalThis.Error("value provided for field message.waitedMs of type int64 too large");
+      }
+      writer.uint32(32).int64(message.waitedMs);
+    }
+    if (message.holders !== 0) {
+      writer.uint32(40).uint32(message.holders);
+    }
+    if (message.owner !== "") {
+      writer.uint32(50).string(message.owner);
+    }
+    if (message.leaseId !== 0n) {
+      if (BigInt.asUintN(64, message.leaseId) !== message.leaseId) {
+        throw new globalThis.Error("value provided for field message.leaseId of type uint64 too large");
+      }
+      writer.uint32(56).uint64(message.leaseId);
+    }
+    if (message.token !== 0n) {
+      if (BigInt.asUintN(64, message.token) !== message.token) {
+        throw new globalThis.Error("value provided for field message.token of type uint64 too large");
+      }
+      writer.uint32(64).uint64(message.token);
+    }
+    if (message.grantedAtMs !== 0n) {
+      if (BigInt.asIntN(64, message.grantedAtMs) !== message.grantedAtMs) {
+        throw new globalThis.Error("value provided for field message.grantedAtMs of type int64 too large");
+      }
+      writer.uint32(72).int64(message.grantedAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Queue {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQueue();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.lock = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.length = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.askedAtMs = reader.int64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.waitedMs = reader.int64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.holders = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.owner = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.leaseId = reader.uint64() as bigint;
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.token = reader.uint64() as bigint;
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.grantedAtMs = reader.int64() as bigint;
             continue;
           }
         }

@@ -1,0 +1,80 @@
+// Queries that this node executes on its own lock table, whether it leads or not: the longest queues, the waiting
+// requests of a lease, and the last deadlocks. They are for operators, who need them most when there is no leader.
+// Their outcomes may be out of date, and contain no remaining times, which only the leader knows (ADR 031).
+
+import { type Effect, send, setTimer } from "../actor.ts";
+import { dropOldest, fifoSize, oldest, pushLast } from "../fifo.ts";
+import type { CallId, WaiterRecord } from "../messages.ts";
+import type { LocalQuery, LockEvent, Outcome, WaiterView } from "../operations.ts";
+import { isWithin } from "../principals.ts";
+import { millis } from "../scalars.ts";
+import { newScan, scanSlice } from "./queue-scan.ts";
+import { countAhead } from "./queue-table.ts";
+import { sizeOf, sliceOf } from "./sorted-list.ts";
+import type { LockState } from "./state.ts";
+import { charactersOfCycle, charactersOfWaiter, type Examined, pageOf, waiterView } from "./views.ts";
+import { paceOf } from "./wait-estimate.ts";
+
+type Effects = Effect<"lock">[];
+type QueryOf<Type extends LocalQuery["type"]> = Extract<LocalQuery, { type: Type }>;
+
+const respond = (call: CallId, result: Outcome): Effects => [send("gateway", { type: "responded", call, result })];
+
+export function onQuery(state: LockState, call: CallId, query: LocalQuery): Effects {
+  switch (query.type) {
+    case "queues":
+      // The admission control for large reads limits the number of scans.
+      pushLast(state.scans, newScan(call, query));
+      return fifoSize(state.scans) === 1 ? continueScan(state) : [];
+    case "leaseWaiters":
+      return respond(call, leaseWaiters(state, query));
+    case "deadlocks":
+      return respond(call, deadlocks(state, query));
+  }
+}
+
+/** Does one slice of the oldest scan. */
+export function continueScan({ table, scans }: LockState): Effects {
+  const scan = oldest(scans);
+  if (scan === undefined) return [];
+  const outcome = scanSlice(table, scan);
+  if (outcome !== null) dropOldest(scans);
+  const effects = outcome === null ? [] : respond(scan.call, outcome);
+  return fifoSize(scans) === 0 ? effects : [...effects, setTimer("scan", millis(0))];
+}
+
+function leaseWaiters(state: LockState, { lease, principal, after, limit }: QueryOf<"leaseWaiters">): Outcome {
+  const waiters = state.table.waitersOf.get(lease);
+  const isShown = principal === undefined || principal === state.table.leases.get(lease)?.principal;
+  if (waiters === undefined || !isShown) return { type: "waiterList", waiters: [], total: 0 };
+  const { page } = pageOf(waiterViews(state, sliceOf(waiters, after, limit)), limit, charactersOfWaiter);
+  return { type: "waiterList", waiters: page, total: sizeOf(waiters) };
+}
+
+/** Each request with its position in the queue in which it is furthest back. */
+function* waiterViews(
+  { table, paces }: LockState,
+  waiters: readonly WaiterRecord[],
+): Iterable<Examined<WaiterView, true>> {
+  for (const waiter of waiters) {
+    const positions = waiter.demands.map(({ lock }) => ({ lock, position: countAhead(table, lock, waiter) + 1 }));
+    const { lock, position } = positions.reduce((last, each) => (each.position > last.position ? each : last));
+    yield [true, waiterView(waiter, position, paceOf(paces)(lock))];
+  }
+}
+
+export const deadlocksKept = 100;
+
+/** Keeps the deadlocks among new events. */
+export function keepDeadlocks(state: LockState, events: readonly LockEvent[]): void {
+  for (const event of events) {
+    if (event.kind !== "deadlock") continue;
+    state.lastDeadlocks = [event, ...state.lastDeadlocks.slice(0, deadlocksKept - 1)];
+  }
+}
+
+function deadlocks({ lastDeadlocks }: LockState, { visible }: QueryOf<"deadlocks">): Outcome {
+  const examined = lastDeadlocks.map((event) => [true, isWithin(event.lock, visible) ? event : null] as const);
+  const { page } = pageOf(examined, deadlocksKept, ({ cycle = [] }) => charactersOfCycle(cycle));
+  return { type: "deadlockList", events: page };
+}

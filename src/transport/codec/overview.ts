@@ -1,0 +1,68 @@
+// The encoding of events and of local queries, which never leave a node, and of the two parts that they share with
+// operations.ts. Those parts, `visible` and `waitEdge`, are sent to other nodes and never change.
+
+import type { EventKind, LockEvent, Party, WaitEdge } from "../../actors/operations.ts";
+import type { LocalQuery, QueuesQuery, QueueView } from "../../actors/overview.ts";
+import { flag, integer, list, nullable, oneOf, optional, real, record, text, union } from "./schema.ts";
+
+export const visible = optional(list(text));
+
+const party = record<Party>({ lease: integer, context: text, owner: text });
+export const waitEdge = record<WaitEdge>({ waiter: party, lock: text, blocker: party, isHolder: flag });
+
+export const event = record<LockEvent>({
+  revision: integer,
+  at: optional(real),
+  kind: oneOf<EventKind>(
+    "event",
+    "present",
+    "granted",
+    "released",
+    "expired",
+    "revoked",
+    "forced",
+    "delayed",
+    "available",
+    "queued",
+    "unqueued",
+    "proclaimed",
+    "yieldAsked",
+    "deadlock",
+  ),
+  lock: text,
+  owner: text,
+  lease: integer,
+  token: integer,
+  text,
+  span: integer,
+  queue: integer,
+  by: optional(text),
+  cycle: optional(list(waitEdge)),
+});
+
+const queueView = record<QueueView>({
+  lock: text,
+  length: integer,
+  requestedAt: integer,
+  holders: integer,
+  oldest: nullable(
+    record<NonNullable<QueueView["oldest"]>>({ owner: text, lease: integer, token: integer, grantedAt: integer }),
+  ),
+});
+
+export const localQueries = {
+  queues: {
+    prefix: text,
+    visible,
+    order: oneOf<QueuesQuery["order"]>("order", "length", "waitingTime"),
+    limit: integer,
+  },
+  leaseWaiters: { lease: integer, principal: optional(text), after: integer, limit: integer },
+  deadlocks: { visible },
+};
+export const localQuery = union<LocalQuery>("query", localQueries);
+
+export const localOutcomes = {
+  queueList: { queues: list(queueView), total: integer, isWhole: flag },
+  deadlockList: { events: list(event) },
+};

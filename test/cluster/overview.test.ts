@@ -1,0 +1,98 @@
+// What an operator sees of three real nodes over HTTP, while there is a leader and when there is none.
+
+import * as assert from "uvu/assert";
+import { suite } from "../suite.ts";
+import { at, type Cluster, leaderOf, others, startCluster, until } from "./cluster.ts";
+import type { Site } from "./node-process.ts";
+
+interface Context {
+  cluster: Cluster;
+  /** The numbers of the nodes that are killed, and the follower that remains. */
+  killed: readonly number[];
+  site: Site;
+}
+
+const test = suite<Context>("cluster/overview");
+test.before(async (context) => {
+  const cluster = await startCluster({ size: 3 });
+  context.cluster = cluster;
+  const follower = at(others(cluster, await leaderOf(cluster)), 0);
+  context.site = at(cluster.sites, follower);
+  context.killed = others(cluster, follower);
+});
+test.after(({ cluster }) => cluster?.stop());
+
+type Json = Readonly<Record<string, unknown>>;
+
+interface ClusterState {
+  readonly node: Json;
+  readonly leader: string;
+  readonly members: readonly Json[];
+  readonly links: readonly Json[];
+}
+
+const get = async <Body = Json>({ http }: Site, path: string) => (await (await fetch(`${http}${path}`)).json()) as Body;
+
+async function post({ http }: Site, path: string, body: object): Promise<Json> {
+  const response = await fetch(`${http}${path}`, {
+    method: "POST",
+    headers: { prefer: "wait=0" },
+    body: JSON.stringify(body),
+  });
+  return (await response.json()) as Json;
+}
+
+test("a follower shows all members, its disk, and the round trips to the others", async ({ site, cluster }) => {
+  let state = await get<ClusterState>(site, "/v1/cluster");
+  await until("the leader has responded, and the round trips are known", async () => {
+    state = await get<ClusterState>(site, "/v1/cluster");
+    const hasLeader = state.members.some(({ node_id, role }) => node_id === state.leader && role === "leader");
+    return hasLeader && state.links.every(({ connected, round_trip_ms }) => connected && Number(round_trip_ms) > 0);
+  });
+  const { node, members, links } = state;
+  const ids = cluster.sites.map(({ nodeId }) => nodeId).sort();
+  assert.equal(members.map(({ node_id }) => node_id).sort(), ids);
+  assert.equal([node.node_id, ...links.map(({ node_id }) => node_id)].sort(), ids);
+  assert.is(node.node_id, site.nodeId);
+  for (const field of ["uptime_ms", "term", "data_bytes"]) assert.ok(Number(node[field]) > 0, field);
+  assert.ok(Number.isInteger(node.disk_used_percent) && Number(node.disk_used_percent) <= 100);
+});
+
+test("invalid fields are named", async ({ site }) => {
+  const messages = {
+    "/v1/queues?order=name": 'order must be one of "length", "waiting_time"',
+    "/v1/queues?limit=1001": "invalid limit: 1001 (maximum 1000)",
+    "/v1/events?recent=10001": "invalid recent: 10001 (maximum 10000)",
+    "/v1/events?deadlocks=1": "deadlocks must be true or false",
+  };
+  for (const [path, message] of Object.entries(messages)) assert.is((await get(site, path)).message, message);
+});
+
+test("the last node still shows queues, deadlocks and its lost connections", async ({ site, cluster, killed }) => {
+  for (const [owner, lock] of Object.entries({ anna: "x", bert: "y" })) {
+    const { lease_id } = await post(site, "/v1/leases", { owner, ttl_ms: 300_000 });
+    await post(site, `/v1/locks/${lock}:acquire`, { lease_id });
+  }
+  assert.ok((await post(site, "/v1/locks/y:acquire", { lease_id: 1, wait_ms: 600_000 })).queued);
+  assert.is((await post(site, "/v1/locks/x:acquire", { lease_id: 2, wait_ms: 600_000 })).reason, "deadlock");
+  const deadlocks = async () => (await get<{ events: Json[] }>(site, "/v1/deadlocks")).events;
+  await until("the follower has the deadlock", async () => (await deadlocks()).length > 0);
+
+  await Promise.all(killed.map(cluster.kill));
+  await until("the node has lost the others", async () => {
+    const { leader, members, links } = await get<ClusterState>(site, "/v1/cluster");
+    return leader === "" && members.length === 0 && links.filter(({ connected }) => !connected).length === 2;
+  });
+  const { queues } = await get<{ queues: Json[] }>(site, "/v1/queues?order=waiting_time");
+  const { waiters } = await get<{ waiters: Json[] }>(site, "/v1/leases/1/waiters");
+  assert.equal(
+    [
+      queues.map(({ lock, length, owner, asked_at_ms }) => [lock, length, owner, asked_at_ms]),
+      (await deadlocks()).map(({ kind, lock, owner }) => [kind, lock, owner]),
+    ],
+    [[["y", 1, "bert", at(waiters, 0).asked_at_ms]], [["deadlock", "x", "bert"]]],
+  );
+  assert.ok(Number(at(queues, 0).waited_ms) > 0);
+});
+
+test.run();
