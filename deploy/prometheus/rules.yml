@@ -50,9 +50,9 @@ groups:
       - alert: LockmgrRequestsFailing
         expr: |
           sum by (node) (
-            rate(lockmgr_requests_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED|INTERNAL"}[5m])
-            or rate(lockmgr_requests_total{status=~"LOCK_STATUS_QUORUM_FAILED|LOCK_STATUS_NOT_LEADER|LOCK_STATUS_TIMEOUT"}[5m])
-          ) / sum by (node) (rate(lockmgr_requests_total[5m])) > 0.05
+            rate(lockmgr_requests_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED|INTERNAL"}[2m])
+            or rate(lockmgr_requests_total{status=~"LOCK_STATUS_QUORUM_FAILED|LOCK_STATUS_NOT_LEADER|LOCK_STATUS_TIMEOUT"}[2m])
+          ) / sum by (node) (rate(lockmgr_requests_total[2m])) > 0.05
         for: 5m
         labels:
           severity: critical
@@ -76,7 +76,7 @@ groups:
           summary: "the lock table of {{ $labels.node }} is nearly full; at LOCK_TABLE_BYTES_MAX, new locks are rejected"
           runbook: "Look for clients that never release their locks with lockmgr ls, or raise LOCK_TABLE_BYTES_MAX."
       - alert: LockmgrOverloaded
-        expr: sum by (node) (rate(lockmgr_gateway_refused_total{reason=~"overloaded|waiting-full"}[5m])) > 1
+        expr: sum by (node) (rate(lockmgr_gateway_refused_total{reason=~"overloaded|waiting-full"}[2m])) > 1
         for: 5m
         labels:
           severity: warning
@@ -129,7 +129,8 @@ groups:
           summary: "clients of {{ $labels.job }} have lost locks because their leases expired"
           runbook: "Look for clients that have crashed, paused or lost their network, and for a ttl that is too short."
       - alert: LockmgrLongWait
-        expr: max by (job) (lockmgr_lock_longest_wait_seconds) > 600
+        # A node without a leader does not learn that a wait has ended.
+        expr: max by (job) (lockmgr_lock_longest_wait_seconds and lockmgr_raft_has_leader == 1) > 600
         labels:
           severity: warning
         annotations:
