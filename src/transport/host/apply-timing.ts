@@ -13,7 +13,8 @@ export const withApplyTiming = <State>(
   start: (config) => ({ state: lock.start(config), applyDurations: emptyHistogram() }),
   receive: ({ state, applyDurations }, message, startedAt) => {
     const effects = lock.receive(state, message, startedAt);
-    if (message.type === "apply" || message.type === "timeout") record(applyDurations, now() - startedAt);
+    const hasApplied = message.type === "timeout" ? message.timer === "apply" : message.type === "apply";
+    if (hasApplied) record(applyDurations, now() - startedAt);
     return effects;
   },
   inspect: ({ state, applyDurations }) => ({ ...lock.inspect(state), applyDurations }),

@@ -22,6 +22,7 @@ test("the clock is read once for each slice of a batch, and not for other messag
   timed.receive(state, { type: "apply", entries, audience: "none" }, instant(100));
   timed.receive(state, { type: "timeout", timer: "apply" }, instant(200));
   timed.receive(state, { type: "count", call: 1 }, instant(300));
+  timed.receive(state, { type: "timeout", timer: "scan" }, instant(400));
   const { applyDurations, appliedIndex } = timed.inspect(state) as { applyDurations: number[]; appliedIndex: number };
   assert.equal([appliedIndex, readings, countOf(applyDurations), sumMsOf(applyDurations)], [1_024, 2, 2, 14]);
 });
