@@ -8,7 +8,7 @@ import type { Command } from "../../../src/actors/messages.ts";
 import { type LockMessage, nextEntry, openLease, receive, replica, writeCommand } from "../../actors/lock/build.ts";
 import { owners, restoredFrom } from "../../actors/lock/queue-build.ts";
 import { entryOf, type Step, steps } from "../../actors/lock/random-build.ts";
-import { all, startWatch } from "../../actors/lock/watch-build.ts";
+import { all, read } from "../../actors/lock/watch-build.ts";
 import { fc } from "../../fast-check.ts";
 import { remembering } from "../plan-shape.ts";
 import { applyToBoth, createTwin, type Twin } from "./twin.ts";
@@ -33,7 +33,8 @@ function run(history: readonly Step[], retention: Retention, entriesBetween = 10
     apply(entryOf(state, step));
     if (state.table.index % entriesBetween !== 0) continue;
     state = restoredFrom(state, { retention });
-    startWatch(state, all, state.table.index, 0);
+    const options = { what: all, after: state.table.index, hasDeadlocks: true };
+    read(state, receive(state, { type: "watch", call: 0, options }), { call: 0 });
   }
   return twin;
 }

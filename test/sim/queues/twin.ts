@@ -34,7 +34,7 @@ export interface TableOutput {
 
 /** Watches all locks from the beginning. */
 export function createTwin(retention: Retention, receive: Receive): Twin {
-  readAll(receive, { type: "watch", call: 0, options: { what: { prefix: "" }, after: null } });
+  readAll(receive, { type: "watch", call: 0, options: { what: { prefix: "" }, after: null, hasDeadlocks: true } });
   return { model: createModel(retention), receive };
 }
 
@@ -87,7 +87,7 @@ export function applyToBoth(
     },
   );
   same(
-    output.events.map((event) => JSON.stringify(eventKey(event))),
+    output.events.filter(({ kind }) => kind !== "deadlock").map((event) => JSON.stringify(eventKey(event))),
     expected.events.map((event) => JSON.stringify(eventKey(event))),
     { rule: "the events of an entry match the model", seen },
   );
@@ -96,6 +96,14 @@ export function applyToBoth(
   for (const { result } of output.results) {
     if (result.type === "deadlock" && refusing !== null) checkCycle(result, refusing, seen);
   }
+  // The model does not predict which cycle is reported.
+  same(
+    output.events.flatMap(({ kind, cycle }) => (kind === "deadlock" ? [JSON.stringify(cycle)] : [])),
+    output.results.flatMap(({ result }) =>
+      result.type === "deadlock" && refusing !== null ? [JSON.stringify(result.cycle)] : [],
+    ),
+    { rule: "a new deadlock has one event, with the cycle of its response", seen },
+  );
   checkTable(model, expected);
   return { expected, output };
 }
