@@ -10,8 +10,11 @@ WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --no-audit --no-fund
 COPY tsconfig.json tsconfig.base.json ./
+COPY scripts/bundle-console.mjs ./scripts/
 COPY src ./src
 RUN node_modules/.bin/tsc -b \
+ && node scripts/bundle-console.mjs \
+ && rm -r dist/src/console \
  && find dist -name '*.d.ts' -o -name '.tsbuildinfo*' | xargs rm -f \
  && mkdir -m 700 /data
 
@@ -48,7 +51,7 @@ VOLUME /data
 
 # The user `node` of the official image, by id, so that Kubernetes can verify that it is not root.
 USER 1000:1000
-# 9090: gRPC API. 9091: traffic between nodes. 8080: HTTP API, health checks and metrics.
+# 9090: gRPC API. 9091: traffic between nodes. 8080: HTTP API, web console, health checks and metrics.
 EXPOSE 9090 9091 8080
 STOPSIGNAL SIGTERM
 # Checks that the node is running, not that it has a quorum: some schedulers replace unhealthy containers, which would

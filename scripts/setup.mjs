@@ -96,6 +96,8 @@ async function build() {
   rmSync(builtStamp, { force: true });
   const tried = await attempt(process.execPath, [inRoot("node_modules", "typescript", "bin", "tsc"), "-b"]);
   if (tried.status !== 0) giveUp("tsc -b", tried);
+  const bundled = await attempt(process.execPath, [inRoot("scripts", "bundle-console.mjs")]);
+  if (bundled.status !== 0) giveUp("bundling the console", bundled);
   // npx makes a program executable only when it uses a package path for the first time.
   for (const program of Object.values(JSON.parse(read(inRoot("package.json"))).bin)) chmodSync(inRoot(program), 0o755);
   writeFileSync(builtStamp, from);
@@ -104,9 +106,9 @@ async function build() {
 /** A hash that changes if any input of the compiler changes. */
 function fingerprint() {
   const inputs = ["src", "test", "bench"].flatMap((folder) =>
-    filesUnder(folder).filter((path) => /\.(c?ts|json)$/.test(path)),
+    filesUnder(folder).filter((path) => /\.(c?ts|tsx|json|css|html|svg)$/.test(path)),
   );
-  inputs.push("tsconfig.json", "tsconfig.base.json", "package-lock.json");
+  inputs.push("tsconfig.json", "tsconfig.base.json", "package-lock.json", "scripts/bundle-console.mjs");
   const facts = inputs.sort().map((path) => {
     const { size, mtimeMs } = statSync(inRoot(path));
     return `${path} ${size} ${mtimeMs}`;

@@ -20,7 +20,7 @@ function filesUnder(folder: string, extension: RegExp): string[] {
     .sort();
 }
 
-const sources = filesUnder("src", /\.c?ts$/);
+const sources = filesUnder("src", /\.(c?ts|tsx)$/);
 const tests = filesUnder("test", /\.ts$/);
 const programs = [...sources, ...tests, ...filesUnder("bench", /\.ts$/), ...filesUnder("scripts", /\.mjs$/)];
 
@@ -131,6 +131,18 @@ test("the client library imports the generated native interface, and nothing els
     .flatMap((path) => importsFrom(path).files.map((target) => [path, target] as const))
     .filter(([, target]) => !target.startsWith("src/client/") && !target.startsWith(generated))
     .map(([path, target]) => `${path} imports ${target}`);
+  assert.equal(strays, []);
+});
+
+test("the console imports nothing of the service, and its model imports no package and no view", () => {
+  const strays = sources
+    .filter((path) => path.startsWith("src/console/"))
+    .flatMap((path) => {
+      const { files, packages } = importsFrom(path);
+      const isModel = path.startsWith("src/console/model/");
+      const outside = files.filter((target) => !target.startsWith(isModel ? "src/console/model/" : "src/console/"));
+      return [...outside, ...(isModel ? packages : [])].map((target) => `${path} imports ${target}`);
+    });
   assert.equal(strays, []);
 });
 

@@ -15,10 +15,12 @@ const own = "test/language.test.ts";
 const texts = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "-z"], { cwd: root })
   .toString()
   .split("\0")
-  .filter((path) => /\.(c?ts|mjs|md|proto|sh|go|py|ya?ml)$|^\.ci\//.test(path) && !/\/(generated|goldens)\//.test(path))
+  .filter(
+    (path) => /\.(c?ts|tsx|mjs|md|proto|sh|go|py|ya?ml)$|^\.ci\//.test(path) && !/\/(generated|goldens)\//.test(path),
+  )
   .filter((path) => path !== own && existsSync(join(root, path)))
   .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
-const programs = texts.filter(({ path }) => /\.(c?ts|mjs)$/.test(path));
+const programs = texts.filter(({ path }) => /\.(c?ts|tsx|mjs)$/.test(path));
 
 const retired =
   /\b(\w*[lL]etters?|Surroundings|surroundings|Resident|residents|PostOffice|postOffice|Pile|pile|Standing|standing|heir|Heir|Errand|errand|askedAnew|bornAt|unborn|Wishes|\w+Wishes|Desk|desk|handOver)\b/;

@@ -23,9 +23,9 @@ await fill();
 
 function fillServer() {
   // Lists the sources, because `dist` still contains the compiled form of files that were deleted.
-  const sources = filesUnder("src").filter((path) => /(?<!\.d)\.c?ts$/.test(path));
+  const sources = filesUnder("src").filter((path) => /(?<!\.d)\.c?ts$/.test(path) && !path.startsWith("src/console/"));
   for (const source of sources) copyCompiled(join("dist", source.replace(/ts$/, "js")));
-  cpSync(join(root, "proto"), join(folder, "proto"), { recursive: true });
+  for (const whole of ["proto", "dist/console"]) cpSync(join(root, whole), join(folder, whole), { recursive: true });
 }
 
 /** Copies the exported files and all that they import. The thread that one of them starts is bundled. */

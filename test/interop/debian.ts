@@ -1,5 +1,5 @@
-// Finds PostgreSQL and Redis, or installs them from Debian packages. It installs only as root, which is usual in a
-// container. Otherwise it returns the command to run.
+// Finds PostgreSQL, Redis and Chromium, or installs them from Debian packages. It installs only as root, which is usual
+// in a container. Otherwise it returns the command to run.
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -32,6 +32,8 @@ export const postgres: Wanted = {
 };
 
 export const redis: Wanted = { program: "redis-server", package: "redis-server", folders: () => [] };
+
+export const chromium: Wanted = { program: "chromium", package: "chromium", folders: () => [] };
 
 /** Finds a program, or installs its package as root. */
 export async function findOrInstall(wanted: Wanted): Promise<Found> {

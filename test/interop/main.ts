@@ -1,6 +1,7 @@
 // `npm run interop`: tests clients in other languages and third-party tools against one node and against three, and
 // the fencing guards and the examples with real stores. `npm run interop -- LANGUAGE [WORD]` tests only the client
-// library of one language, with the rules that contain the word.
+// library of one language, with the rules that contain the word. `npm run interop -- console` tests only the web
+// console.
 
 import { join } from "node:path";
 import { at, startCluster } from "../cluster/cluster.ts";
@@ -17,6 +18,7 @@ import { isFree } from "../cluster/ports.ts";
 import { runPage } from "../docs/run-page.ts";
 import { patienceMs } from "../patience.ts";
 import { runClients } from "./clients/languages.ts";
+import { runConsole } from "./console/rules.ts";
 import { runGuards } from "./guards.ts";
 import { runH2spec } from "./h2spec.ts";
 import { protect } from "./protection.ts";
@@ -38,7 +40,13 @@ const programMsMax = 5 * patienceMs;
 
 const report = newReport();
 const [language, word] = process.argv.slice(2);
-console.log("client libraries");
+if (language === undefined || language === "console") {
+  console.log("the web console in Chromium");
+  await runConsole(report);
+  if (language !== undefined) finish();
+}
+
+console.log("\nclient libraries");
 await runClients(report, language, word);
 if (language !== undefined) finish();
 

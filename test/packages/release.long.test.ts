@@ -48,6 +48,7 @@ test("the server package runs a node, and its command takes a lock", async () =>
     const command = "npx --no -- lockmgr run job --ttl 5m -- printenv LOCK_TOKEN";
     assert.is(await must(project, command, { LOCKMGR_ENDPOINTS: site.grpc }), "1");
     assert.match(await (await fetch(`${site.http}/openapi.json`)).text(), version);
+    assert.match(await (await fetch(`${site.http}/console/main.js`)).text(), "Release by force");
   } finally {
     await kill(node);
   }

@@ -16,6 +16,7 @@ import { addReflection } from "./grpc/reflection.ts";
 import { openGrpcServer } from "./grpc/server.ts";
 import { adaptServer } from "./grpc/third-party-services.ts";
 import { newOpenStreams, type OpenStreams } from "./grpc/unary.ts";
+import { addConsole } from "./http/console.ts";
 import { addLeasedRoutes } from "./http/legacy-routes.ts";
 import { addNodeRoutes } from "./http/node-routes.ts";
 import { addOpenApi } from "./http/openapi.ts";
@@ -92,6 +93,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     addNodeRoutes(app, monitoring, readiness);
     addNativeRoutes(app, { context, metrics, streams });
     addOpenApi(app, settings);
+    addConsole(app);
     return openHttpServer(app, settings, certificates);
   };
 

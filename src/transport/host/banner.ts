@@ -25,6 +25,7 @@ export function banner(settings: Settings): string {
     ["region", `${cluster.regionId}${regions === "" ? "" : ` (other regions: ${regions})`}`],
     ["gRPC", grpc],
     ["HTTP", http],
+    ["console", `${http}/`],
     [
       "peers",
       peers === "" ? "none (single node)" : `${peers} (this node listens on ${reachable(settings.regionAddress)})`,
@@ -34,7 +35,7 @@ export function banner(settings: Settings): string {
   return `
   lockmgr ${settings.version}
 
-${rows.map(([name, value]) => `    ${name?.padEnd(6)} ${value}`).join("\n")}
+${rows.map(([name, value]) => `    ${name?.padEnd(7)} ${value}`).join("\n")}
 
   Try, in another terminal:
 

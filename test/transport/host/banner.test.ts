@@ -15,4 +15,8 @@ test("the banner shows commands that work with the settings of the node", () => 
   );
 });
 
+test("the banner shows the address of the console", () => {
+  assert.match(banner(settingsOf([], { HTTP_PORT: "18080" })), /^ +console http:\/\/127\.0\.0\.1:18080\/$/m);
+});
+
 test.run();

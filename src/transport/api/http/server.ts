@@ -41,6 +41,8 @@ const pathBytesMax = 1024;
 
 /** Where the OpenAPI document is. */
 export const openApiPath = "/openapi.json";
+/** Where the files of the web console are. */
+export const consolePaths = ["/", "/console/main.js", "/console/main.css", "/console/icon.svg"];
 
 declare module "fastify" {
   interface FastifyRequest {
@@ -49,8 +51,8 @@ declare module "fastify" {
   }
 }
 
-/** Paths that need no credentials: the health checks, and the description of all paths. */
-const publicPaths: ReadonlySet<string> = new Set(["/healthz", "/readyz", openApiPath]);
+/** Paths that need no credentials: the health checks, the description of all paths, and the console's files. */
+const publicPaths: ReadonlySet<string> = new Set(["/healthz", "/readyz", openApiPath, ...consolePaths]);
 
 /** It uses TLS unless `certificates` is null. */
 export function newHttpServer(

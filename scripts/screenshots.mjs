@@ -1,0 +1,5 @@
+// `npm run screenshots`: writes the pictures of docs/CONSOLE.md.
+
+import { runProgram } from "./setup.mjs";
+
+await runProgram("test/interop/console/screenshots.js", { startsOthers: true });

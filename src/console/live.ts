@@ -1,0 +1,120 @@
+// Keeps the data of a view current. Nothing is requested while the tab is hidden or the operator has paused, and a
+// request is repeated only after its response, so a slow node gets fewer of them.
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import { parseEvents } from "./model/event-stream.ts";
+import type { Lock, LockEvent, LockPage } from "./model/responses.ts";
+import { isDotSegment, lockPath, withQuery } from "./model/routes.ts";
+import { asRequestError, nodeTime, open, type RequestError, request } from "./requests.ts";
+import { useSharedState } from "./state.ts";
+
+export interface Live<Value> {
+  /** The last value that has arrived; null before the first. It stays if later requests fail. */
+  readonly value: Value | null;
+  /** When it arrived, on the node's clock. */
+  readonly atMs: number;
+  /** Why the last request has failed; null if it has succeeded. */
+  readonly error: RequestError | null;
+}
+
+const nothing = { value: null, atMs: 0, error: null };
+const pollMs = 2_000;
+
+/** Reads from `path`, and calls `show` with each value. */
+type Read<Value> = (path: string, signal: AbortSignal, show: (value: Value) => void) => Promise<void>;
+
+function useRepeated<Value>(path: string | null, read: Read<Value>, pauseMs: number): Live<Value> {
+  const { isPaused, isHidden, changes } = useSharedState();
+  const [live, setLive] = useState<Live<Value> & { path: string | null }>({ ...nothing, path });
+  const shown = useRef("");
+  useEffect(() => {
+    // A paused console still reads once what the operator opens or changes.
+    const wanted = `${changes} ${path}`;
+    if (path === null || isHidden || (isPaused && shown.current === wanted)) return;
+    const stop = new AbortController();
+    let timer = 0;
+    const show = (value: Value): void => {
+      if (stop.signal.aborted) return;
+      shown.current = wanted;
+      setLive({ path, value, atMs: nodeTime(), error: null });
+      if (isPaused) stop.abort();
+    };
+    const repeat = async (): Promise<void> => {
+      await read(path, stop.signal, show).catch((thrown) => {
+        const error = asRequestError(thrown);
+        if (!stop.signal.aborted) setLive((last) => ({ ...(last.path === path ? last : nothing), path, error }));
+        // Each repetition would add a line to the audit log.
+        if (error.status === 403) stop.abort();
+      });
+      if (!stop.signal.aborted && !isPaused) timer = setTimeout(repeat, pauseMs);
+    };
+    void repeat();
+    return () => {
+      stop.abort();
+      clearTimeout(timer);
+    };
+  }, [path, read, pauseMs, isPaused, isHidden, changes]);
+  return live.path === path ? live : nothing;
+}
+
+const readOnce = async <Value>(path: string, signal: AbortSignal, show: (value: Value) => void): Promise<void> =>
+  show(await request<Value>(path, { signal }));
+
+/** The response of `GET path`. */
+export const usePoll = <Value>(path: string | null, everyMs = pollMs): Live<Value> =>
+  useRepeated<Value>(path, readOnce, everyMs);
+
+export function useLock(name: string): Live<Lock> {
+  // The first lock with a prefix is the one with exactly that name, if it is in use.
+  const path = isDotSegment(name) ? withQuery("v1/locks", { prefix: name, page_size: 1 }) : lockPath(name);
+  const live = usePoll<{ lock: Lock } | LockPage>(path);
+  if (live.value === null) return { ...live, value: null };
+  const found = "lock" in live.value ? live.value.lock : live.value.locks.find((lock) => lock.name === name);
+  return { ...live, value: found ?? { name, holders: [], delays: [], queue_length: 0, limit: 0 } };
+}
+
+export const eventsMax = 500;
+const drawMs = 200;
+
+/** The recent events of a lock, oldest first. */
+export const useEvents = (lock: string): Live<readonly LockEvent[]> =>
+  useRepeated(withQuery("v1/events", { lock, recent: eventsMax, deadlocks: true }), readEvents, pollMs);
+
+/** Ends the stream of a busy lock early, so that the node does not send more events than anybody can look at. */
+const readEvents: Read<readonly LockEvent[]> = async (path, signal, show) => {
+  const { body } = await open(path, { signal });
+  const reader = (body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
+  const events: LockEvent[] = [];
+  let rest = "";
+  let timer = 0;
+  const draw = (): void => {
+    timer = 0;
+    show(events.slice(-eventsMax));
+  };
+  try {
+    while (events.length < 2 * eventsMax) {
+      const { done, value } = await reader.read();
+      if (done) break;
+      const parsed = parseEvents(rest + value);
+      events.push(...parsed.events);
+      rest = parsed.rest;
+      timer ||= setTimeout(draw, drawMs);
+    }
+    draw();
+    await reader.cancel();
+  } finally {
+    clearTimeout(timer);
+  }
+};
+
+/** The time on the node's clock. The caller is drawn again every second. */
+export function useNow(): number {
+  const { isPaused, isHidden } = useSharedState();
+  const [, setTick] = useState(0);
+  useEffect(() => {
+    if (isPaused || isHidden) return;
+    const timer = setInterval(() => setTick((tick) => tick + 1), 1_000);
+    return () => clearInterval(timer);
+  }, [isPaused, isHidden]);
+  return nodeTime();
+}

@@ -1,0 +1,81 @@
+// Places the parties of the wait-for graph on a grid. Blockers are in the first column, and a waiter is to the right
+// of what it waits for. The number of boxes is limited, whatever the size of the graph.
+
+import { groupBy, keyOf } from "./blockers.ts";
+import type { Party, Wait } from "./responses.ts";
+
+export interface Box {
+  readonly key: string;
+  readonly party: Party;
+  readonly column: number;
+  /** A box with several waiters is in the middle of their rows. */
+  readonly row: number;
+  /** The locks that it waits for. */
+  readonly locks: readonly string[];
+  /** The number of its direct waiters that are not drawn. */
+  readonly omitted: number;
+}
+
+export interface Arrow {
+  readonly from: Box;
+  readonly to: Box;
+  readonly kind: "holder" | "queue" | "refused";
+}
+
+export interface Graph {
+  readonly boxes: readonly Box[];
+  readonly arrows: readonly Arrow[];
+  /** The number of parties that are not drawn. */
+  readonly omitted: number;
+}
+
+export const boxesMax = 60;
+/** The most waiters of one box that are drawn if they block no other party. */
+export const leavesMax = 8;
+
+/** `first` are the parties to begin with, in order. `refused` are the edges that would have closed a deadlock. */
+export function layOut(all: readonly Wait[], first: readonly Party[], refused: readonly Wait[]): Graph {
+  const waits = withoutImplied(all);
+  const behind = groupBy(waits, ({ blocker }) => keyOf(blocker));
+  const ahead = groupBy(waits, ({ waiter }) => keyOf(waiter));
+  const boxes = new Map<string, Box>();
+  const begun = new Set<string>();
+  let rows = 0;
+  const place = (party: Party, column: number): Box[] => {
+    const key = keyOf(party);
+    if (begun.has(key) || begun.size === boxesMax) return [];
+    begun.add(key);
+    const waiters = [...new Map((behind.get(key) ?? []).map(({ waiter }) => [keyOf(waiter), waiter])).values()];
+    const leaves = waiters.filter((waiter) => !behind.has(keyOf(waiter))).slice(0, leavesMax);
+    const branches = waiters.filter((waiter) => behind.has(keyOf(waiter)));
+    const placed = [...branches, ...leaves].flatMap((waiter) => place(waiter, column + 1));
+    const row = placed.length === 0 ? rows++ : ((placed[0] as Box).row + (placed.at(-1) as Box).row) / 2;
+    const locks = [...new Set((ahead.get(key) ?? []).map(({ lock }) => lock))];
+    const omitted = waiters.filter((waiter) => !begun.has(keyOf(waiter))).length;
+    const box = { key, party, column, row, locks, omitted };
+    boxes.set(key, box);
+    return [box];
+  };
+  // Holders of semaphores can wait for each other in a circle, which leads to none of the first parties.
+  for (const party of [...first, ...waits.map(({ blocker }) => blocker)]) place(party, 0);
+  const arrows = new Map<string, Arrow>();
+  const connect = ({ waiter, blocker }: Wait, kind: Arrow["kind"]): void => {
+    const [from, to] = [boxes.get(keyOf(waiter)), boxes.get(keyOf(blocker))];
+    if (from !== undefined && to !== undefined)
+      arrows.set(JSON.stringify([from.key, to.key, kind]), { from, to, kind });
+  };
+  for (const wait of waits) connect(wait, wait.blocker_holds ? "holder" : "queue");
+  for (const wait of refused) connect(wait, "refused");
+  return {
+    boxes: [...begun].map((key) => boxes.get(key) as Box),
+    arrows: [...arrows.values()],
+    omitted: new Set([...behind.keys(), ...ahead.keys()]).size - boxes.size,
+  };
+}
+
+/** If a request waits for the holder of a lock, its edges to earlier requests of that queue add nothing to see. */
+function withoutImplied(waits: readonly Wait[]): Wait[] {
+  const demandOf = ({ waiter, lock }: Wait): string => JSON.stringify([keyOf(waiter), lock]);
+  const held = new Set(waits.filter((wait) => wait.blocker_holds).map(demandOf));
+  return waits.filter((wait) => wait.blocker_holds || !held.has(demandOf(wait)));
+}

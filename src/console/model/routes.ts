@@ -1,0 +1,46 @@
+// The addresses of the views, and the paths of the API. A view is named by the fragment of the URL, so links can be
+// shared, and the node serves only one page.
+
+export type LockOrder = "length" | "waiting_time" | "name";
+
+export type Route =
+  | { readonly view: "overview" }
+  | { readonly view: "locks"; readonly prefix: string; readonly order: LockOrder }
+  | { readonly view: "lock"; readonly name: string }
+  | { readonly view: "waits" }
+  | { readonly view: "clients"; readonly owner: string }
+  | { readonly view: "client"; readonly lease: number };
+
+type Parameters = Readonly<Record<string, string | number | boolean>>;
+
+/** A path with a query. Empty parameters are left out. */
+export function withQuery(path: string, parameters: Parameters): string {
+  const query = Object.entries(parameters)
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
+  return query.length === 0 ? path : `${path}?${query.join("&")}`;
+}
+
+export const linkTo = ({ view, ...parameters }: Route): string => withQuery(`#/${view}`, parameters);
+
+/** The route of a fragment. Anything unknown leads to the overview. */
+export function routeOf(fragment: string): Route {
+  const [, view, query] = /^#\/(\w+)(?:\?(.*))?$/s.exec(fragment) ?? [];
+  const parameters = new URLSearchParams(query);
+  const text = (name: string): string => parameters.get(name) ?? "";
+  const order = text("order");
+  if (view === "locks") {
+    return { view, prefix: text("prefix"), order: order === "name" || order === "waiting_time" ? order : "length" };
+  }
+  if (view === "lock" && text("name") !== "") return { view, name: text("name") };
+  if (view === "waits") return { view };
+  if (view === "clients") return { view, owner: text("owner") };
+  if (view === "client" && /^[1-9]\d{0,15}$/.test(text("lease"))) return { view, lease: Number(text("lease")) };
+  return { view: "overview" };
+}
+
+/** Relative to the page, so that the console also works below a prefix of a reverse proxy. */
+export const lockPath = (name: string): string => `v1/locks/${encodeURIComponent(name)}`;
+
+/** A browser removes these names from a path, even if they are encoded. */
+export const isDotSegment = (name: string): boolean => name === "." || name === "..";

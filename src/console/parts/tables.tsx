@@ -1,0 +1,71 @@
+// The tables of grants and of waiting requests, which the view of a lock and the view of a client share.
+
+import type { JSX } from "preact";
+import { age, counted } from "../model/format.ts";
+import type { Holder, Waiter } from "../model/responses.ts";
+import { update } from "../state.ts";
+import { type Column, Table } from "./layout.tsx";
+import { ClientLink, Countdown, HolderActions, LockLink, Metadata, Since, Yielding } from "./values.tsx";
+
+export interface Grant {
+  readonly lock: string;
+  readonly holder: Holder;
+}
+
+/** What the first column names: what the page is not about. */
+type Subject = "client" | "lock";
+
+const modeOf = ({ mode, permits }: Holder): string => (mode === "semaphore" ? counted(permits, "permit") : mode);
+
+export function Grants(props: { grants: readonly Grant[]; subject: Subject; atMs: number; empty: string }) {
+  const { grants, subject, atMs, empty } = props;
+  const columns: Column<Grant>[] = [
+    {
+      title: subject === "client" ? "Holder" : "Lock",
+      cell: ({ lock, holder }) => (
+        <>
+          {subject === "client" ? <ClientLink of={holder} /> : <LockLink name={lock} />} <Yielding holder={holder} />
+          <Metadata text={holder.metadata} />
+        </>
+      ),
+    },
+    { title: "Mode", cell: ({ holder }) => modeOf(holder) },
+    { title: "Token", kind: "number", cell: ({ holder }) => holder.token },
+    { title: "Held for", kind: "number", cell: ({ holder }) => <Since atMs={holder.granted_at_ms} /> },
+    { title: "Lease expires in", cell: ({ holder }) => <Countdown of={holder} atMs={atMs} /> },
+    { title: "Actions", kind: "actions", cell: (grant) => <HolderActions {...grant} /> },
+  ];
+  return <Table rows={grants} keyOf={({ lock, holder }) => `${holder.token} ${lock}`} {...{ columns, empty }} />;
+}
+
+const Demands = ({ waiter }: { waiter: Waiter }): JSX.Element => (
+  <>
+    {waiter.demands.map(({ lock, mode }) => (
+      <div key={lock}>
+        <LockLink name={lock} /> {mode !== "exclusive" && <span class="badge">{mode}</span>}
+      </div>
+    ))}
+  </>
+);
+
+export function Waiters({ waiters, subject, empty }: { waiters: readonly Waiter[]; subject: Subject; empty: string }) {
+  const client: Column<Waiter> = { title: "Client", cell: (waiter) => <ClientLink of={waiter} /> };
+  const columns: Column<Waiter>[] = [
+    ...(subject === "client" ? [client] : []),
+    { title: "Waits for", cell: (waiter) => <Demands waiter={waiter} /> },
+    { title: "Position", kind: "number", cell: ({ position }) => position },
+    { title: "Priority", kind: "number", cell: ({ priority }) => priority },
+    { title: "Waiting for", kind: "number", cell: ({ asked_at_ms }) => <Since atMs={asked_at_ms} /> },
+    { title: "Estimate", kind: "number", cell: ({ estimate_ms: ms }) => (ms === undefined ? "unknown" : age(ms)) },
+    {
+      title: "Actions",
+      kind: "actions",
+      cell: (waiter) => (
+        <button type="button" onClick={() => update({ action: { type: "cancel", waiter } })}>
+          Cancel request
+        </button>
+      ),
+    },
+  ];
+  return <Table rows={waiters} keyOf={({ request }) => request} {...{ columns, empty }} />;
+}

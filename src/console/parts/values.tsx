@@ -1,0 +1,78 @@
+// Shows single values: names as links, and times that advance by themselves. A name comes from a client. It is only
+// ever text, and `bdi` keeps its direction from affecting the words around it.
+
+import type { JSX } from "preact";
+import { useNow } from "../live.ts";
+import { age, span } from "../model/format.ts";
+import type { Holder } from "../model/responses.ts";
+import { linkTo } from "../model/routes.ts";
+import { update } from "../state.ts";
+
+export const LockLink = ({ name }: { name: string }): JSX.Element => (
+  <a class="name lock" href={linkTo({ view: "lock", name })} title={name}>
+    <bdi>{name}</bdi>
+  </a>
+);
+
+interface Client {
+  readonly owner: string;
+  readonly lease_id: number;
+  readonly context?: string;
+}
+
+export const ClientLink = ({ of: { owner, lease_id: lease, context } }: { of: Client }): JSX.Element => (
+  <a class="name" href={linkTo({ view: "client", lease })} title={`${owner}, lease ${lease}`}>
+    <bdi>{owner}</bdi>
+    {context && <bdi class="context"> ({context})</bdi>}
+  </a>
+);
+
+export const Metadata = ({ text }: { text: string }): JSX.Element | null =>
+  text === "" ? null : (
+    <div class="metadata" title={text} dir="auto">
+      {text}
+    </div>
+  );
+
+export const Since = ({ atMs }: { atMs: number }): JSX.Element => <>{age(useNow() - atMs)}</>;
+
+interface CountdownProps {
+  readonly of: { readonly remaining_ms: number; readonly ttl_ms: number };
+  /** When `remaining_ms` was read. */
+  readonly atMs: number;
+}
+
+/** The time until a lease expires. A healthy client renews it long before the bar turns red. */
+export function Countdown({ of: { remaining_ms, ttl_ms }, atMs }: CountdownProps): JSX.Element {
+  const leftMs = Math.max(0, Math.min(ttl_ms, remaining_ms - (useNow() - atMs)));
+  return (
+    <span class="countdown" title={`The time to live is ${span(ttl_ms)}`}>
+      <Meter share={leftMs / ttl_ms} isBad={remaining_ms < ttl_ms / 4} />
+      {age(leftMs)}
+    </span>
+  );
+}
+
+export const Meter = ({ share, isBad }: { share: number; isBad: boolean }): JSX.Element => (
+  <span class={isBad ? "meter bad" : "meter"}>
+    <span style={{ width: `${100 * share}%` }} />
+  </span>
+);
+
+export const HolderActions = ({ lock, holder }: { lock: string; holder: Holder }): JSX.Element => (
+  <div class="buttons">
+    <button type="button" onClick={() => update({ action: { type: "yield", lock, holder } })}>
+      Ask to yield
+    </button>
+    <button type="button" class="danger" onClick={() => update({ action: { type: "force", lock, holder } })}>
+      Release by force
+    </button>
+  </div>
+);
+
+export const Yielding = ({ holder: { yielding } }: { holder: Holder }): JSX.Element | null =>
+  yielding === undefined ? null : (
+    <span class="badge warn" title={yielding.reason}>
+      {yielding.force ? "must yield" : "asked to yield"}
+    </span>
+  );

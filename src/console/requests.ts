@@ -1,0 +1,59 @@
+// Sends requests to the HTTP API of the node that has served the page. All traffic of the console goes through here.
+
+import { state, update } from "./state.ts";
+
+export class RequestError extends Error {
+  /** The HTTP status; 0 if there was no response. */
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** Without a leader, a node keeps a request for much longer. */
+const responseMsMax = 8_000;
+/** The header `Date` has whole seconds, so a smaller difference between the clocks cannot be measured. */
+const skewMsMin = 2_000;
+let skewMs = 0;
+
+/** The time on the node's clock, with which it has marked grants and events. */
+export const nodeTime = (): number => Date.now() + skewMs;
+
+/** Resolves when a successful response begins. */
+export async function open(path: string, init: RequestInit): Promise<Response> {
+  const { token } = state;
+  const sentAtMs = Date.now();
+  const headers: HeadersInit = token === null ? {} : { authorization: `Bearer ${token}` };
+  const response = await fetch(path, { ...init, headers, cache: "no-store" });
+  const differenceMs = Date.parse(response.headers.get("date") ?? "") + 500 - Date.now();
+  if (Date.now() - sentAtMs < 1_000 && Math.abs(differenceMs - skewMs) > skewMsMin) skewMs = differenceMs;
+  if (response.ok) return response;
+  // A proxy in front of the node does not respond with JSON.
+  const isJson = response.headers.get("content-type")?.startsWith("application/json");
+  const message: string = isJson ? (await response.json()).message : `HTTP status ${response.status}`;
+  if (response.status === 401 && token === state.token) {
+    update({ signIn: { problem: token === null ? "" : message }, action: null });
+  }
+  throw new RequestError(response.status, message);
+}
+
+/** Resolves with the body of the response. Rejects only with a RequestError. */
+export async function request<Body>(path: string, init: RequestInit = {}): Promise<Body> {
+  const stop = new AbortController();
+  init.signal?.addEventListener("abort", () => stop.abort(), { signal: stop.signal });
+  const timeout = new RequestError(0, `no response within ${responseMsMax / 1_000} s`);
+  const timer = setTimeout(() => stop.abort(timeout), responseMsMax);
+  try {
+    return await (await open(path, { ...init, signal: stop.signal })).json();
+  } catch (error) {
+    throw asRequestError(error);
+  } finally {
+    clearTimeout(timer);
+    stop.abort();
+  }
+}
+
+export const asRequestError = (error: unknown): RequestError =>
+  error instanceof RequestError ? error : new RequestError(0, "the node cannot be reached");

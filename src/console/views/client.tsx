@@ -1,0 +1,79 @@
+// One lease: what its client holds, and what it waits for.
+
+import type { JSX } from "preact";
+import { usePoll } from "../live.ts";
+import { counted, span } from "../model/format.ts";
+import type { LeasePage, LockPage, WaiterPage } from "../model/responses.ts";
+import { linkTo, withQuery } from "../model/routes.ts";
+import { Empty, Heading, Pager, Panel, usePages } from "../parts/layout.tsx";
+import { Grants, Waiters } from "../parts/tables.tsx";
+import { Countdown } from "../parts/values.tsx";
+import { update } from "../state.ts";
+
+export function ClientView({ lease: id }: { lease: number }): JSX.Element {
+  const [lockPages, waiterPages] = [usePages(), usePages()];
+  // The token of a page of leases is the id after which it begins. The console is always of the node's own version.
+  const listed = usePoll<LeasePage>(withQuery("v1/leases", { page_size: 1, page_token: id - 1 || "" }));
+  const locks = usePoll<LockPage>(withQuery("v1/locks", { lease_id: id, ...lockPages.query }));
+  const waiters = usePoll<WaiterPage>(withQuery(`v1/leases/${id}/waiters`, waiterPages.query));
+  const lease = listed.value?.leases.find(({ lease_id }) => lease_id === id);
+  const grants = (locks.value?.locks ?? []).flatMap(({ name, holders }) =>
+    holders.filter(({ lease_id }) => lease_id === id).map((holder) => ({ lock: name, holder })),
+  );
+  const owner = (lease ?? grants[0]?.holder ?? waiters.value?.waiters[0])?.owner;
+  return (
+    <>
+      <Heading kind="Client" title={owner ?? `Lease ${id}`}>
+        {owner !== undefined && (
+          <button type="button" class="danger" onClick={() => update({ action: { type: "revoke", lease: id, owner } })}>
+            Revoke lease
+          </button>
+        )}
+      </Heading>
+      <Panel
+        title={`Lease ${id}`}
+        note={lease && <a href={linkTo({ view: "clients", owner: lease.owner })}>All leases of this owner</a>}
+        live={listed}
+      >
+        {() =>
+          lease === undefined ? (
+            <Empty>This lease is not listed. It has ended, or you may not see it.</Empty>
+          ) : (
+            <dl class="facts">
+              <div>
+                <dt>Expires in</dt>
+                <dd>
+                  <Countdown of={lease} atMs={listed.atMs} />
+                </dd>
+              </div>
+              <div>
+                <dt>Time to live</dt>
+                <dd>{span(lease.ttl_ms)}</dd>
+              </div>
+              <div>
+                <dt>Metadata</dt>
+                <dd dir="auto">{lease.metadata || "–"}</dd>
+              </div>
+            </dl>
+          )
+        }
+      </Panel>
+      <Panel title="Holds" note={lease && counted(lease.locks, "lock")} live={locks}>
+        {({ next_page_token: next }) => (
+          <>
+            <Grants grants={grants} subject="lock" atMs={locks.atMs} empty="It holds no lock." />
+            <Pager pages={lockPages} next={next} />
+          </>
+        )}
+      </Panel>
+      <Panel title="Waits for" note={waiters.value && counted(waiters.value.total, "request")} live={waiters}>
+        {(page) => (
+          <>
+            <Waiters waiters={page.waiters} subject="lock" empty="It waits for no lock." />
+            <Pager pages={waiterPages} next={page.next_page_token} />
+          </>
+        )}
+      </Panel>
+    </>
+  );
+}

@@ -1,0 +1,108 @@
+// One lock: its holders, its queue, and what has happened lately.
+
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { type Live, useEvents, useLock, usePoll } from "../live.ts";
+import { age, count, counted, timeOfDay } from "../model/format.ts";
+import type { Lock, LockEvent, WaiterPage } from "../model/responses.ts";
+import { isDotSegment, lockPath, withQuery } from "../model/routes.ts";
+import { barsOf, isLoss } from "../model/timeline.ts";
+import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
+import { Grants, Waiters } from "../parts/tables.tsx";
+import { Timeline } from "../parts/timeline.tsx";
+import { ClientLink, Metadata } from "../parts/values.tsx";
+
+const spans = [
+  [60_000, "1 min"],
+  [600_000, "10 min"],
+  [Infinity, "All"],
+] as const;
+const listedMax = 20;
+
+export function LockView({ name }: { name: string }): JSX.Element {
+  const lock = useLock(name);
+  const pages = usePages();
+  const queue = usePoll<WaiterPage>(isDotSegment(name) ? null : withQuery(`${lockPath(name)}/waiters`, pages.query));
+  const events = useEvents(name);
+  const [spanMs, setSpanMs] = useState<number>(600_000);
+  return (
+    <>
+      <Heading kind="Lock" title={name} />
+      <Holders lock={lock} />
+      <Panel
+        title="Timeline"
+        note={<Choice label="Time" options={spans} value={spanMs} choose={setSpanMs} />}
+        live={events}
+      >
+        {(all) => (
+          <Timeline bars={barsOf(all, lock.value?.holders ?? [], queue.value?.waiters ?? [])} spanMs={spanMs} />
+        )}
+      </Panel>
+      {isDotSegment(name) ? (
+        <p class="notice warn">A browser cannot request the queue of a lock with this name. Use the command line.</p>
+      ) : (
+        <Panel title="Queue" note={queue.value && counted(queue.value.total, "request")} live={queue}>
+          {({ waiters, next_page_token: next }) => (
+            <>
+              <Waiters waiters={waiters} subject="client" empty="No request waits for this lock." />
+              <Pager pages={pages} next={next} />
+            </>
+          )}
+        </Panel>
+      )}
+      <Panel title="Events" note={`The last ${listedMax}, newest first`} live={events}>
+        {(all) => (
+          <Table
+            rows={all.slice(-listedMax).reverse()}
+            keyOf={({ revision, kind, lease_id, token }) => `${revision} ${kind} ${lease_id} ${token}`}
+            columns={columns}
+            empty="This node has no recent events of this lock."
+          />
+        )}
+      </Panel>
+    </>
+  );
+}
+
+function Holders({ lock }: { lock: Live<Lock> }): JSX.Element {
+  const limit = lock.value?.limit ?? 0;
+  return (
+    <Panel title="Holders" note={limit > 0 && `A semaphore with ${counted(limit, "permit")}`} live={lock}>
+      {({ name, holders, delays: [delay] }) => (
+        <>
+          {delay && (
+            <p class="notice warn">
+              Lock-delay after the grant to <bdi>{delay.owner}</bdi>: unavailable for {age(delay.remaining_ms)}.
+            </p>
+          )}
+          <Grants
+            grants={holders.slice(0, pageSize).map((holder) => ({ lock: name, holder }))}
+            subject="client"
+            atMs={lock.atMs}
+            empty="No client holds this lock."
+          />
+          {holders.length > pageSize && <footer class="muted">These are the oldest {count(pageSize)} holders.</footer>}
+        </>
+      )}
+    </Panel>
+  );
+}
+
+const words: Readonly<Record<string, string>> = {
+  forced: "released by force",
+  yield_asked: "asked to yield",
+  unqueued: "left the queue",
+  delayed: "lock-delay",
+  deadlock: "deadlock refused",
+};
+
+const toneOf = (kind: string): string =>
+  isLoss(kind) || kind === "deadlock" ? "bad" : kind === "granted" ? "accent" : kind === "yield_asked" ? "warn" : "";
+
+const columns: readonly Column<LockEvent>[] = [
+  { title: "Time", cell: ({ at_ms }) => timeOfDay(at_ms) },
+  { title: "Event", cell: ({ kind }) => <span class={`badge ${toneOf(kind)}`}>{words[kind] ?? kind}</span> },
+  { title: "Client", cell: (event) => (event.lease_id === 0 ? <bdi>{event.owner}</bdi> : <ClientLink of={event} />) },
+  { title: "Token", kind: "number", cell: ({ token }) => token || "–" },
+  { title: "Details", cell: ({ text, principal }) => <Metadata text={principal ? `${principal}: ${text}` : text} /> },
+];

@@ -1,0 +1,124 @@
+// The overview: which clients block others, how large the table is, the load of this node, and all nodes.
+
+import type { ComponentChildren, JSX } from "preact";
+import { type Live, usePoll } from "../live.ts";
+import { age, bytes, count, counted, span } from "../model/format.ts";
+import { type Node, nodesOf } from "../model/nodes.ts";
+import type { Activity, Cluster, Sample, Status } from "../model/responses.ts";
+import { Blockers, useContention } from "../parts/blockers.tsx";
+import { Chart } from "../parts/chart.tsx";
+import { type Column, Heading, Panel, Table } from "../parts/layout.tsx";
+import { Meter } from "../parts/values.tsx";
+
+const slowPollMs = 5_000;
+const unknown = "–";
+
+export function Overview({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
+  const contention = useContention();
+  const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
+  const queues = contention.queues.value;
+  const longest = queues?.queues[0];
+  const node = cluster.value?.node;
+  return (
+    <>
+      <Heading title="Overview">
+        {node && (
+          <p class="muted">
+            {node.node_id} runs version {node.version}, for {age(node.uptime_ms)}
+          </p>
+        )}
+      </Heading>
+      <Blockers {...contention} />
+      <dl class="tiles">
+        <Tile title="Leader" value={cluster.value && (cluster.value.leader || "none")}>
+          {node && `term ${node.term}`}
+        </Tile>
+        <Tile title="Held locks" value={stats && count(stats.locks)}>
+          <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>
+        </Tile>
+        <Tile title="Locks with a queue" value={queues && count(queues.total)}>
+          <a href="#/waits">{longest ? `longest wait ${age(longest.waited_ms)}` : "who waits for whom"}</a>
+        </Tile>
+        <Tile title="Disk of this node" value={node && `${node.disk_used_percent} %`}>
+          {node && <Meter share={node.disk_used_percent / 100} isBad={node.disk_low} />}
+          {node && `${bytes(node.data_bytes)} of data`}
+        </Tile>
+      </dl>
+      <Charts />
+      <Panel
+        title="Nodes"
+        note="Lag and last contact as the leader sees them, round trips from this node"
+        live={cluster}
+      >
+        {(value) => <Table rows={nodesOf(value)} keyOf={({ id }) => id} columns={columns} empty="" />}
+      </Panel>
+    </>
+  );
+}
+
+const Tile = (props: { title: string; value: string | null | undefined; children: ComponentChildren }) => (
+  <div>
+    <dt>{props.title}</dt>
+    <dd class="value">{props.value ?? unknown}</dd>
+    <dd class="muted">{props.children}</dd>
+  </div>
+);
+
+function Charts(): JSX.Element {
+  const activity = usePoll<Activity>("v1/activity", slowPollMs);
+  const ifUsed = (field: "p50Ms" | "p99Ms") => (sample: Sample) => (sample.requests === 0 ? null : sample[field]);
+  return (
+    <div class="pair">
+      <Panel title="Requests per second" note="This node" live={activity}>
+        {({ samples, intervalMs }) => (
+          <Chart
+            samples={samples}
+            format={count}
+            series={[
+              { name: "requests", colour: "accent", read: ({ requests }) => (1_000 * requests) / intervalMs },
+              { name: "errors", colour: "bad", read: ({ errors }) => (1_000 * errors) / intervalMs },
+            ]}
+          />
+        )}
+      </Panel>
+      <Panel title="Latency" note="This node, without waiting for locks" live={activity}>
+        {({ samples }) => (
+          <Chart
+            samples={samples}
+            format={span}
+            series={[
+              { name: "median", colour: "accent", read: ifUsed("p50Ms") },
+              { name: "99th percentile", colour: "warn", read: ifUsed("p99Ms") },
+            ]}
+          />
+        )}
+      </Panel>
+    </div>
+  );
+}
+
+const spanIfKnown = (ms: number | null | undefined): string => (typeof ms === "number" ? span(ms) : unknown);
+
+const columns: readonly Column<Node>[] = [
+  {
+    title: "Node",
+    cell: ({ id, isSelf }) => (
+      <>
+        <b>{id}</b> {isSelf && <span class="badge">this node</span>}
+      </>
+    ),
+  },
+  { title: "Region", cell: ({ region }) => region },
+  {
+    title: "State",
+    cell: ({ isReachable, member }) => (
+      <span class={`badge ${!isReachable ? "bad" : member?.role === "leader" ? "accent" : "good"}`}>
+        {isReachable ? (member?.role ?? "reachable") : "unreachable"}
+      </span>
+    ),
+  },
+  { title: "Lag in entries", kind: "number", cell: ({ member }) => (member ? count(member.lag) : unknown) },
+  { title: "Last contact", kind: "number", cell: ({ member }) => spanIfKnown(member?.last_contact_ms) },
+  { title: "Round trip", kind: "number", cell: ({ roundTripMs }) => spanIfKnown(roundTripMs) },
+  { title: "Version", kind: "number", cell: ({ member }) => member?.version || unknown },
+];

@@ -1,0 +1,90 @@
+// Who waits for whom: the clients that block others, the wait-for graph, and the deadlocks that were refused.
+
+import type { JSX } from "preact";
+import { usePoll } from "../live.ts";
+import { counted, timeOfDay } from "../model/format.ts";
+import { layOut } from "../model/graph.ts";
+import type { LockEvent } from "../model/responses.ts";
+import { Blockers, useContention } from "../parts/blockers.tsx";
+import { GraphPicture } from "../parts/graph.tsx";
+import { type Column, Empty, Heading, Panel, Table } from "../parts/layout.tsx";
+import { ClientLink, LockLink } from "../parts/values.tsx";
+
+/** How long the graph marks a refused deadlock. */
+const markedMs = 10 * 60_000;
+const listedMax = 10;
+
+export function WaitsView(): JSX.Element {
+  const contention = useContention();
+  const { blockers } = contention;
+  const deadlocks = usePoll<{ events: readonly LockEvent[] }>("v1/deadlocks");
+  const refused = (deadlocks.value?.events ?? [])
+    .filter(({ at_ms }) => at_ms > deadlocks.atMs - markedMs)
+    .flatMap(({ deadlock }) => deadlock?.cycle.slice(0, 1) ?? []);
+  return (
+    <>
+      <Heading title="Who waits for whom" />
+      <Blockers {...contention} />
+      <Panel title="Wait-for graph" note={legend} live={contention.waits}>
+        {({ waits, complete }) => {
+          if (waits.length === 0 && complete) return <Empty>No client waits for another one.</Empty>;
+          const first = blockers.map(({ party }) => party);
+          const graph = layOut(waits, first, refused);
+          return (
+            <>
+              {waits.length > 0 && <GraphPicture graph={graph} blockers={blockers} />}
+              {(graph.omitted > 0 || !complete) && (
+                <footer class="muted">
+                  {graph.omitted > 0 && `Not drawn: ${counted(graph.omitted, "client")}. `}
+                  {!complete && "The graph has only the oldest requests."}
+                </footer>
+              )}
+            </>
+          );
+        }}
+      </Panel>
+      <Panel title="Refused deadlocks" note={`The last ${listedMax}, newest first`} live={deadlocks}>
+        {({ events }) => (
+          <Table
+            rows={events.slice(0, listedMax)}
+            keyOf={({ revision, lease_id }) => `${revision} ${lease_id}`}
+            columns={columns}
+            empty="This node has seen no deadlock since it started."
+          />
+        )}
+      </Panel>
+    </>
+  );
+}
+
+const legend = (
+  <ul class="legend" aria-label="Legend">
+    <li>
+      <span class="line" /> waits for a holder
+    </li>
+    <li>
+      <span class="line queue" /> waits behind a request
+    </li>
+    <li>
+      <span class="line refused" /> refused: deadlock
+    </li>
+  </ul>
+);
+
+const columns: readonly Column<LockEvent>[] = [
+  { title: "Time", cell: ({ at_ms }) => timeOfDay(at_ms) },
+  { title: "Refused client", cell: (event) => <ClientLink of={event} /> },
+  {
+    title: "Cycle",
+    cell: ({ deadlock }) => (
+      <ol class="cycle">
+        {deadlock?.cycle.map(({ waiter, lock, blocker, blocker_holds: isHolder }, index) => (
+          <li key={index}>
+            <ClientLink of={waiter} /> {index === 0 ? "asked for" : "waited for"} <LockLink name={lock} />,{" "}
+            {isHolder ? "held by" : "behind"} <ClientLink of={blocker} />
+          </li>
+        ))}
+      </ol>
+    ),
+  },
+];

@@ -1,0 +1,71 @@
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { blockersOf } from "../../src/console/model/blockers.ts";
+import { boxesMax, layOut, leavesMax } from "../../src/console/model/graph.ts";
+import type { Party, Queue, Wait } from "../../src/console/model/responses.ts";
+
+const test = suite("console/graph");
+
+/** All parties have one lease, and differ by their contexts. */
+const party = (name: string): Party => ({ lease_id: 1, context: name, owner: name });
+
+/** "a L b": a waits for the lock L, which b holds. With a fourth word, b is an earlier waiter. */
+const waitsOf = (...edges: string[]): Wait[] =>
+  edges.map((edge) => {
+    const [waiter = "", lock = "", blocker = "", earlier] = edge.split(" ");
+    return { waiter: party(waiter), lock, blocker: party(blocker), blocker_holds: earlier === undefined };
+  });
+
+const nowMs = 100_000;
+const queue = (lock: string, waitedMs: number, heldMs: number): Queue => ({
+  ...{ lock, length: 1, holders: 1, owner: "", lease_id: 1 },
+  ...{ waited_ms: waitedMs, granted_at_ms: nowMs - heldMs },
+});
+const ranking = (waits: readonly Wait[], queues: readonly Queue[] = []): string[] =>
+  blockersOf(waits, queues, nowMs).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
+
+test("a blocker is at the end of a chain, and counts each party behind it once", () => {
+  assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["a 3 A 0", "y 1 X 0"]);
+});
+
+test("a lock that has stalled ranks before a busy lock with a longer queue", () => {
+  const waits = waitsOf("b BUSY a", "c BUSY a", "d BUSY a", "y IDLE x", "y STUCK x");
+  const queues = [queue("BUSY", 60_000, 10), queue("STUCK", 5_000, 90_000)];
+  assert.equal(ranking(waits, queues), ["x 1 STUCK,IDLE 5000", "a 3 BUSY 10"]);
+});
+
+function drawn(waits: readonly Wait[], refused: readonly Wait[] = []) {
+  const first = blockersOf(waits, [], nowMs).map((each) => each.party);
+  const { boxes, arrows, omitted } = layOut(waits, first, refused);
+  return {
+    boxes: boxes.map((box) => `${box.party.owner} ${box.column},${box.row}${box.omitted ? ` +${box.omitted}` : ""}`),
+    arrows: arrows.map(({ from, to, kind }) => `${from.party.owner} ${kind} ${to.party.owner}`),
+    omitted,
+  };
+}
+
+test("waiters are to the right of their blocker, which is in the middle of their rows", () => {
+  assert.equal(drawn(waitsOf("b A a", "c A a", "c A b earlier", "d B b"), waitsOf("a B b", "gone B b")), {
+    boxes: ["a 0,0.5", "b 1,0", "d 2,0", "c 1,1"],
+    arrows: ["b holder a", "c holder a", "d holder b", "a refused b"],
+    omitted: 0,
+  });
+});
+
+test("an earlier request is drawn as a blocker if no holder blocks", () => {
+  assert.equal(drawn(waitsOf("b A a earlier")).arrows, ["b queue a"]);
+});
+
+test("holders of semaphores that wait for each other are drawn", () => {
+  assert.equal(drawn(waitsOf("a S b", "b T a")).boxes, ["b 0,0", "a 1,0"]);
+});
+
+test("a large graph is cut, and says how much is missing", () => {
+  const numbers = Array.from({ length: 500 }, (_, index) => index);
+  const wide = drawn(waitsOf(...numbers.map((index) => `w${index} A a`)));
+  assert.equal([wide.boxes[0], wide.omitted], [`a 0,3.5 +${500 - leavesMax}`, 500 - leavesMax]);
+  const deep = drawn(waitsOf(...numbers.map((index) => `w${index + 1} L${index} w${index}`)));
+  assert.equal([deep.boxes.length, deep.omitted], [boxesMax, 501 - boxesMax]);
+});
+
+test.run();

@@ -1,0 +1,68 @@
+// Opens the console in a headless Chromium, and checks what every page must satisfy.
+
+import { deepEqual } from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { patienceMs } from "../../patience.ts";
+import { chromium as debianChromium, findOrInstall } from "../debian.ts";
+
+/** Without these, Chromium contacts the servers of its makers. */
+const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update"];
+
+/** The browser, or the reason why this machine has none. */
+export async function launchBrowser(): Promise<Browser | string> {
+  const { folder, reason } = await findOrInstall(debianChromium);
+  if (folder === null) return reason;
+  return chromium.launch({ executablePath: join(folder, "chromium"), args, timeout: patienceMs });
+}
+
+export interface Tab {
+  readonly page: Page;
+  /** The URLs of all requests so far. */
+  readonly requests: readonly string[];
+  /** Goes to a view, as "locks?prefix=a". */
+  readonly visit: (view: string) => Promise<void>;
+}
+
+/** Runs `use` with a new tab. It fails if a script throws, breaks the security policy or contacts another host. */
+export async function withTab(
+  { browser, http }: { readonly browser: Browser; readonly http: string },
+  use: (tab: Tab) => Promise<void>,
+  options: BrowserContextOptions = {},
+): Promise<void> {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
+  context.setDefaultTimeout(patienceMs);
+  try {
+    const page = await context.newPage();
+    const requests: string[] = [];
+    const problems: string[] = [];
+    page.on("request", (request) => requests.push(request.url()));
+    page.on("pageerror", (error) => problems.push(error.message));
+    page.on("console", (message) => {
+      if (/Content Security Policy|Trusted/.test(message.text())) problems.push(message.text());
+    });
+    await use({ page, requests, visit: async (view) => void (await page.goto(`${http}/#/${view}`)) });
+    deepEqual([...problems, ...requests.filter((url) => !url.startsWith(`${http}/`))], []);
+  } finally {
+    await context.close();
+  }
+}
+
+/** Waits until the page shows this text, and all its panels have their data. */
+export async function untilShown(page: Page, text: string | RegExp): Promise<void> {
+  await page.getByText(text).first().waitFor();
+  await page.getByText("Loading…").first().waitFor({ state: "detached" });
+}
+
+const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+
+/** What axe-core finds in the page, and whether the page is wider than the window. */
+export async function accessibilityProblems(page: Page): Promise<string[]> {
+  await page.evaluate(`if (!window.axe) { ${axe} }`);
+  return page.evaluate(`axe.run({ resultTypes: ["violations"], preload: false }).then(({ violations }) => [
+    ...violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => id + ": " + html.slice(0, 200))),
+    ...(document.documentElement.scrollWidth > innerWidth ? ["the page is wider than the window"] : []),
+  ])`);
+}

@@ -1,0 +1,285 @@
+// Tests the web console in a real browser, against real nodes.
+
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { accessFileOf, authorizationOf } from "../../cluster/access-clients.ts";
+import { at, type Cluster, leaderOf, others, until, withCluster } from "../../cluster/cluster.ts";
+import { temporaryDirectory } from "../../cluster/node-process.ts";
+import type { Report } from "../report.ts";
+import { accessibilityProblems, launchBrowser, type Tab, untilShown, withTab } from "./browser.ts";
+import { acquire, type Call, callsTo, culprit, enqueue, entangle, openLease, pathOf } from "./tangle.ts";
+
+interface Setting {
+  readonly browser: Browser;
+  readonly http: string;
+  readonly call: Call;
+  /** Runs a rule in a new tab. */
+  readonly rule: (name: string, check: (tab: Tab) => Promise<void>) => Promise<void>;
+}
+
+export async function runConsole(report: Report): Promise<void> {
+  const browser = await launchBrowser();
+  if (typeof browser === "string") return report.skip("console: all rules", browser);
+  const settingOf = ({ sites }: Cluster, node: number, principal = ""): Setting => {
+    const { http } = at(sites, node);
+    const rule: Setting["rule"] = (name, check) =>
+      report.rule(`console: ${name}`, () => withTab({ browser, http }, check));
+    return { browser, http, call: callsTo(http, authorizationOf(principal)), rule };
+  };
+  try {
+    await withCluster({ size: 3 }, async (cluster) => {
+      const setting = settingOf(cluster, at(others(cluster, await leaderOf(cluster)), 0));
+      const leases = await entangle(setting.call);
+      await views(setting, leases);
+      await actions(setting, leases);
+      await limits(setting);
+      await faults(setting, cluster);
+    });
+    const file = join(temporaryDirectory(), "access.json");
+    writeFileSync(file, accessFileOf({ admin: { manage: [""] }, viewer: { see: ["db/"] } }));
+    await withCluster({ size: 1, env: { ACCESS_FILE: file } }, (cluster) => access(settingOf(cluster, 0, "admin")));
+  } finally {
+    await browser.close();
+  }
+}
+
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+const panel = (page: Page, title: string) =>
+  page.locator("section", { has: page.getByRole("heading", { name: title, exact: true }) });
+const holdersOf = async (call: Call, lock: string): Promise<string[]> =>
+  (await call(pathOf(lock))).lock.holders.map(({ owner }: { owner: string }) => owner);
+
+/** Waits until the first column of a panel has exactly these links. */
+const untilRows = (page: Page, title: string, expected: readonly string[]): Promise<void> =>
+  until(`"${title}" lists ${expected.join()}`, async () => {
+    const rows = await panel(page, title).locator("td:first-child a").allTextContents();
+    return rows.join() === expected.join();
+  });
+
+/** Completes the open dialog with the keyboard. Its first field has the focus. */
+async function confirm(page: Page, reason: string): Promise<void> {
+  await page.getByRole("dialog").waitFor();
+  await page.keyboard.type(reason);
+  await page.keyboard.press("Enter");
+}
+
+async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Promise<void> {
+  await rule("the graph has all ten clients, and marks the refused deadlock", async ({ page, visit }) => {
+    await visit("waits");
+    await untilShown(page, "deadlock refused");
+    equal(await page.locator(".graph li").count(), 10);
+    equal(await page.locator(".graph path.holder").count(), 9);
+    equal(await page.locator(".graph li", { hasText: "deadlock refused" }).getByRole("link").textContent(), culprit);
+    deepEqual(await page.locator(".cycle li").allTextContents(), [
+      `${culprit} asked for mail/outbox, held by mailer`,
+      "mailer waited for invoices/march, held by billing-1",
+      `billing-1 waited for db/ledger, held by ${culprit}`,
+    ]);
+  });
+  await rule("locks are sorted by queue, waiting time or name, and searched by prefix", async ({ page, visit }) => {
+    await visit("locks");
+    await until("the longest queue is first", async () => {
+      return (await page.locator("td a").allTextContents())[0] === "invoices/march";
+    });
+    await button(page, "Longest wait").click();
+    await untilRows(page, "In use", ["db/ledger", "invoices/march", "mail/outbox", "db/schema", "deploy/production"]);
+    await button(page, "Name").click();
+    await untilRows(page, "In use", ["db/ledger", "db/schema", "deploy/production", "invoices/march", "mail/outbox"]);
+    await page.getByRole("searchbox").fill("db/");
+    await untilRows(page, "In use", ["db/ledger", "db/schema"]);
+  });
+  await rule("a client shows its lease, what it holds and what it waits for", async ({ page, visit }) => {
+    await visit("clients");
+    await page.getByRole("link", { name: "mailer" }).click();
+    await untilRows(page, "Holds", ["mail/outbox"]);
+    await untilRows(page, "Waits for", ["invoices/march"]);
+    await panel(page, `Lease ${leases.get("mailer")}`)
+      .getByText("host=worker-6")
+      .waitFor();
+  });
+  await rule("every view passes axe-core and fits the window, in three sizes, light and dark", async (tab) => {
+    const { page, visit } = tab;
+    const problems: string[] = [];
+    const check = async (view: string): Promise<void> => {
+      for (const [width, colorScheme] of [
+        [375, "light"],
+        [768, "dark"],
+        [1280, "light"],
+      ] as const) {
+        await page.setViewportSize({ width, height: 800 });
+        await page.emulateMedia({ colorScheme });
+        problems.push(...(await accessibilityProblems(page)).map((problem) => `${view} at ${width}: ${problem}`));
+      }
+    };
+    for (const [view, text] of [
+      ["overview", "It has held"],
+      ["locks", "3 waiting"],
+      ["waits", "deadlock refused"],
+      ["clients", "host=worker-1"],
+      [`client?lease=${leases.get("mailer")}`, "Cancel request"],
+      ["lock?name=db%2Fledger", "Cancel request"],
+    ] as const) {
+      await visit(view);
+      await untilShown(page, text);
+      await check(view);
+    }
+    await button(page, "Ask to yield").click();
+    await page.getByRole("dialog").waitFor();
+    await check("the dialog");
+    deepEqual(problems, []);
+  });
+}
+
+async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, number>): Promise<void> {
+  await rule("the first page names the culprit of a tangle, and the keyboard ends it there", async (tab) => {
+    const { page, visit } = tab;
+    await visit("");
+    await untilShown(page, "It has held db/ledger");
+    deepEqual(await page.locator(".blockers h2").allTextContents(), [`${culprit} blocks 9 clients`]);
+    await button(page, "Release by force").press("Enter");
+    await confirm(page, "the report hangs");
+    await untilShown(page, `Released "db/ledger" from "${culprit}".`);
+    deepEqual(await holdersOf(call, "db/ledger"), ["billing-1"]);
+    await visit("lock?name=db%2Fledger");
+    await untilShown(page, "the report hangs");
+    await page.locator(".lane", { hasText: culprit }).locator(".lost").waitFor();
+    await page.locator(".lane", { hasText: "billing-1" }).locator(".holds").waitFor();
+  });
+  await rule("an operator asks to yield, cancels a request and revokes a lease", async ({ page, visit }) => {
+    await visit("lock?name=db%2Fschema");
+    await button(page, "Ask to yield").click();
+    await confirm(page, "a hotfix");
+    await panel(page, "Events").getByText("a hotfix").waitFor();
+    const { yielding } = (await call(pathOf("db/schema"))).lock.holders[0];
+    deepEqual(yielding, { reason: "a hotfix", grace_ms: 30_000, force: false });
+    await button(page, "Cancel request").first().click();
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel request" }).click();
+    await untilRows(page, "Queue", ["backup"]);
+    await visit(`client?lease=${leases.get("migration")}`);
+    await button(page, "Revoke lease").click();
+    await page.getByRole("dialog").getByRole("button", { name: "Revoke lease" }).click();
+    await untilShown(page, "This lease is not listed");
+    deepEqual(await holdersOf(call, "db/schema"), ["backup"]);
+  });
+  await rule("a release by force does not hit the next holder", async ({ page, visit }) => {
+    await visit("lock?name=mail%2Foutbox");
+    await button(page, "Release by force").click();
+    await call(`${pathOf("mail/outbox")}:forceRelease`, { reason: "another operator was faster" });
+    await untilRows(page, "Holders", ["newsletter"]);
+    await confirm(page, "too late");
+    await untilShown(page, "had already ended");
+    deepEqual(await holdersOf(call, "mail/outbox"), ["newsletter"]);
+  });
+}
+
+async function limits({ rule, call }: Setting): Promise<void> {
+  await rule("names and metadata are only text, whatever they contain", async ({ page, visit }) => {
+    const hostile = `<img src=x onerror="alert(1)">/../?a=%2F&#\u2028:yield${"W".repeat(400)}`;
+    const lease = await openLease(call, hostile, hostile);
+    for (const lock of [hostile, ".."]) {
+      await call("locks:acquire", { lease_id: lease, demands: [{ lock }], metadata: hostile });
+    }
+    await enqueue(call, hostile, await openLease(call, "victim"));
+    await page.setViewportSize({ width: 375, height: 800 });
+    await visit("lock?name=..");
+    await untilRows(page, "Holders", [hostile]);
+    await visit("locks");
+    await page.locator("a.lock", { hasText: "onerror" }).click();
+    await untilRows(page, "Queue", ["victim"]);
+    await panel(page, "Events").getByText("granted").waitFor();
+    equal(await page.locator("main img").count(), 0);
+    deepEqual(await accessibilityProblems(page), []);
+    await button(page, "Release by force").click();
+    await confirm(page, "hostile");
+    await untilRows(page, "Holders", ["victim"]);
+  });
+  await rule("a long list is read in pages", async ({ page, visit }) => {
+    const names = Array.from({ length: 60 }, (_, index) => `many/${100 + index}`);
+    await call("locks:acquire", { lease_id: await openLease(call, "many"), demands: names.map((lock) => ({ lock })) });
+    await visit("locks?prefix=many%2F&order=name");
+    await untilRows(page, "In use", names.slice(0, 50));
+    await button(page, "Next").click();
+    await untilRows(page, "In use", names.slice(50));
+  });
+  await rule("a hidden or paused tab sends no requests, and closes its stream", async ({ page, visit }) => {
+    const setHidden = (value: boolean) =>
+      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"))`);
+    await page.clock.install();
+    await page.addInitScript(`window.sent = 0;
+      const plain = fetch;
+      window.fetch = (...args) => (sent++, plain(...args))`);
+    await visit("lock?name=db%2Fledger");
+    await untilShown(page, "the report hangs");
+    for (const [stop, resume] of [
+      [() => setHidden(true), () => setHidden(false)],
+      [() => button(page, "Pause").click(), () => button(page, "Resume").click()],
+    ] as const) {
+      const closed = page.waitForEvent("requestfailed", (request) => request.url().includes("/v1/events"));
+      await stop();
+      await closed;
+      await page.clock.runFor(1_000);
+      const before = await page.evaluate("sent");
+      await page.clock.runFor(20_000);
+      equal(await page.evaluate("sent"), before);
+      const opened = page.waitForResponse(/\/v1\/events/);
+      await resume();
+      await opened;
+    }
+  });
+}
+
+async function faults({ rule, http }: Setting, cluster: Cluster): Promise<void> {
+  await rule("a killed leader, a lost quorum and the end of its own node are shown", async ({ page, visit }) => {
+    const own = cluster.sites.findIndex((site) => site.http === http);
+    const leader = await leaderOf(cluster);
+    const first = leader === own ? at(others(cluster, own), 0) : leader;
+    const { nodeId } = at(cluster.sites, first);
+    const stateOf = (state: string) => panel(page, "Nodes").getByRole("row").filter({ hasText: state });
+    await visit("overview");
+    await stateOf("leader").waitFor();
+    await cluster.kill(first);
+    await untilShown(page, `1 node unreachable: ${nodeId}.`);
+    await stateOf("unreachable").getByText(nodeId).waitFor();
+    await stateOf("leader").waitFor();
+    await cluster.kill(at(others(cluster, own, first), 0));
+    await page.getByRole("alert").getByText("No leader").waitFor();
+    await cluster.kill(own);
+    await page.getByRole("alert").getByText("This node has not responded since").waitFor();
+  });
+}
+
+async function access({ rule, call }: Setting): Promise<void> {
+  const lease = await openLease(call, "worker");
+  for (const lock of ["db/ledger", "secret/plan"]) await acquire(call, lock, lease);
+  await rule("a token decides what an operator sees and may do", async ({ page, visit, requests }) => {
+    const signIn = async (principal: string): Promise<void> => {
+      await page.getByLabel("Token").fill(`token-of-${principal}`);
+      await page.keyboard.press("Enter");
+    };
+    await visit("locks");
+    await signIn("stranger");
+    await untilShown(page, "The token was rejected");
+    deepEqual(await accessibilityProblems(page), []);
+    await signIn("viewer");
+    await untilRows(page, "In use", ["db/ledger"]);
+    await visit("lock?name=secret%2Fplan");
+    await panel(page, "Holders").getByText("Not permitted").waitFor();
+    await visit("lock?name=db%2Fledger");
+    await panel(page, "Events").getByText("granted").waitFor();
+    await button(page, "Release by force").click();
+    await confirm(page, "without the right");
+    await untilShown(page, "Not permitted");
+    deepEqual(await holdersOf(call, "db/ledger"), ["worker"]);
+    await button(page, "Sign in").click();
+    await signIn("admin");
+    await button(page, "Release by force").click();
+    await confirm(page, "with the right");
+    await untilShown(page, "admin: with the right");
+    await button(page, "Sign out").click();
+    await page.getByLabel("Token").waitFor();
+    ok(!requests.some((url) => url.includes("token-of")));
+  });
+}
