@@ -1,6 +1,6 @@
 // What a node tells operators by itself, without asking the leader: its status, and queries of its own lock table.
 
-import type { FencingToken, LeaseId, NodeId, Term, WallTime } from "./scalars.ts";
+import type { FencingToken, LeaseId, Millis, NodeId, Term, WallTime } from "./scalars.ts";
 
 /** How this node sees its group, for status calls and readiness. */
 export interface ClusterStatus {
@@ -55,6 +55,8 @@ export interface QueueView {
   readonly length: number;
   /** When the first request in the queue arrived. */
   readonly requestedAt: WallTime;
+  /** The time since the last grant of the lock. Null if there was none while this queue has existed. */
+  readonly sinceGrant: Millis | null;
   /** The number of grants of the lock, and the oldest one. */
   readonly holders: number;
   readonly oldest: {

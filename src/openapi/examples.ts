@@ -180,6 +180,7 @@ export const examples: Readonly<Record<string, Examples>> = {
           owner: "billing-1",
           ...held,
           granted_at_ms: 1_767_225_600_000,
+          stalled_ms: 1_100,
         },
       ],
       total: 1,

@@ -7,25 +7,25 @@ import { dropOldest, fifoSize, oldest, pushLast } from "../fifo.ts";
 import type { CallId, WaiterRecord } from "../messages.ts";
 import type { LocalQuery, LockEvent, Outcome, WaiterView } from "../operations.ts";
 import { isWithin } from "../principals.ts";
-import { millis } from "../scalars.ts";
+import { type Instant, millis } from "../scalars.ts";
 import { newScan, scanSlice } from "./queue-scan.ts";
 import { countAhead } from "./queue-table.ts";
 import { sizeOf, sliceOf } from "./sorted-list.ts";
 import type { LockState } from "./state.ts";
 import { charactersOfCycle, charactersOfWaiter, type Examined, pageOf, waiterView } from "./views.ts";
-import { paceOf } from "./wait-estimate.ts";
+import { paceOf, sinceGrantOf } from "./wait-estimate.ts";
 
 type Effects = Effect<"lock">[];
 type QueryOf<Type extends LocalQuery["type"]> = Extract<LocalQuery, { type: Type }>;
 
 const respond = (call: CallId, result: Outcome): Effects => [send("gateway", { type: "responded", call, result })];
 
-export function onQuery(state: LockState, call: CallId, query: LocalQuery): Effects {
+export function onQuery(state: LockState, call: CallId, query: LocalQuery, now: Instant): Effects {
   switch (query.type) {
     case "queues":
       // The admission control for large reads limits the number of scans.
       pushLast(state.scans, newScan(call, query));
-      return fifoSize(state.scans) === 1 ? continueScan(state) : [];
+      return fifoSize(state.scans) === 1 ? continueScan(state, now) : [];
     case "leaseWaiters":
       return respond(call, leaseWaiters(state, query));
     case "deadlocks":
@@ -34,10 +34,10 @@ export function onQuery(state: LockState, call: CallId, query: LocalQuery): Effe
 }
 
 /** Does one slice of the oldest scan. */
-export function continueScan({ table, scans }: LockState): Effects {
+export function continueScan({ table, scans, paces }: LockState, now: Instant): Effects {
   const scan = oldest(scans);
   if (scan === undefined) return [];
-  const outcome = scanSlice(table, scan);
+  const outcome = scanSlice(table, scan, sinceGrantOf(paces, now));
   if (outcome !== null) dropOldest(scans);
   const effects = outcome === null ? [] : respond(scan.call, outcome);
   return fifoSize(scans) === 0 ? effects : [...effects, setTimer("scan", millis(0))];

@@ -6,6 +6,7 @@ import { invariant } from "../invariant.ts";
 import type { CallId } from "../messages.ts";
 import type { Outcome, QueuesQuery, QueueView } from "../operations.ts";
 import { isWithin } from "../principals.ts";
+import type { Millis } from "../scalars.ts";
 import { firstOf, sizeOf } from "./sorted-list.ts";
 import { compareNames, type Queue, type Table } from "./table.ts";
 import { pageOf } from "./views.ts";
@@ -14,6 +15,7 @@ import { pageOf } from "./views.ts";
 export const sliceQueuesMax = 2_000;
 export const scannedMax = 200_000;
 
+type SinceGrant = (lock: string) => Millis | null;
 type Ranked = Pick<QueueView, "lock" | "length" | "requestedAt">;
 
 export interface QueueScan {
@@ -48,7 +50,7 @@ const orders: Readonly<Record<QueuesQuery["order"], (a: Ranked, b: Ranked) => nu
 };
 
 /** Examines the next queues. Returns the outcome, or null if more of them remain. */
-export function scanSlice(table: Table, scan: QueueScan): Outcome | null {
+export function scanSlice(table: Table, scan: QueueScan, sinceGrant: SinceGrant): Outcome | null {
   const { queues } = table;
   const { prefix, visible, order, limit } = scan.query;
   const compare = orders[order];
@@ -65,7 +67,7 @@ export function scanSlice(table: Table, scan: QueueScan): Outcome | null {
     scan.best = scan.best.sort(compare).slice(0, limit);
     scan.last = scan.best[limit - 1] ?? null;
   }
-  return scan.end > 0 && scan.examined < scannedMax ? null : outcomeOf(table, scan);
+  return scan.end > 0 && scan.examined < scannedMax ? null : outcomeOf(table, scan, sinceGrant);
 }
 
 function ranked(lock: string, { waiters }: Queue): Ranked {
@@ -75,18 +77,20 @@ function ranked(lock: string, { waiters }: Queue): Ranked {
 }
 
 /** The queues are read again, because they may have changed during the scan. */
-function outcomeOf(table: Table, { query, best, total, end }: QueueScan): Outcome {
-  const views = [...new Set(best.map(({ lock }) => lock))].flatMap((lock) => queueView(table, lock) ?? []);
+function outcomeOf(table: Table, { query, best, total, end }: QueueScan, sinceGrant: SinceGrant): Outcome {
+  const views = [...new Set(best.map(({ lock }) => lock))].flatMap(
+    (lock) => queueView(table, lock, sinceGrant(lock)) ?? [],
+  );
   const examined = views.sort(orders[query.order]).map((view) => [true, view] as const);
   const { page } = pageOf(examined, query.limit, ({ lock, oldest }) => lock.length + (oldest?.owner.length ?? 0));
   return { type: "queueList", queues: page, total, isWhole: end === 0 };
 }
 
-function queueView({ queues, locks, sharers }: Table, lock: string): QueueView | null {
+function queueView({ queues, locks, sharers }: Table, lock: string, sinceGrant: Millis | null): QueueView | null {
   const [queue, first, others] = [queues.get(lock), locks.get(lock), sharers.get(lock)];
   if (queue === undefined) return null;
-  if (first === undefined) return { ...ranked(lock, queue), holders: 0, oldest: null };
+  if (first === undefined) return { ...ranked(lock, queue), sinceGrant, holders: 0, oldest: null };
   const { owner, lease, token, grantedAt } = first;
   const holders = 1 + (others === undefined ? 0 : sizeOf(others));
-  return { ...ranked(lock, queue), holders, oldest: { owner, lease, token, grantedAt } };
+  return { ...ranked(lock, queue), sinceGrant, holders, oldest: { owner, lease, token, grantedAt } };
 }

@@ -49,7 +49,7 @@ function receive(state: LockState, message: Inbox<"lock">, now: Instant): Effect
 /** Messages that arrive while an entry is being applied wait until it is complete. */
 function dispatch(state: LockState, message: Inbox<"lock">, now: Instant): Effects {
   const slice = { now, stepsLeft: stepsMax };
-  if (message.type === "timeout") return message.timer === "scan" ? continueScan(state) : resume(state, slice);
+  if (message.type === "timeout") return message.timer === "scan" ? continueScan(state, now) : resume(state, slice);
   if (isBusy(state)) {
     // A large entry can have more events than the buffer holds, so watchers may read while it is applied.
     if (message.type === "continueWatch" && needsOnlyEvents(state.watching, message.call)) {
@@ -91,7 +91,7 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
     case "count":
       return onCount(state, message.call);
     case "query":
-      return onQuery(state, message.call, message.query);
+      return onQuery(state, message.call, message.query, slice.now);
     case "watch":
       return watch(state.watching, state.table, message.call, message.options);
     case "backUp":

@@ -1,5 +1,5 @@
-// Measures the time between two grants of a lock while requests wait for it. It is used only to estimate waiting times.
-// It is not replicated, and no decision depends on it.
+// Measures the time between two grants of a lock while requests wait for it. It is used only to estimate waiting times,
+// and to show which queues do not move. It is not replicated, and no decision depends on it.
 
 import type { LockEvent } from "../operations.ts";
 import { between, type Instant, type Millis, millis } from "../scalars.ts";
@@ -29,3 +29,11 @@ export const paceOf =
   (paces: ReadonlyMap<string, Pacing>): Pace =>
   (lock): Millis | null =>
     paces.get(lock)?.mean ?? null;
+
+/** The time since the last grant of a lock. Null if there was none while its queue has existed. */
+export const sinceGrantOf =
+  (paces: ReadonlyMap<string, Pacing>, now: Instant) =>
+  (lock: string): Millis | null => {
+    const pacing = paces.get(lock);
+    return pacing === undefined ? null : between(pacing.grantedAt, now);
+  };

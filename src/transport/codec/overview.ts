@@ -44,6 +44,7 @@ const queueView = record<QueueView>({
   lock: text,
   length: integer,
   requestedAt: integer,
+  sinceGrant: nullable(real),
   holders: integer,
   oldest: nullable(
     record<NonNullable<QueueView["oldest"]>>({ owner: text, lease: integer, token: integer, grantedAt: integer }),

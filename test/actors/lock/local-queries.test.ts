@@ -9,7 +9,7 @@ import { newScan, scannedMax, scanSlice, sliceQueuesMax } from "../../../src/act
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import type { LocalQuery, QueuesQuery, Result } from "../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../src/actors/scalars.ts";
+import { instant, leaseId, millis } from "../../../src/actors/scalars.ts";
 import { applyWrite, openLease, receive } from "./build.ts";
 import { acquireAll, cancel, enqueue, grantAtOnce, replicaWithLeases, responseTo, shared } from "./queue-build.ts";
 
@@ -55,10 +55,22 @@ test("a queue is shown with its length, its first request and its oldest holder"
   const oldest = { owner: "anna", lease: 1, token: 1, grantedAt: 5 };
   assert.equal(resultOf(threeQueues(), queues({ limit: 1 }), "queueList"), {
     type: "queueList",
-    queues: [{ lock: "a/long", length: 2, requestedAt: 20, holders: 2, oldest }],
+    queues: [{ lock: "a/long", length: 2, requestedAt: 20, sinceGrant: null, holders: 2, oldest }],
     total: 3,
     isWhole: true,
   });
+});
+
+test("a queue that has moved is shown with the time since its last grant", () => {
+  const state = replicaWithLeases();
+  grantAtOnce(state, acquireAll(1, "a"));
+  for (const lease of [2, 3]) enqueue(state, acquireAll(lease, "a"), `of ${lease}`);
+  applyWrite(state, { type: "forceRelease", lock: "a", token: null, reason: "stuck" });
+  const sinceGrantAt = (now: number) => {
+    const [result] = resultsIn(lock.receive(state, { type: "query", call: 1, query: queues() }, instant(now)));
+    return result?.type === "queueList" ? Number(result.queues[0]?.sinceGrant) : Number.NaN;
+  };
+  assert.is(sinceGrantAt(90_700) - sinceGrantAt(90_000), 700);
 });
 
 test("queues are ordered and filtered as requested", () => {
@@ -121,7 +133,7 @@ test("a queue that exists throughout a scan is listed once, however many others 
 
 test("a scan ends at its limit, and reports that it is incomplete", () => {
   const { table } = manyQueues(2 * sliceQueuesMax);
-  const outcome = scanSlice(table, { ...newScan(1, queues()), examined: scannedMax - sliceQueuesMax });
+  const outcome = scanSlice(table, { ...newScan(1, queues()), examined: scannedMax - sliceQueuesMax }, () => null);
   assert.equal(outcome?.type === "queueList" && [outcome.total, outcome.isWhole], [sliceQueuesMax, false]);
 });
 

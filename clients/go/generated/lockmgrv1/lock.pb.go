@@ -1842,8 +1842,8 @@ type WatchRequest struct {
 	// Resumes after this revision. 0: the watch begins with the current grants (EVENT_KIND_PRESENT). If events after this
 	// revision are no longer available, the call fails with OUT_OF_RANGE (HTTP 410). Then begin again with 0.
 	AfterRevision uint64 `protobuf:"varint,4,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
-	// Begins with this many of the latest events, 1 to 10000, instead of the current grants. There are fewer if the node
-	// no longer has them, and more if the first one shares its revision. It has no effect with `after_revision`.
+	// Begins with this many of the latest events, up to 10000; 0: with the current grants. There are fewer if the node no
+	// longer has them, and more if the first one shares its revision. It has no effect with `after_revision`.
 	Recent *uint32 `protobuf:"varint,5,opt,name=recent,proto3,oneof" json:"recent,omitempty"`
 	// Whether the watch also receives EVENT_KIND_DEADLOCK.
 	Deadlocks     *bool `protobuf:"varint,6,opt,name=deadlocks,proto3,oneof" json:"deadlocks,omitempty"`
@@ -2501,7 +2501,8 @@ type ListQueuesRequest struct {
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Which queues come first.
 	Order QueueOrder `protobuf:"varint,2,opt,name=order,proto3,enum=lockmgr.v1.QueueOrder" json:"order,omitempty"`
-	// The maximum number of queues, 1 to 1000; 0 means 100. With long names there may be fewer.
+	// The maximum number of queues, 1 to 1000; 0 means 100. There may be fewer if their names are long, or if there are
+	// thousands and some of the first ones end during the call.
 	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -321,7 +321,8 @@ type Holder struct {
 	LeaseId uint64 `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The fencing token of the grant.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// When it was granted, in milliseconds since 1970. For people: the service makes no decisions with it.
+	// When it was granted, in milliseconds since 1970; for a request that has waited, when it arrived. For people: the
+	// service makes no decisions with it.
 	GrantedAtMs int64 `protobuf:"varint,4,opt,name=granted_at_ms,json=grantedAtMs,proto3" json:"granted_at_ms,omitempty"`
 	// The time until the lease expires unless it is renewed, in milliseconds.
 	RemainingMs int64 `protobuf:"varint,5,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
@@ -1403,8 +1404,11 @@ type Queue struct {
 	LeaseId uint64 `protobuf:"varint,7,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The fencing token of that grant; 0 if there is none.
 	Token uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
-	// When it was granted, in milliseconds since 1970; 0 if there is none.
-	GrantedAtMs   int64 `protobuf:"varint,9,opt,name=granted_at_ms,json=grantedAtMs,proto3" json:"granted_at_ms,omitempty"`
+	// As Holder.granted_at_ms; 0 if there is no grant.
+	GrantedAtMs int64 `protobuf:"varint,9,opt,name=granted_at_ms,json=grantedAtMs,proto3" json:"granted_at_ms,omitempty"`
+	// How long the first request has waited without any grant of the lock, in milliseconds. It stays small for a busy
+	// lock, and grows for one that is stuck. The node measures it, so a restart can change it.
+	StalledMs     int64 `protobuf:"varint,10,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1498,6 +1502,13 @@ func (x *Queue) GetToken() uint64 {
 func (x *Queue) GetGrantedAtMs() int64 {
 	if x != nil {
 		return x.GrantedAtMs
+	}
+	return 0
+}
+
+func (x *Queue) GetStalledMs() int64 {
+	if x != nil {
+		return x.StalledMs
 	}
 	return 0
 }
@@ -1602,7 +1613,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\bdeadlock\x18\f \x01(\v2\x1b.lockmgr.v1.AvoidedDeadlockH\x00R\bdeadlock\x88\x01\x01B\v\n" +
 	"\t_deadlock\"9\n" +
 	"\x0fAvoidedDeadlock\x12&\n" +
-	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\xf5\x01\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\x94\x02\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x1e\n" +
@@ -1612,7 +1623,10 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x19\n" +
 	"\blease_id\x18\a \x01(\x04R\aleaseId\x12\x14\n" +
 	"\x05token\x18\b \x01(\x04R\x05token\x12\"\n" +
-	"\rgranted_at_ms\x18\t \x01(\x03R\vgrantedAtMs*U\n" +
+	"\rgranted_at_ms\x18\t \x01(\x03R\vgrantedAtMs\x12\x1d\n" +
+	"\n" +
+	"stalled_ms\x18\n" +
+	" \x01(\x03R\tstalledMs*U\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +

@@ -201,7 +201,10 @@ export const toEvent = (event: domain.LockEvent, wallNow: WallTime): Event => ({
   deadlock: event.cycle === undefined ? undefined : { cycle: event.cycle.map(toWait) },
 });
 
-const toQueue = ({ lock, length, requestedAt, holders, oldest }: domain.QueueView, now: WallTime): Queue => ({
+const toQueue = (
+  { lock, length, requestedAt, sinceGrant, holders, oldest }: domain.QueueView,
+  now: WallTime,
+): Queue => ({
   lock,
   length,
   askedAtMs: epochMs(requestedAt),
@@ -211,6 +214,7 @@ const toQueue = ({ lock, length, requestedAt, holders, oldest }: domain.QueueVie
   leaseId: BigInt(oldest?.lease ?? 0),
   token: BigInt(oldest?.token ?? 0),
   grantedAtMs: epochMs(oldest?.grantedAt ?? 0),
+  stalledMs: wholeMs(millis(Math.min(now - requestedAt, sinceGrant ?? Infinity))),
 });
 
 // Pages. A page that would be too large for a message ends early, but has at least one element.

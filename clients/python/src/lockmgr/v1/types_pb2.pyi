@@ -260,7 +260,7 @@ class AvoidedDeadlock(_message.Message):
     def __init__(self, cycle: _Optional[_Iterable[_Union[Wait, _Mapping]]] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms")
+    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms", "stalled_ms")
     LOCK_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     ASKED_AT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -270,6 +270,7 @@ class Queue(_message.Message):
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     GRANTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    STALLED_MS_FIELD_NUMBER: _ClassVar[int]
     lock: str
     length: int
     asked_at_ms: int
@@ -279,4 +280,5 @@ class Queue(_message.Message):
     lease_id: int
     token: int
     granted_at_ms: int
-    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ...) -> None: ...
+    stalled_ms: int
+    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., stalled_ms: _Optional[int] = ...) -> None: ...

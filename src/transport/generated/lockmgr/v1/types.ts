@@ -136,7 +136,10 @@ export interface Holder {
   leaseId: bigint;
   /** The fencing token of the grant. */
   token: bigint;
-  /** When it was granted, in milliseconds since 1970. For people: the service makes no decisions with it. */
+  /**
+   * When it was granted, in milliseconds since 1970; for a request that has waited, when it arrived. For people: the
+   * service makes no decisions with it.
+   */
   grantedAtMs: bigint;
   /** The time until the lease expires unless it is renewed, in milliseconds. */
   remainingMs: bigint;
@@ -349,8 +352,13 @@ export interface Queue {
   leaseId: bigint;
   /** The fencing token of that grant; 0 if there is none. */
   token: bigint;
-  /** When it was granted, in milliseconds since 1970; 0 if there is none. */
+  /** As Holder.granted_at_ms; 0 if there is no grant. */
   grantedAtMs: bigint;
+  /**
+   * How long the first request has waited without any grant of the lock, in milliseconds. It stays small for a busy
+   * lock, and grows for one that is stuck. The node measures it, so a restart can change it.
+   */
+  stalledMs: bigint;
 }
 
 function createBaseDemand(): Demand {
@@ -1737,6 +1745,7 @@ function createBaseQueue(): Queue {
     leaseId: 0n,
     token: 0n,
     grantedAtMs: 0n,
+    stalledMs: 0n,
   };
 }
 
@@ -1783,6 +1792,12 @@ export const Queue: MessageFns<Queue> = {
         throw new globalThis.Error("value provided for field message.grantedAtMs of type int64 too large");
       }
       writer.uint32(72).int64(message.grantedAtMs);
+    }
+    if (message.stalledMs !== 0n) {
+      if (BigInt.asIntN(64, message.stalledMs) !== message.stalledMs) {
+        throw new globalThis.Error("value provided for field message.stalledMs of type int64 too large");
+      }
+      writer.uint32(80).int64(message.stalledMs);
     }
     return writer;
   },
@@ -1870,6 +1885,14 @@ export const Queue: MessageFns<Queue> = {
             }
 
             message.grantedAtMs = reader.int64() as bigint;
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.stalledMs = reader.int64() as bigint;
             continue;
           }
         }
