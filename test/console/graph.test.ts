@@ -16,13 +16,9 @@ const waitsOf = (...edges: string[]): Wait[] =>
     return { waiter: party(waiter), lock, blocker: party(blocker), blocker_holds: earlier === undefined };
   });
 
-const nowMs = 100_000;
-const queue = (lock: string, waitedMs: number, heldMs: number): Queue => ({
-  ...{ lock, length: 1, holders: 1, owner: "", lease_id: 1 },
-  ...{ waited_ms: waitedMs, granted_at_ms: nowMs - heldMs },
-});
+const queue = (lock: string, stalledMs: number) => ({ lock, stalled_ms: stalledMs }) as Queue;
 const ranking = (waits: readonly Wait[], queues: readonly Queue[] = []): string[] =>
-  blockersOf(waits, queues, nowMs).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
+  blockersOf(waits, queues).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
 
 test("a blocker is at the end of a chain, and counts each party behind it once", () => {
   assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["a 3 A 0", "y 1 X 0"]);
@@ -30,12 +26,12 @@ test("a blocker is at the end of a chain, and counts each party behind it once",
 
 test("a lock that has stalled ranks before a busy lock with a longer queue", () => {
   const waits = waitsOf("b BUSY a", "c BUSY a", "d BUSY a", "y IDLE x", "y STUCK x");
-  const queues = [queue("BUSY", 60_000, 10), queue("STUCK", 5_000, 90_000)];
+  const queues = [queue("BUSY", 10), queue("STUCK", 5_000)];
   assert.equal(ranking(waits, queues), ["x 1 STUCK,IDLE 5000", "a 3 BUSY 10"]);
 });
 
 function drawn(waits: readonly Wait[], refused: readonly Wait[] = []) {
-  const first = blockersOf(waits, [], nowMs).map((each) => each.party);
+  const first = blockersOf(waits, []).map((each) => each.party);
   const { boxes, arrows, omitted } = layOut(waits, first, refused);
   return {
     boxes: boxes.map((box) => `${box.party.owner} ${box.column},${box.row}${box.omitted ? ` +${box.omitted}` : ""}`),

@@ -8,7 +8,7 @@ export interface Blocker {
   readonly blocked: number;
   /** Its locks that others wait for, the one that has stalled longest first. */
   readonly locks: readonly string[];
-  /** How long one of its locks has had both its holder and a waiter. */
+  /** How long the queue of the first one has not moved. */
   readonly stalledMs: number;
 }
 
@@ -28,11 +28,11 @@ export function groupBy<Item>(items: Iterable<Item>, key: (item: Item) => string
  * The worst blocker comes first. The time counts as well as the number of waiters, because the holder of a busy lock
  * also blocks many, but only for a moment.
  */
-export function blockersOf(waits: readonly Wait[], queues: readonly Queue[], nowMs: number): Blocker[] {
+export function blockersOf(waits: readonly Wait[], queues: readonly Queue[]): Blocker[] {
   const waiting = new Set(waits.map(({ waiter }) => keyOf(waiter)));
   const behind = groupBy(waits, ({ blocker }) => keyOf(blocker));
-  const stalls = new Map(queues.map((queue) => [queue.lock, Math.min(queue.waited_ms, nowMs - queue.granted_at_ms)]));
-  const stallOf = (lock: string): number => Math.max(0, stalls.get(lock) ?? 0);
+  const stalls = new Map(queues.map(({ lock, stalled_ms }) => [lock, stalled_ms]));
+  const stallOf = (lock: string): number => stalls.get(lock) ?? 0;
   const blockers = [...behind]
     .filter(([key]) => !waiting.has(key))
     .map(([key, edges]): Blocker => {

@@ -3,14 +3,24 @@
 import type { Lock, Queue } from "./responses.ts";
 import type { LockOrder } from "./routes.ts";
 
-/** As a queue, but the waiting time may be unknown. */
-export interface LockRow extends Omit<Queue, "waited_ms"> {
+/** As a queue, but the times of waiting may be unknown. */
+export interface LockRow extends Omit<Queue, "waited_ms" | "stalled_ms"> {
+  readonly stalled_ms: number | null;
   readonly waited_ms: number | null;
 }
 
 function rowOf({ name, holders, queue_length: length }: Lock): LockRow {
   const { owner = "", lease_id = 0, granted_at_ms = 0 } = holders[0] ?? {};
-  return { lock: name, length, waited_ms: null, holders: holders.length, owner, lease_id, granted_at_ms };
+  return {
+    lock: name,
+    length,
+    waited_ms: null,
+    stalled_ms: null,
+    holders: holders.length,
+    owner,
+    lease_id,
+    granted_at_ms,
+  };
 }
 
 /** Unless the order is by name, the queues come first, and the other locks fill the list up to `rowsMax`. */
@@ -19,7 +29,7 @@ export function lockRows(
   order: LockOrder,
   rowsMax: number,
 ): LockRow[] {
-  const waited = new Map(queues.map(({ lock, waited_ms }) => [lock, waited_ms]));
-  if (order === "name") return locks.map((lock) => ({ ...rowOf(lock), waited_ms: waited.get(lock.name) ?? null }));
-  return [...queues, ...locks.filter(({ name }) => !waited.has(name)).map(rowOf)].slice(0, rowsMax);
+  const byName = new Map(queues.map((queue) => [queue.lock, queue]));
+  if (order === "name") return locks.map((lock) => byName.get(lock.name) ?? rowOf(lock));
+  return [...queues, ...locks.filter(({ name }) => !byName.has(name)).map(rowOf)].slice(0, rowsMax);
 }

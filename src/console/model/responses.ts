@@ -8,6 +8,7 @@ export interface Party {
 
 export interface Holder extends Party {
   readonly token: number;
+  /** For a request that has waited, this is when it arrived. So the console calls it the time of the request. */
   readonly granted_at_ms: number;
   readonly remaining_ms: number;
   readonly ttl_ms: number;
@@ -55,6 +56,7 @@ export interface Queue {
   readonly owner: string;
   readonly lease_id: number;
   readonly granted_at_ms: number;
+  readonly stalled_ms: number;
 }
 
 export interface Queues {

@@ -3,16 +3,16 @@
 import type { JSX } from "preact";
 import { type Live, useLock, usePoll } from "../live.ts";
 import { type Blocker, blockersOf, keyOf } from "../model/blockers.ts";
-import { counted } from "../model/format.ts";
+import { age, counted } from "../model/format.ts";
 import type { Party, Queues, Waits } from "../model/responses.ts";
 import { Failure } from "./layout.tsx";
-import { ClientLink, Countdown, HolderActions, LockLink, Metadata, Since, Yielding } from "./values.tsx";
+import { ClientLink, Countdown, HolderActions, LockLink, Metadata, Yielding } from "./values.tsx";
 
 /** Each lock that is shown costs a request. */
 const blockersMax = 3;
 const locksMax = 2;
 /** A shorter stall is the normal work of a busy lock. */
-const stalledMsMin = 2_000;
+const stalledMsMin = 3_000;
 
 export const isStalled = ({ stalledMs }: Blocker): boolean => stalledMs >= stalledMsMin;
 
@@ -25,7 +25,7 @@ export interface Contention {
 export function useContention(): Contention {
   const queues = usePoll<Queues>("v1/queues?order=waiting_time&limit=100");
   const waits = usePoll<Waits>("v1/waits?limit=500");
-  return { queues, waits, blockers: blockersOf(waits.value?.waits ?? [], queues.value?.queues ?? [], queues.atMs) };
+  return { queues, waits, blockers: blockersOf(waits.value?.waits ?? [], queues.value?.queues ?? []) };
 }
 
 export function Blockers({ waits, blockers }: Contention): JSX.Element | null {
@@ -33,11 +33,11 @@ export function Blockers({ waits, blockers }: Contention): JSX.Element | null {
   if (stalled.length === 0) return null;
   return (
     <section class="blockers" aria-label="Clients that block others">
-      {stalled.map(({ party, blocked, locks }) => (
+      {stalled.map(({ party, blocked, locks, stalledMs }) => (
         <article key={keyOf(party)}>
           <h2>
             <ClientLink of={party} /> blocks {waits.value?.complete ? "" : "at least "}
-            {counted(blocked, "client")}
+            {counted(blocked, "client")} <small>no progress for {age(stalledMs)}</small>
           </h2>
           {locks.slice(0, locksMax).map((lock) => (
             <BlockedLock key={lock} name={lock} party={party} />
@@ -56,15 +56,15 @@ function BlockedLock({ name, party }: { name: string; party: Party }): JSX.Eleme
     <div class="blocked-lock">
       {holder === undefined ? (
         <p>
-          Others wait behind it for <LockLink name={name} />
+          Others wait for <LockLink name={name} />
           {value !== null && value.delays.length > 0 && ", which has a lock-delay"}.
         </p>
       ) : (
         <>
           <div>
             <p>
-              It has held <LockLink name={name} /> for <Since atMs={holder.granted_at_ms} />. Its lease expires in{" "}
-              <Countdown of={holder} atMs={atMs} /> <Yielding holder={holder} />
+              It holds <LockLink name={name} />. Its lease expires in <Countdown of={holder} atMs={atMs} />{" "}
+              <Yielding holder={holder} />
             </p>
             <Metadata text={holder.metadata} />
           </div>

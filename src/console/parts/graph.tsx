@@ -21,7 +21,7 @@ const pixels = (style: Record<string, number>): Record<string, string> =>
 function curveOf({ from, to, kind }: Arrow): string {
   if (kind === "refused" || from.column <= to.column) {
     // Against the direction of the other arrows: an arc above the boxes.
-    const [x1, x2] = [leftOf(from) + size.width * 0.4, leftOf(to) + size.width * 0.6];
+    const [x1, x2] = [leftOf(from) + size.width * 0.15, leftOf(to) + size.width * 0.25];
     const top = Math.min(topOf(from), topOf(to)) - margin.y;
     return `M${x1} ${topOf(from)} C${x1} ${top} ${x2} ${top} ${x2} ${topOf(to) - 3}`;
   }

@@ -31,7 +31,15 @@ export function Grants(props: { grants: readonly Grant[]; subject: Subject; atMs
     },
     { title: "Mode", cell: ({ holder }) => modeOf(holder) },
     { title: "Token", kind: "number", cell: ({ holder }) => holder.token },
-    { title: "Held for", kind: "number", cell: ({ holder }) => <Since atMs={holder.granted_at_ms} /> },
+    {
+      title: "Requested",
+      kind: "number",
+      cell: ({ holder }) => (
+        <>
+          <Since atMs={holder.granted_at_ms} /> ago
+        </>
+      ),
+    },
     { title: "Lease expires in", cell: ({ holder }) => <Countdown of={holder} atMs={atMs} /> },
     { title: "Actions", kind: "actions", cell: (grant) => <HolderActions {...grant} /> },
   ];
@@ -55,7 +63,7 @@ export function Waiters({ waiters, subject, empty }: { waiters: readonly Waiter[
     { title: "Waits for", cell: (waiter) => <Demands waiter={waiter} /> },
     { title: "Position", kind: "number", cell: ({ position }) => position },
     { title: "Priority", kind: "number", cell: ({ priority }) => priority },
-    { title: "Waiting for", kind: "number", cell: ({ asked_at_ms }) => <Since atMs={asked_at_ms} /> },
+    { title: "Waited", kind: "number", cell: ({ asked_at_ms }) => <Since atMs={asked_at_ms} /> },
     { title: "Estimate", kind: "number", cell: ({ estimate_ms: ms }) => (ms === undefined ? "unknown" : age(ms)) },
     {
       title: "Actions",

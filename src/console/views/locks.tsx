@@ -74,11 +74,23 @@ const columns: readonly Column<LockRow>[] = [
         </>
       ),
   },
-  { title: "Held for", kind: "number", cell: (row) => (row.holders === 0 ? "–" : <Since atMs={row.granted_at_ms} />) },
+  {
+    title: "Requested",
+    kind: "number",
+    cell: (row) =>
+      row.holders === 0 ? (
+        "–"
+      ) : (
+        <>
+          <Since atMs={row.granted_at_ms} /> ago
+        </>
+      ),
+  },
   {
     title: "Queue",
     kind: "number",
     cell: ({ length }) => (length === 0 ? "–" : <span class="badge warn">{count(length)} waiting</span>),
   },
   { title: "Longest wait", kind: "number", cell: ({ waited_ms: ms }) => (ms === null ? "–" : age(ms)) },
+  { title: "No progress for", kind: "number", cell: ({ stalled_ms: ms }) => (ms === null ? "–" : age(ms)) },
 ];

@@ -24,7 +24,7 @@ export function Overview({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
       <Heading title="Overview">
         {node && (
           <p class="muted">
-            {node.node_id} runs version {node.version}, for {age(node.uptime_ms)}
+            {node.node_id} · version {node.version} · up for {age(node.uptime_ms)}
           </p>
         )}
       </Heading>

@@ -1,6 +1,6 @@
 // Tests the web console in a real browser, against real nodes.
 
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
@@ -114,7 +114,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
       }
     };
     for (const [view, text] of [
-      ["overview", "It has held"],
+      ["overview", "It holds"],
       ["locks", "3 waiting"],
       ["waits", "deadlock refused"],
       ["clients", "host=worker-1"],
@@ -136,12 +136,16 @@ async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, numb
   await rule("the first page names the culprit of a tangle, and the keyboard ends it there", async (tab) => {
     const { page, visit } = tab;
     await visit("");
-    await untilShown(page, "It has held db/ledger");
-    deepEqual(await page.locator(".blockers h2").allTextContents(), [`${culprit} blocks 9 clients`]);
+    await untilShown(page, "It holds db/ledger");
+    match((await page.locator(".blockers h2").allTextContents()).join(), RegExp(`^${culprit} blocks 9 clients[^,]*$`));
+    const startedAt = performance.now();
     await button(page, "Release by force").press("Enter");
     await confirm(page, "the report hangs");
     await untilShown(page, `Released "db/ledger" from "${culprit}".`);
     deepEqual(await holdersOf(call, "db/ledger"), ["billing-1"]);
+    // The next holder is not blamed for the time of the last one. The margin is for rounding.
+    const [{ stalled_ms: stalledMs }] = (await call("queues?prefix=db%2Fledger")).queues;
+    ok(stalledMs <= performance.now() - startedAt + 10, `${stalledMs} ms`);
     await visit("lock?name=db%2Fledger");
     await untilShown(page, "the report hangs");
     await page.locator(".lane", { hasText: culprit }).locator(".lost").waitFor();

@@ -39,7 +39,7 @@ await withCluster({ size: 3 }, async ({ sites }) => {
   await call(`${pathOf("search/index")}:forceRelease`, { reason: "the machine is gone" });
   await pause(loadMs / 2);
   for (const [name, view, text, colorScheme, height] of [
-    ["overview", "overview", "It has held", "light", 880],
+    ["overview", "overview", "It holds", "light", 880],
     ["waits", "waits", "deadlock refused", "light", 1_000],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],
