@@ -12,8 +12,9 @@ export class RequestError extends Error {
   }
 }
 
-/** Without a leader, a node keeps a request for much longer. */
-const responseMsMax = 8_000;
+/** A node that is paused or cut off never responds. A read is repeated anyway, so it gives up early. */
+const readMsMax = 8_000;
+const actionMsMax = 60_000;
 /** The header `Date` has whole seconds, so a smaller difference between the clocks cannot be measured. */
 const skewMsMin = 2_000;
 let skewMs = 0;
@@ -34,7 +35,7 @@ export async function open(path: string, init: RequestInit): Promise<Response> {
   const isJson = response.headers.get("content-type")?.startsWith("application/json");
   const message: string = isJson ? (await response.json()).message : `HTTP status ${response.status}`;
   if (response.status === 401 && token === state.token) {
-    update({ signIn: { problem: token === null ? "" : message }, action: null });
+    update({ signIn: { problem: token === null ? "" : message, isRequired: true }, action: null });
   }
   throw new RequestError(response.status, message);
 }
@@ -43,6 +44,7 @@ export async function open(path: string, init: RequestInit): Promise<Response> {
 export async function request<Body>(path: string, init: RequestInit = {}): Promise<Body> {
   const stop = new AbortController();
   init.signal?.addEventListener("abort", () => stop.abort(), { signal: stop.signal });
+  const responseMsMax = init.method === undefined ? readMsMax : actionMsMax;
   const timeout = new RequestError(0, `no response within ${responseMsMax / 1_000} s`);
   const timer = setTimeout(() => stop.abort(timeout), responseMsMax);
   try {

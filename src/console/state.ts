@@ -12,7 +12,7 @@ export type Action =
 export interface State {
   readonly token: string | null;
   /** Set while the form for a token is shown instead of a view. */
-  readonly signIn: { readonly problem: string } | null;
+  readonly signIn: { readonly problem: string; readonly isRequired: boolean } | null;
   readonly isPaused: boolean;
   readonly isHidden: boolean;
   readonly action: Action | null;

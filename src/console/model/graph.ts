@@ -23,6 +23,7 @@ export interface Arrow {
 }
 
 export interface Graph {
+  /** Each box is followed by its waiters. */
   readonly boxes: readonly Box[];
   readonly arrows: readonly Arrow[];
   /** The number of parties that are not drawn. */

@@ -37,7 +37,7 @@ export function Blockers({ waits, blockers }: Contention): JSX.Element | null {
         <article key={keyOf(party)}>
           <h2>
             <ClientLink of={party} /> blocks {waits.value?.complete ? "" : "at least "}
-            {counted(blocked, "client")} <small>no progress for {age(stalledMs)}</small>
+            {counted(blocked, "client")} <small>· no progress for {age(stalledMs)}</small>
           </h2>
           {locks.slice(0, locksMax).map((lock) => (
             <BlockedLock key={lock} name={lock} party={party} />

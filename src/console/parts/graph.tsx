@@ -1,6 +1,7 @@
 // Draws the wait-for graph: boxes as HTML, so that they are links with text, and arrows as SVG behind them.
 
 import type { JSX } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Blocker, keyOf } from "../model/blockers.ts";
 import { count, counted } from "../model/format.ts";
 import type { Arrow, Box, Graph } from "../model/graph.ts";
@@ -9,34 +10,74 @@ import { ClientLink, LockLink } from "./values.tsx";
 
 // In pixels.
 const size = { width: 204, height: 56 };
-const step = { x: 260, y: 72 };
-const margin = { x: 20, y: 44 };
+const step = { x: 260, y: 72, indent: 24 };
+const margin = { x: 16, y: 44 };
 
-const leftOf = ({ column }: Box): number => margin.x + column * step.x;
-const topOf = ({ row }: Box): number => margin.y + row * step.y;
+interface Corner {
+  readonly left: number;
+  readonly top: number;
+}
+
+/** Where the boxes are, and how two of them are connected: along the tree, or against its direction. */
+interface Arrangement {
+  readonly cornerOf: (box: Box, index: number) => Corner;
+  readonly branch: (from: Corner, to: Corner) => string;
+  readonly arc: (from: Corner, to: Corner) => string;
+  /** The space to the right of the boxes. */
+  readonly right: number;
+}
+
+const inColumns: Arrangement = {
+  cornerOf: ({ column, row }) => ({ left: margin.x + column * step.x, top: margin.y + row * step.y }),
+  branch: (from, to) => {
+    const [x1, y1, x2, y2] = [from.left, from.top + size.height / 2, to.left + size.width, to.top + size.height / 2];
+    const bend = (step.x - size.width) / 2;
+    return `M${x1} ${y1} C${x1 - bend} ${y1} ${x2 + bend} ${y2} ${x2 + 11} ${y2} h-8`;
+  },
+  arc: (from, to) => {
+    const [x1, x2, top] = [from.left + 30, to.left + 50, Math.min(from.top, to.top) - margin.y];
+    return `M${x1} ${from.top} C${x1} ${top} ${x2} ${top} ${x2} ${to.top - 3}`;
+  },
+  right: margin.x,
+};
+
+/** For a narrow window or a long chain. */
+const indented: Arrangement = {
+  cornerOf: ({ column }, index) => ({ left: margin.x + column * step.indent, top: margin.x + index * step.y }),
+  branch: (from, to) =>
+    `M${from.left} ${from.top + size.height / 2} H${to.left + step.indent / 2} V${to.top + size.height + 3}`,
+  arc: (from, to) => {
+    const [x1, y1, x2, y2] = [from.left + size.width, from.top + 22, to.left + size.width + 3, to.top + 34];
+    const right = Math.max(x1, x2) + margin.y;
+    return `M${x1} ${y1} C${right} ${y1} ${right} ${y2} ${x2} ${y2}`;
+  },
+  right: margin.y,
+};
 
 const pixels = (style: Record<string, number>): Record<string, string> =>
   Object.fromEntries(Object.entries(style).map(([name, value]) => [name, `${value}px`]));
 
-function curveOf({ from, to, kind }: Arrow): string {
-  if (kind === "refused" || from.column <= to.column) {
-    // Against the direction of the other arrows: an arc above the boxes.
-    const [x1, x2] = [leftOf(from) + size.width * 0.15, leftOf(to) + size.width * 0.25];
-    const top = Math.min(topOf(from), topOf(to)) - margin.y;
-    return `M${x1} ${topOf(from)} C${x1} ${top} ${x2} ${top} ${x2} ${topOf(to) - 3}`;
-  }
-  const [x1, y1] = [leftOf(from), topOf(from) + size.height / 2];
-  const [x2, y2] = [leftOf(to) + size.width + 3, topOf(to) + size.height / 2];
-  const bend = (step.x - size.width) / 2;
-  return `M${x1} ${y1} C${x1 - bend} ${y1} ${x2 + bend} ${y2} ${x2 + 8} ${y2} H${x2}`;
-}
-
 export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: readonly Blocker[] }): JSX.Element {
   const { boxes, arrows } = graph;
-  const width = Math.max(...boxes.map(leftOf)) + size.width + margin.x;
-  const height = Math.max(...boxes.map(topOf)) + size.height + margin.x;
+  const frame = useRef<HTMLDivElement>(null);
+  const [available, setAvailable] = useState(innerWidth);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(() => setAvailable(frame.current?.clientWidth ?? 0));
+    observer.observe(frame.current as Element);
+    return () => observer.disconnect();
+  }, []);
+  const widthOf = ({ cornerOf, right }: Arrangement): number =>
+    Math.max(...boxes.map(cornerOf).map(({ left }) => left)) + size.width + right;
+  const arrangement = widthOf(inColumns) <= available ? inColumns : indented;
+  const cornerOf = (box: Box): Corner => arrangement.cornerOf(box, boxes.indexOf(box));
+  const lineOf = ({ from, to, kind }: Arrow): string => {
+    const isBranch = kind !== "refused" && from.column > to.column && boxes.indexOf(from) > boxes.indexOf(to);
+    return (isBranch ? arrangement.branch : arrangement.arc)(cornerOf(from), cornerOf(to));
+  };
+  const width = widthOf(arrangement);
+  const height = Math.max(...boxes.map((box) => cornerOf(box).top)) + size.height + margin.x;
   return (
-    <div class="graph">
+    <div ref={frame} class="graph">
       <div style={pixels({ width, height })}>
         <svg width={width} height={height} aria-hidden="true">
           {["plain", "refused"].map((id) => (
@@ -45,7 +86,7 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
             </marker>
           ))}
           {arrows.map((arrow) => (
-            <path key={`${arrow.from.key}>${arrow.to.key} ${arrow.kind}`} class={arrow.kind} d={curveOf(arrow)} />
+            <path key={`${arrow.from.key}>${arrow.to.key} ${arrow.kind}`} class={arrow.kind} d={lineOf(arrow)} />
           ))}
         </svg>
         <ul aria-label="Clients, each followed by those that wait for it">
@@ -53,8 +94,9 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
             <Party
               key={box.key}
               box={box}
-              arrows={arrows}
-              blocker={blockers.find((it) => keyOf(it.party) === box.key)}
+              corner={cornerOf(box)}
+              own={arrows.filter(({ from }) => from === box)}
+              blocker={blockers.find(({ party }) => keyOf(party) === box.key)}
             />
           ))}
         </ul>
@@ -63,13 +105,20 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
   );
 }
 
-function Party({ box, arrows, blocker }: { box: Box; arrows: readonly Arrow[]; blocker: Blocker | undefined }) {
+interface PartyProps {
+  readonly box: Box;
+  readonly corner: Corner;
+  /** The arrows that begin at this box. */
+  readonly own: readonly Arrow[];
+  readonly blocker: Blocker | undefined;
+}
+
+function Party({ box, corner, own, blocker }: PartyProps): JSX.Element {
   const [lock, ...others] = box.locks;
-  const own = arrows.filter(({ from }) => from === box);
   const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => to.party.owner);
   const kind = blocker === undefined ? "" : isStalled(blocker) ? "stalled" : "root";
   return (
-    <li class={kind} style={pixels({ left: leftOf(box), top: topOf(box), ...size })}>
+    <li class={kind} style={pixels({ ...corner, ...size })}>
       <ClientLink of={box.party} />
       <div class="muted">
         {lock === undefined ? (

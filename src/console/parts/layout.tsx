@@ -53,7 +53,7 @@ export const Failure = ({ error, children }: { error: RequestError } & Children)
   <p class="notice warn">
     {error.status === 403 ? "Not permitted" : "Request failed"}: {error.message}.{children}{" "}
     {error.status === 403 && (
-      <button type="button" onClick={() => update({ signIn: { problem: "" }, action: null })}>
+      <button type="button" onClick={() => update({ signIn: { problem: "", isRequired: false }, action: null })}>
         Sign in
       </button>
     )}

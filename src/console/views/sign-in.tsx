@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { Heading } from "../parts/layout.tsx";
-import { setToken } from "../state.ts";
+import { setToken, update } from "../state.ts";
 
 function submit(event: SubmitEvent): void {
   event.preventDefault();
@@ -11,7 +11,7 @@ function submit(event: SubmitEvent): void {
 
 const isExposed = !isSecureContext;
 
-export const SignIn = ({ problem }: { problem: string }): JSX.Element => (
+export const SignIn = ({ problem, isRequired }: { problem: string; isRequired: boolean }): JSX.Element => (
   <form class="panel sign-in" onSubmit={submit}>
     <Heading title="Sign in" />
     <p class="muted">The access file of this node decides what you can see and do. The token stays in this tab.</p>
@@ -30,5 +30,10 @@ export const SignIn = ({ problem }: { problem: string }): JSX.Element => (
     <button type="submit" class="primary">
       Sign in
     </button>
+    {!isRequired && (
+      <button type="button" onClick={() => update({ signIn: null })}>
+        Back
+      </button>
+    )}
   </form>
 );

@@ -143,13 +143,13 @@ async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, numb
     await confirm(page, "the report hangs");
     await untilShown(page, `Released "db/ledger" from "${culprit}".`);
     deepEqual(await holdersOf(call, "db/ledger"), ["billing-1"]);
-    // The next holder is not blamed for the time of the last one. The margin is for rounding.
-    const [{ stalled_ms: stalledMs }] = (await call("queues?prefix=db%2Fledger")).queues;
-    ok(stalledMs <= performance.now() - startedAt + 10, `${stalledMs} ms`);
     await visit("lock?name=db%2Fledger");
     await untilShown(page, "the report hangs");
     await page.locator(".lane", { hasText: culprit }).locator(".lost").waitFor();
     await page.locator(".lane", { hasText: "billing-1" }).locator(".holds").waitFor();
+    // The next holder is not blamed for the time of the last one. The margin is for rounding.
+    const [{ stalled_ms: stalledMs }] = (await call("queues?prefix=db%2Fledger")).queues;
+    ok(stalledMs <= performance.now() - startedAt + 10, `${stalledMs} ms`);
   });
   await rule("an operator asks to yield, cancels a request and revokes a lease", async ({ page, visit }) => {
     await visit("lock?name=db%2Fschema");
