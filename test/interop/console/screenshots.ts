@@ -40,7 +40,7 @@ await withCluster({ size: 3 }, async ({ sites }) => {
   await pause(loadMs / 2);
   for (const [name, view, text, colorScheme, height] of [
     ["overview", "overview", "It holds", "light", 880],
-    ["waits", "waits", "deadlock refused", "light", 1_000],
+    ["waits", "waits", "deadlock refused", "light", 1_050],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],
     ["clients", "clients", "host=worker-1", "dark", 520],
