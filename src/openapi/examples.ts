@@ -187,7 +187,7 @@ export const examples: Readonly<Record<string, Examples>> = {
       complete: true,
     },
   },
-  "GET /v1/leases/{lease_id}/waiters": {
+  "GET /v1/waiters": {
     parameters: { lease_id: 8 },
     response: { waiters: [waiter], next_page_token: "", total: 1 },
   },

@@ -84,7 +84,7 @@ test("the last node still shows queues, deadlocks and its lost connections", asy
     return leader === "" && members.length === 0 && links.filter(({ connected }) => !connected).length === 2;
   });
   const { queues } = await get<{ queues: Json[] }>(site, "/v1/queues?order=waiting_time");
-  const { waiters } = await get<{ waiters: Json[] }>(site, "/v1/leases/1/waiters");
+  const { waiters } = await get<{ waiters: Json[] }>(site, "/v1/waiters?lease_id=1");
   assert.equal(
     [
       queues.map(({ lock, length, owner, asked_at_ms }) => [lock, length, owner, asked_at_ms]),

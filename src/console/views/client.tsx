@@ -15,7 +15,7 @@ export function ClientView({ lease: id }: { lease: number }): JSX.Element {
   // The token of a page of leases is the id after which it begins. The console is always of the node's own version.
   const listed = usePoll<LeasePage>(withQuery("v1/leases", { page_size: 1, page_token: id - 1 || "" }));
   const locks = usePoll<LockPage>(withQuery("v1/locks", { lease_id: id, ...lockPages.query }));
-  const waiters = usePoll<WaiterPage>(withQuery(`v1/leases/${id}/waiters`, waiterPages.query));
+  const waiters = usePoll<WaiterPage>(withQuery("v1/waiters", { lease_id: id, ...waiterPages.query }));
   const lease = listed.value?.leases.find(({ lease_id }) => lease_id === id);
   const grants = (locks.value?.locks ?? []).flatMap(({ name, holders }) =>
     holders.filter(({ lease_id }) => lease_id === id).map((holder) => ({ lock: name, holder })),

@@ -103,8 +103,8 @@ type LockServiceClient interface {
 	// GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
 	// lock table, also without a leader, so the response may be out of date.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
-	// GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
-	// own lock table.
+	// GET /v1/waiters?lease_id=. Lists the waiting requests of a lease, oldest first. The node responds from its own lock
+	// table.
 	ListLeaseWaiters(ctx context.Context, in *ListLeaseWaitersRequest, opts ...grpc.CallOption) (*ListLeaseWaitersResponse, error)
 	// GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
 	// has applied since it started.
@@ -411,8 +411,8 @@ type LockServiceServer interface {
 	// GET /v1/queues. Lists the longest queues, or those with the longest waiting times. The node responds from its own
 	// lock table, also without a leader, so the response may be out of date.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
-	// GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
-	// own lock table.
+	// GET /v1/waiters?lease_id=. Lists the waiting requests of a lease, oldest first. The node responds from its own lock
+	// table.
 	ListLeaseWaiters(context.Context, *ListLeaseWaitersRequest) (*ListLeaseWaitersResponse, error)
 	// GET /v1/deadlocks. Lists the last requests that were rejected because of a deadlock. The node responds with what it
 	// has applied since it started.

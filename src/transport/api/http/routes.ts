@@ -39,7 +39,7 @@ const table: readonly (readonly [route: string, call: string, style?: Style])[] 
   ["POST /v1/locks/{name}:forceRelease", "LockService/ForceRelease"],
   ["GET /v1/waits", "LockService/GetWaitGraph"],
   ["GET /v1/queues", "LockService/ListQueues"],
-  ["GET /v1/leases/{lease_id}/waiters", "LockService/ListLeaseWaiters"],
+  ["GET /v1/waiters", "LockService/ListLeaseWaiters"],
   ["GET /v1/deadlocks", "LockService/ListDeadlocks"],
   ["GET /v1/backup", "LockService/BackUp", "file"],
   ["POST /v1/elections/{name}:campaign", "ElectionService/Campaign", "acquired"],

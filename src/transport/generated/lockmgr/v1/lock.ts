@@ -4763,8 +4763,8 @@ export const LockServiceService = {
     responseDeserialize: (value: Buffer): ListQueuesResponse => ListQueuesResponse.decode(value),
   },
   /**
-   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
-   * own lock table.
+   * GET /v1/waiters?lease_id=. Lists the waiting requests of a lease, oldest first. The node responds from its own lock
+   * table.
    */
   listLeaseWaiters: {
     path: "/lockmgr.v1.LockService/ListLeaseWaiters" as const,
@@ -4864,8 +4864,8 @@ export interface LockServiceServer extends UntypedServiceImplementation {
    */
   listQueues: handleUnaryCall<ListQueuesRequest, ListQueuesResponse>;
   /**
-   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
-   * own lock table.
+   * GET /v1/waiters?lease_id=. Lists the waiting requests of a lease, oldest first. The node responds from its own lock
+   * table.
    */
   listLeaseWaiters: handleUnaryCall<ListLeaseWaitersRequest, ListLeaseWaitersResponse>;
   /**
@@ -5159,8 +5159,8 @@ export interface LockServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListQueuesResponse) => void,
   ): ClientUnaryCall;
   /**
-   * GET /v1/leases/{lease_id}/waiters. Lists the waiting requests of a lease, oldest first. The node responds from its
-   * own lock table.
+   * GET /v1/waiters?lease_id=. Lists the waiting requests of a lease, oldest first. The node responds from its own lock
+   * table.
    */
   listLeaseWaiters(
     request: ListLeaseWaitersRequest,
