@@ -30,7 +30,8 @@ function useRepeated<Value>(path: string | null, read: Read<Value>, pauseMs: num
   useEffect(() => {
     // A paused console still reads once what the operator opens or changes.
     const wanted = `${changes} ${path}`;
-    if (path === null || isHidden || (isPaused && shown.current === wanted)) return;
+    if (path === null) return setLive({ ...nothing, path });
+    if (isHidden || (isPaused && shown.current === wanted)) return;
     const stop = new AbortController();
     let timer = 0;
     const show = (value: Value): void => {
@@ -76,12 +77,19 @@ export function useLock(name: string): Live<Lock> {
 export const eventsMax = 500;
 const drawMs = 200;
 
-/** The recent events of a lock, oldest first. */
-export const useEvents = (lock: string): Live<readonly LockEvent[]> =>
+export interface History {
+  /** Oldest first. */
+  readonly events: readonly LockEvent[];
+  /** The time after which events may be missing; null while the stream is open. */
+  readonly untilMs: number | null;
+}
+
+/** The recent events of a lock. */
+export const useHistory = (lock: string): Live<History> =>
   useRepeated(withQuery("v1/events", { lock, recent: eventsMax, deadlocks: true }), readEvents, pollMs);
 
-/** Ends the stream of a busy lock early, so that the node does not send more events than anybody can look at. */
-const readEvents: Read<readonly LockEvent[]> = async (path, signal, show) => {
+/** Ends the stream of a busy lock early, so that the node does not send more events than the view can show. */
+const readEvents: Read<History> = async (path, signal, show) => {
   const { body } = await open(path, { signal });
   const reader = (body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
   const events: LockEvent[] = [];
@@ -89,7 +97,7 @@ const readEvents: Read<readonly LockEvent[]> = async (path, signal, show) => {
   let timer = 0;
   const draw = (): void => {
     timer = 0;
-    show(events.slice(-eventsMax));
+    show({ events: events.slice(-eventsMax), untilMs: null });
   };
   try {
     while (events.length < 2 * eventsMax) {
@@ -100,11 +108,12 @@ const readEvents: Read<readonly LockEvent[]> = async (path, signal, show) => {
       rest = parsed.rest;
       timer ||= setTimeout(draw, drawMs);
     }
-    draw();
-    await reader.cancel();
   } finally {
     clearTimeout(timer);
+    const last = events.length < 2 * eventsMax ? undefined : events.at(-1);
+    show({ events: events.slice(-eventsMax), untilMs: last?.at_ms ?? nodeTime() });
   }
+  await reader.cancel();
 };
 
 /** The time on the node's clock. The caller is drawn again every second. */

@@ -41,6 +41,11 @@ test("holders and waiters add what is older than the events, but nothing that ha
   ]);
 });
 
+test("a holder that is newer than the events adds no bar", () => {
+  const holders = [{ owner: "b", token: 9, granted_at_ms: 0 } as Holder];
+  assert.equal(barsOf(eventsOf("1 granted a 1"), holders, []).map(textOf), ["a held 1-"]);
+});
+
 test("a timeline has a lane for each owner, and begins with its first bar or its span", () => {
   const events = eventsOf("1000 granted a 1", "2000 released a 1", "3000 granted b 2", "4000 granted a 3");
   const shown = (spanMs: number) => {
@@ -48,13 +53,13 @@ test("a timeline has a lane for each owner, and begins with its first bar or its
     return [fromMs, ...lanes.map(({ owner, bars }) => `${owner} ${bars.length}`)];
   };
   assert.equal(shown(Infinity), [1_000, "a 2", "b 1"]);
-  assert.equal(shown(2_000), [7_000, "b 1", "a 1"]);
+  assert.equal(shown(2_000), [7_000, "a 1", "b 1"]);
 });
 
 test("the holder keeps its lane among any number of waiters", () => {
   const events = eventsOf(...Array.from({ length: 50 }, (_, index) => `1 queued w${index}`), "2 granted holder 1");
   const { lanes, omitted } = timelineOf(barsOf(events, [], []), { nowMs: 9, spanMs: Infinity });
-  assert.equal([lanes.length, omitted, lanes.at(-1)?.owner], [lanesMax, 51 - lanesMax, "holder"]);
+  assert.equal([lanes.length, omitted, lanes[0]?.owner], [lanesMax, 51 - lanesMax, "holder"]);
 });
 
 test("a stream gives the same events wherever it is cut", () => {

@@ -22,13 +22,14 @@ export interface Lane {
 
 export interface Timeline {
   readonly fromMs: number;
+  /** By name, so that they keep their places while time passes. */
   readonly lanes: readonly Lane[];
   /** The number of owners that are not shown. */
   readonly omitted: number;
 }
 
 export const lanesMax = 20;
-const spanMsMin = 1_000;
+const spanMsMin = 100;
 
 /** The current holders and waiters add what began before the events that the node still has. */
 export function barsOf(events: readonly LockEvent[], holders: readonly Holder[], waiters: readonly Waiter[]): Bar[] {
@@ -53,9 +54,10 @@ export function barsOf(events: readonly LockEvent[], holders: readonly Holder[],
   }
   // The lists can be older than the events, so they add nothing that an event has already ended.
   const ended = new Set(bars.map(({ kind, token, owner }) => (kind === "waited" ? `of ${owner}` : `grant ${token}`)));
+  const firstToken = events.find(({ kind }) => kind === "granted")?.token ?? Infinity;
   for (const { token, owner, granted_at_ms: fromMs } of holders) {
     const key = `grant ${token}`;
-    if (!open.has(key) && !ended.has(key)) begin(key, { kind: "held", owner, token, fromMs });
+    if (token < firstToken && !ended.has(key)) begin(key, { kind: "held", owner, token, fromMs });
   }
   for (const { lease_id: lease, owner, asked_at_ms: fromMs } of waiters) {
     const key = `wait ${lease}`;
@@ -80,7 +82,7 @@ export function timelineOf(all: readonly Bar[], { nowMs, spanMs }: { nowMs: numb
   const firstMs = Math.min(nowMs - spanMsMin, ...bars.slice(0, 1).map(startOf));
   return {
     fromMs: Math.max(firstMs, nowMs - spanMs),
-    lanes: lanes.filter((lane) => kept.has(lane)),
+    lanes: [...kept].sort((one, other) => one.owner.localeCompare(other.owner, "en", { numeric: true })),
     omitted: lanes.length - kept.size,
   };
 }

@@ -22,9 +22,11 @@ export interface Contention {
   readonly blockers: readonly Blocker[];
 }
 
-export function useContention(): Contention {
+/** The graph is the largest response. A view that does not draw it reads it only if a queue has stalled. */
+export function useContention({ drawsGraph }: { drawsGraph: boolean }): Contention {
   const queues = usePoll<Queues>("v1/queues?order=waiting_time&limit=100");
-  const waits = usePoll<Waits>("v1/waits?limit=500");
+  const isNeeded = drawsGraph || queues.value?.queues.some(({ stalled_ms }) => stalled_ms >= stalledMsMin);
+  const waits = usePoll<Waits>(isNeeded ? "v1/waits?limit=500" : null);
   return { queues, waits, blockers: blockersOf(waits.value?.waits ?? [], queues.value?.queues ?? []) };
 }
 

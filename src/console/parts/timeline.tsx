@@ -17,8 +17,16 @@ const classOf = ({ kind, end }: Bar): string =>
 
 const legend = { holds: "holds", held: "released", lost: "lost", waited: "waits", delayed: "lock-delay" };
 
-export function Timeline({ bars, spanMs }: { bars: readonly Bar[]; spanMs: number }): JSX.Element {
-  const nowMs = useNow();
+interface TimelineProps {
+  readonly bars: readonly Bar[];
+  readonly spanMs: number;
+  /** Where the timeline ends; null for the present. */
+  readonly untilMs: number | null;
+}
+
+export function Timeline({ bars, spanMs, untilMs }: TimelineProps): JSX.Element {
+  const presentMs = useNow();
+  const nowMs = untilMs ?? presentMs;
   const { fromMs, lanes, omitted } = timelineOf(bars, { nowMs, spanMs });
   if (lanes.length === 0) return <Empty>This node knows of no holder or waiter in this time.</Empty>;
   const percent = (atMs: number): number => 100 * Math.min(1, Math.max(0, (atMs - fromMs) / (nowMs - fromMs)));
@@ -43,7 +51,7 @@ export function Timeline({ bars, spanMs }: { bars: readonly Bar[]; spanMs: numbe
         <div class="ticks">
           <span>{timeOfDay(fromMs)}</span>
           <span>{timeOfDay((fromMs + nowMs) / 2)}</span>
-          <span>now</span>
+          <span>{untilMs === null ? "now" : timeOfDay(untilMs)}</span>
         </div>
       </div>
       <ul class="legend" aria-label="Legend">

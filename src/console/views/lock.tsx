@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { type Live, useEvents, useLock, usePoll } from "../live.ts";
+import { type Live, useHistory, useLock, usePoll } from "../live.ts";
 import { age, count, counted, timeOfDay } from "../model/format.ts";
 import type { Lock, LockEvent, WaiterPage } from "../model/responses.ts";
 import { isDotSegment, lockPath, withQuery } from "../model/routes.ts";
@@ -23,7 +23,7 @@ export function LockView({ name }: { name: string }): JSX.Element {
   const lock = useLock(name);
   const pages = usePages();
   const queue = usePoll<WaiterPage>(isDotSegment(name) ? null : withQuery(`${lockPath(name)}/waiters`, pages.query));
-  const events = useEvents(name);
+  const history = useHistory(name);
   const [spanMs, setSpanMs] = useState<number>(600_000);
   return (
     <>
@@ -32,11 +32,14 @@ export function LockView({ name }: { name: string }): JSX.Element {
       <Panel
         title="Timeline"
         note={<Choice label="Time" options={spans} value={spanMs} choose={setSpanMs} />}
-        live={events}
+        live={history}
       >
-        {(all) => (
-          <Timeline bars={barsOf(all, lock.value?.holders ?? [], queue.value?.waiters ?? [])} spanMs={spanMs} />
-        )}
+        {({ events, untilMs }) => {
+          // What was read before the first event may have ended without an event that is known here.
+          const since = <Value,>({ value, atMs }: Live<Value>) => (atMs >= (events[0]?.at_ms ?? 0) ? value : null);
+          const bars = barsOf(events, since(lock)?.holders ?? [], since(queue)?.waiters ?? []);
+          return <Timeline bars={bars} spanMs={spanMs} untilMs={untilMs} />;
+        }}
       </Panel>
       {isDotSegment(name) ? (
         <p class="notice warn">A browser cannot request the queue of a lock with this name. Use the command line.</p>
@@ -50,10 +53,10 @@ export function LockView({ name }: { name: string }): JSX.Element {
           )}
         </Panel>
       )}
-      <Panel title="Events" note={`The last ${listedMax}, newest first`} live={events}>
-        {(all) => (
+      <Panel title="Events" note={`The last ${listedMax}, newest first`} live={history}>
+        {({ events }) => (
           <Table
-            rows={all.slice(-listedMax).reverse()}
+            rows={events.slice(-listedMax).reverse()}
             keyOf={({ revision, kind, lease_id, token }) => `${revision} ${kind} ${lease_id} ${token}`}
             columns={columns}
             empty="This node has no recent events of this lock."

@@ -14,7 +14,7 @@ const slowPollMs = 5_000;
 const unknown = "–";
 
 export function Overview({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
-  const contention = useContention();
+  const contention = useContention({ drawsGraph: false });
   const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
   const queues = contention.queues.value;
   const longest = queues?.queues[0];

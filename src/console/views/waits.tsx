@@ -15,7 +15,7 @@ const markedMs = 10 * 60_000;
 const listedMax = 10;
 
 export function WaitsView(): JSX.Element {
-  const contention = useContention();
+  const contention = useContention({ drawsGraph: true });
   const { blockers } = contention;
   const deadlocks = usePoll<{ events: readonly LockEvent[] }>("v1/deadlocks");
   const refused = (deadlocks.value?.events ?? [])
