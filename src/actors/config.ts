@@ -98,6 +98,8 @@ export interface NodeConfig {
   readonly retryMs: Millis;
   /** How long the gateway holds a request while no leader can be reached. */
   readonly leaderWaitMs: Millis;
+  /** The gateway reports the timing of requests that take at least this long. Absent: only that of traced ones. */
+  readonly slowRequestMs?: Millis;
   /** The regions where the leader should be. Empty: any region. */
   readonly leaderRegions: readonly RegionId[];
 }

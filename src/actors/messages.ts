@@ -77,6 +77,10 @@ export type ClientsToGateway =
       /** How long the client waits for the response. */
       readonly budget: Millis;
       readonly quotas?: LocalQuotas;
+      /** When the node began to work on it. Absent: just now. */
+      readonly receivedAt?: Instant | undefined;
+      /** Asks for its timing, even if it is not slow: the W3C `traceparent` of its span, or empty if it has none. */
+      readonly trace?: string;
     }
   /** Requests the size of this node's lock table. */
   | { readonly type: "count"; readonly call: CallId }
@@ -97,7 +101,32 @@ export type GatewayToClients =
   | { readonly type: "counted"; readonly call: CallId; readonly counts: Counts }
   | Watched
   | BackedUp
+  | Timed
   | { readonly type: "clusterStatus"; readonly clusterStatus: ClusterStatus };
+
+/** A slow or traced request gets its first response, or its caller has left. It has `call` or `forwardedBy`. */
+export type Timed = {
+  readonly type: "timed";
+  readonly call?: CallId;
+  readonly forwardedBy?: NodeId;
+  readonly trace?: string;
+  readonly timing: Timing;
+};
+
+/** What the gateway knows about the time of a request. */
+export interface Timing {
+  readonly requestId: RequestId;
+  readonly operation: Operation;
+  /** Null if the caller has left without one. */
+  readonly result: Result | null;
+  readonly attempts: number;
+  readonly receivedAt: Instant;
+  /** Whether it had to wait for a leader, or for a connection to the leader. */
+  readonly lackedLeader: boolean;
+  /** When it was first sent to the current leader, and its last attempt. Null if it is held. */
+  readonly sent: { readonly to: NodeId; readonly at: Instant; readonly attempt: number } | null;
+  readonly endedAt: Instant;
+}
 
 /**
  * Requests the lock table of this node, slice by slice, as soon as it contains the outcome of the request `after`. This
@@ -320,6 +349,8 @@ export interface ForwardedRequest {
   readonly attempt: number;
   /** The gateway that forwards the request, identified by the `incarnation` of its node. */
   readonly gateway: string;
+  /** The W3C `traceparent` of its span on the node that forwards it. */
+  readonly trace?: string;
 }
 
 export interface RequestResult {

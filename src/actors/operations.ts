@@ -478,3 +478,7 @@ export type Limit =
   | "lock-table-full";
 
 export type Result = Outcome | { readonly type: "refused"; readonly refusal: Refusal };
+
+/** A result in one word, for logs and traces. Null: the caller has left without one. */
+export const outcomeName = (result: Result | null): string =>
+  result === null ? "abandoned" : result.type === "refused" ? result.refusal : result.type;

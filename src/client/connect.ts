@@ -12,7 +12,7 @@ import { connectOptionsIn } from "./option-checks.ts";
 import type { ConnectOptions } from "./options.ts";
 import { settingOf } from "./setting.ts";
 import { newTasks } from "./tasks.ts";
-import { loadTrace, newLog } from "./telemetry.ts";
+import { loadTelemetry, newLog } from "./telemetry.ts";
 import { wholeIn } from "./validation.ts";
 import { abortedError, newLink, toError } from "./worker.ts";
 
@@ -31,7 +31,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   const setting = settingOf(endpoints, options);
   const timeoutMs = wholeIn("connectTimeoutMs", options.connectTimeoutMs ?? 10_000, 1, 2 ** 31 - 1);
   const { signal } = options;
-  const trace = await loadTrace();
+  const { trace, traceparent } = await loadTelemetry();
   if (signal?.aborted === true) throw abortedError(signal);
 
   const log = newLog(options.logger);
@@ -43,7 +43,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   /** Why there is no session; null while there is one. */
   let outage: ErrorData | null = { code: "UNREACHABLE", message: "no endpoint responds" };
 
-  const link = newLink(setting, (message) => {
+  const link = newLink(setting, traceparent, (message) => {
     if (closed.signal.aborted) return;
     switch (message.type) {
       case "connected":

@@ -53,12 +53,18 @@ export interface AcquireSpec {
   readonly ttlMs: number | null;
 }
 
+/** A call of the program that may be a part of a trace. */
+export interface Traced {
+  /** The W3C `traceparent` of the span in which the program has made the call. */
+  readonly traceparent?: string | undefined;
+}
+
 export type ToKeeper =
-  | { readonly type: "acquire"; readonly call: CallNumber; readonly spec: AcquireSpec }
+  | ({ readonly type: "acquire"; readonly call: CallNumber; readonly spec: AcquireSpec } & Traced)
   /** Aborts an acquire, which still gets its response. */
   | { readonly type: "abandon"; readonly call: CallNumber }
   /** The program has stopped using a lock, lost or not. */
-  | { readonly type: "release"; readonly call: CallNumber }
+  | ({ readonly type: "release"; readonly call: CallNumber } & Traced)
   /** The deadline of a lease has passed for the program, even if a later one was on its way. */
   | { readonly type: "expired"; readonly lease: number }
   | Query
@@ -68,7 +74,7 @@ export type ToKeeper =
   | { readonly type: "close" };
 
 /** A call that does not acquire a lock for this client. The keeper fills in an empty request id. */
-export interface Query {
+export interface Query extends Traced {
   readonly type: "query";
   readonly call: CallNumber;
   readonly payload: ClientPayload;

@@ -22,14 +22,25 @@ export type Trace = <Result>(
   run: (span?: Span) => Promise<Result>,
 ) => Promise<Result>;
 
-export async function loadTrace(): Promise<Trace> {
+interface Telemetry {
+  readonly trace: Trace;
+  /** The W3C `traceparent` of the active span, if there is one. */
+  readonly traceparent: () => string | undefined;
+}
+
+export async function loadTelemetry(): Promise<Telemetry> {
   const api = await import("@opentelemetry/api").catch((error: NodeJS.ErrnoException) => {
     if (error.code?.endsWith("MODULE_NOT_FOUND")) return null;
     throw error;
   });
-  if (api === null) return (_name, _locks, run) => run();
+  if (api === null) return { trace: (_name, _locks, run) => run(), traceparent: () => undefined };
   const tracer = api.trace.getTracer("lockmgr", version);
-  return (name, locks, run) =>
+  const traceparent = (): string | undefined => {
+    const context = api.trace.getSpanContext(api.context.active());
+    if (context === undefined || !api.trace.isSpanContextValid(context)) return undefined;
+    return `00-${context.traceId}-${context.spanId}-0${context.traceFlags & api.TraceFlags.SAMPLED}`;
+  };
+  const trace: Trace = (name, locks, run) =>
     tracer.startActiveSpan(name, { attributes: { "lockmgr.locks": [...locks] } }, async (span) => {
       try {
         return await run(span);
@@ -41,4 +52,5 @@ export async function loadTrace(): Promise<Trace> {
         span.end();
       }
     });
+  return { trace, traceparent };
 }

@@ -41,7 +41,7 @@ export const abortedError = (signal: AbortSignal): LockError =>
 
 export const closedError = (): LockError => toError(closed);
 
-export function newLink(setting: Setting, onNews: (message: ClientNews) => void): Link {
+export function newLink(setting: Setting, activeTraceparent: () => string | undefined, onNews: (message: ClientNews) => void): Link {
   const { port1: port, port2 } = new MessageChannel();
   const worker = new Worker(new URL("./host/thread.js", import.meta.url), {
     workerData: { setting, port: port2 },
@@ -54,7 +54,12 @@ export function newLink(setting: Setting, onNews: (message: ClientNews) => void)
   let lastCall = 0;
   /** Why the worker thread has ended. */
   let end: ErrorData | null = null;
-  const post = newOutbox<ToKeeper>((messages) => port.postMessage(messages));
+  const send = newOutbox<ToKeeper>((messages) => port.postMessage(messages));
+  const post = (message: ToKeeper): void => {
+    const isCall = message.type === "acquire" || message.type === "release" || message.type === "query";
+    const traceparent = isCall ? activeTraceparent() : undefined;
+    send(isCall && traceparent !== undefined ? { ...message, traceparent } : message);
+  };
   const ended = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
 
   // A message can abort a signal whose listener drains, too. So the rest of the batch is not a local variable.

@@ -21,6 +21,8 @@ const blind = new Set([
   "statistics",
   "watching",
   "compare",
+  "receivedAt",
+  "routedAt",
 ]);
 
 const shared = new Set(["config", "statistics"]);
@@ -72,7 +74,7 @@ export function toText(value: unknown): string {
   for (const key in value) {
     const item = (value as Record<string, unknown>)[key];
     // Booleans are kept: they say whether something was proposed, not how often.
-    if (!blind.has(key) || typeof item === "boolean") parts.push(`${key}:${toText(item)}`);
+    if (key !== "lackedLeader" && (!blind.has(key) || typeof item === "boolean")) parts.push(`${key}:${toText(item)}`);
   }
   return `{${parts.join(",")}}`;
 }

@@ -10,6 +10,7 @@ import type { ActorName, Channels } from "../../src/actors/messages.ts";
 import { instant, millis, nodeId, regionId } from "../../src/actors/scalars.ts";
 import type { Settings } from "../../src/transport/config/settings.ts";
 import type { ActorContext } from "../../src/transport/host/io-actor.ts";
+import { newBatchTimes } from "../../src/transport/tracing/batch-times.ts";
 import { patienceMs } from "../patience.ts";
 
 /** The identity of a node. */
@@ -77,6 +78,7 @@ export function settingsOf(changes: Partial<Settings> & Names = {}): Settings {
     dataDir: "unused",
     restoreId: null,
     logLevel: "silent",
+    otlpProtocol: null,
     lockMsDefault: millis(30_000),
     lockMsMin: millis(1_000),
     lockMsMax: millis(300_000),
@@ -149,6 +151,8 @@ export function testContext<Self extends ActorName>(settings: Settings): TestCon
     },
     inspectNode: async () => ({}),
     nodeStarted: async () => undefined,
+    setLogLevel: async () => undefined,
+    batchTimes: newBatchTimes(),
     posted,
     failures,
     logged,

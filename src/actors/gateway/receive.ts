@@ -40,6 +40,7 @@ import {
   type Pending,
   start,
 } from "./state.ts";
+import { isTimed, reportTiming } from "./timing.ts";
 import { cancelWatch, onBackUp, onContinueWatch, onWatch, onWatched } from "./watches.ts";
 
 /** How long a request waits for the level that it needs, if a leader is known. Shorter than timeouts of clients. */
@@ -105,7 +106,7 @@ function onRequest(
   request: Extract<ClientsToGateway, { type: "request" }>,
   now: Instant,
 ): GatewayEffect[] {
-  const { call, operation, bytes } = request;
+  const { call, operation, bytes, receivedAt = now, trace } = request;
   if (state.draining) return [refuseCall(state, call, "stopping")];
   const refusal = overload(state, bytes, operation);
   if (refusal !== null) return [refuseCall(state, call, refusal)];
@@ -113,7 +114,7 @@ function onRequest(
   const overQuota = isReleaseOrRenewal(operation) ? null : countRequest(state.activities, request.quotas, now);
   if (overQuota !== null) return [send("clients", { type: "responded", call, result: overQuota })];
   if (isLocalQuery(operation)) return [send("lock", { type: "query", call, query: operation })];
-  const caller = { from: { call }, deadline: after(now, request.budget) };
+  const caller = { from: { call }, deadline: after(now, request.budget), receivedAt, trace };
 
   // Reads and renewals are never deduplicated, because the response to an earlier one would be older than this call. A
   // different write with a request id that is in use gets an id of its own.
@@ -146,9 +147,12 @@ function onCancelled(state: GatewayState, call: CallId, now: Instant): GatewayEf
   state.calls.delete(call);
   const pending = state.pending.get(requestId);
   if (pending === undefined) return [];
+  const caller = pending.callers.find(({ from }) => "call" in from && from.call === call);
+  const isReported = caller !== undefined && isTimed(state, caller, now);
+  const report = isReported ? [reportTiming(pending, caller, null, now)] : [];
   pending.callers = pending.callers.filter(({ from }) => !("call" in from) || from.call !== call);
   dropIfAbandoned(state, pending);
-  return resume(state, now);
+  return both(report, resume(state, now));
 }
 
 function onClusterStatus(state: GatewayState, message: RaftToGateway, now: Instant): GatewayEffect[] {
@@ -179,7 +183,7 @@ function sendResults(
   results: readonly RequestResult[],
   { from, now }: { readonly from?: NodeId; readonly now: Instant },
 ): GatewayEffect[] {
-  const outgoing = nothingOutgoing();
+  const outgoing = nothingOutgoing(now);
   const unanswered: Pending[] = [];
   for (const response of results) {
     const pending = respond(state, outgoing, response, from);
@@ -209,21 +213,21 @@ function onForwarded(
 ): GatewayEffect[] {
   const { leader } = state.clusterStatus;
   if (leader !== null && leader !== state.nodeId) return [];
-  const refusals = nothingOutgoing();
+  const refusals = nothingOutgoing(now);
   const admitted: Pending[] = [];
   const joined: Pending[] = [];
   for (const request of requests) {
-    const { requestId, operation, bytes, attempt, gateway } = request;
+    const { requestId, operation, bytes, attempt, gateway, trace } = request;
     const deadline = after(now, request.budget);
     const known = state.pending.get(requestId);
     if (known !== undefined) {
-      if (joinFromPeer(state, known, { from, request, deadline })) joined.push(known);
+      if (joinFromPeer(state, known, { from, request, deadline, now })) joined.push(known);
       continue;
     }
     const refusal = overload(state, bytes, operation);
     if (refusal === null) {
       const arrival = { requestId, operation, bytes, committedAtArrival: request.committedAtArrival, sendBy: deadline };
-      admitted.push(admit(state, arrival, { from: { node: from, gateway, attempt }, deadline }));
+      admitted.push(admit(state, arrival, { from: { node: from, gateway, attempt }, deadline, receivedAt: now, trace }));
     } else {
       reply(refusals, from, { requestId, result: refusePeer(state, refusal), attempt });
     }
@@ -243,9 +247,9 @@ function onForwarded(
 function joinFromPeer(
   state: GatewayState,
   pending: Pending,
-  { from, request, deadline }: { from: NodeId; request: ForwardedRequest; deadline: Instant },
+  { from, request, deadline, now }: { from: NodeId; request: ForwardedRequest; deadline: Instant; now: Instant },
 ): boolean {
-  const { operation, bytes, attempt, gateway } = request;
+  const { operation, bytes, attempt, gateway, trace } = request;
   if (!isSameOperation(pending.operation, operation)) return false;
   if (pending.committedAtArrival === null || request.committedAtArrival < pending.committedAtArrival)
     pending.committedAtArrival = request.committedAtArrival;
@@ -254,7 +258,7 @@ function joinFromPeer(
   );
   if (known === undefined) {
     if (overload(state, bytes, operation) !== null) return false;
-    join(state, pending, { from: { node: from, gateway, attempt }, deadline }, operation);
+    join(state, pending, { from: { node: from, gateway, attempt }, deadline, receivedAt: now, trace }, operation);
     return true;
   }
   if (deadline > known.deadline) known.deadline = deadline;
@@ -291,6 +295,7 @@ function onLink(
       dropIfAbandoned(state, pending);
     }
     if (progress.type === "held" || progress.to !== node) continue;
+    pending.lackedLeader = true;
     pending.progress =
       progress.type === "sent" ? { type: "held", retries: progress.retries } : { ...progress, at: immediately };
   }

@@ -23,6 +23,7 @@ import {
   type Pending,
   scheduleDeadline,
 } from "./state.ts";
+import { isTimed, reportTiming } from "./timing.ts";
 
 type Queued = Extract<Result, { type: "queued" }>;
 
@@ -42,12 +43,13 @@ export function refusePeer(state: GatewayState, refusal: Refusal): Result {
 
 /** Responses to be sent: one message per call, and one per node. */
 export interface Outgoing {
+  readonly now: Instant;
   readonly effects: GatewayEffect[];
   /** A list, because it is usually empty and otherwise short. */
   readonly replies: { readonly type: "reply"; readonly to: NodeId; readonly results: AttemptResult[] }[];
 }
 
-export const nothingOutgoing = (): Outgoing => ({ effects: [], replies: [] });
+export const nothingOutgoing = (now: Instant): Outgoing => ({ now, effects: [], replies: [] });
 
 /** All messages of `outgoing`, those to calls first. */
 export function messagesOf({ effects, replies }: Outgoing): GatewayEffect[] {
@@ -62,12 +64,19 @@ export function reply({ replies }: Outgoing, node: NodeId, result: AttemptResult
   else message.results.push(result);
 }
 
+function time(state: GatewayState, { effects, now }: Outgoing, pending: Pending, caller: Caller, result: Result | null): void {
+  if (isTimed(state, caller, now)) effects.push(reportTiming(pending, caller, result, now));
+}
+
 function respondTo(
   state: GatewayState,
   outgoing: Outgoing,
+  pending: Pending,
   caller: Caller,
-  { requestId, result }: RequestResult,
+  result: Result,
 ): void {
+  const { requestId } = pending;
+  time(state, outgoing, pending, caller, result);
   if (result.type === "refused") state.refused[result.refusal] += 1;
   else state.responded += 1;
   if ("node" in caller.from) {
@@ -97,7 +106,7 @@ export function respond(
   else {
     const others: Caller[] = [];
     for (const caller of pending.callers) {
-      if (isFor(caller, attempt)) respondTo(state, outgoing, caller, response);
+      if (isFor(caller, attempt)) respondTo(state, outgoing, pending, caller, result);
       else others.push(caller);
     }
     pending.callers = others;
@@ -121,8 +130,8 @@ function respondQueued(
 ): void {
   const busy: Result = { type: "busy", blocker: queued.blocker };
   for (const caller of pending.callers.filter((each) => isFor(each, attempt))) {
-    if (!caller.mayWait) respondTo(state, outgoing, caller, { requestId: pending.requestId, result: busy });
-    else if (!caller.isWaiting) reportWaiting(outgoing, { pending, caller, queued });
+    if (!caller.mayWait) respondTo(state, outgoing, pending, caller, busy);
+    else if (!caller.isWaiting) reportWaiting(state, outgoing, { pending, caller, queued });
   }
   pending.callers = pending.callers.filter((caller) => caller.mayWait || !isFor(caller, attempt));
 }
@@ -160,10 +169,12 @@ function proceed(state: GatewayState, pending: Pending, { result, attempt }: Res
 
 /** A node that gets `queued` for a later attempt needs no response to its earlier one. */
 function reportWaiting(
+  state: GatewayState,
   outgoing: Outgoing,
   { pending, caller, queued }: { pending: Pending; caller: Caller; queued: Queued },
 ): void {
   const { from } = caller;
+  time(state, outgoing, pending, caller, queued);
   if ("call" in from) {
     outgoing.effects.push(send("clients", { type: "waiting", call: from.call, result: queued }));
   } else {
@@ -190,7 +201,7 @@ export function settles({ result, attempt }: AttemptResult, pending: Pending | u
  * knows. Other nodes get no refusal: they keep the same deadline themselves.
  */
 export function failOverdue(state: GatewayState, now: Instant): GatewayEffect[] {
-  const outgoing = nothingOutgoing();
+  const outgoing = nothingOutgoing(now);
   for (;;) {
     const overdue = takeOverdue(state.deadlines, now, (requestId) => {
       const pending = state.pending.get(requestId);
@@ -205,8 +216,9 @@ export function failOverdue(state: GatewayState, now: Instant): GatewayEffect[] 
     const isOverdue = ({ deadline }: Caller): boolean =>
       deadline <= now || (pending.attempts === 0 && pending.sendBy <= now);
     for (const caller of pending.callers) {
-      if (isOverdue(caller) && "call" in caller.from)
-        respondTo(state, outgoing, caller, { requestId: overdue, result });
+      if (!isOverdue(caller)) continue;
+      if ("call" in caller.from) respondTo(state, outgoing, pending, caller, result);
+      else time(state, outgoing, pending, caller, null);
     }
     pending.callers = pending.callers.filter((caller) => !isOverdue(caller));
     dropIfAbandoned(state, pending);

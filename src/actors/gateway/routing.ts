@@ -9,6 +9,7 @@ import { between, type Instant, type LogIndex, millis, type NodeId } from "../sc
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import { rescheduleResends, resendTimer, scheduleResend, takeDue, takeResumable } from "./retries.ts";
 import {
+  type Caller,
   dropIfAbandoned,
   type GatewayEffect,
   type GatewayState,
@@ -29,7 +30,10 @@ function reachableLeader({ clusterStatus, nodeId, links }: GatewayState): NodeId
 /** Sends those of `requests` that are held, if a leader can be reached. */
 export function route(state: GatewayState, requests: readonly Pending[], now: Instant): GatewayEffect[] {
   const leader = reachableLeader(state);
-  if (leader === null) return [];
+  if (leader === null) {
+    for (const pending of requests) pending.lackedLeader = true;
+    return [];
+  }
   const isReady = (pending: Pending): boolean => pending.progress.type === "held" && !needsUpgrade(state, pending);
   const ready = requests.every(isReady) ? requests : requests.filter(isReady);
   return ready.length === 0 ? [] : both(transmit(state, leader, ready, now), resendTimer(state, now));
@@ -48,6 +52,7 @@ export function rerouteAll(state: GatewayState, now: Instant): GatewayEffect[] {
   const isElsewhere = state.clusterStatus.leader !== null && state.clusterStatus.leader !== state.nodeId;
   for (const pending of state.pending.values()) {
     pending.progress = held;
+    pending.lackedLeader = true;
     // The nodes that forwarded requests here learn about the new leader themselves.
     if (isElsewhere) pending.callers = pending.callers.filter(({ from }) => "call" in from);
     dropIfAbandoned(state, pending);
@@ -87,7 +92,7 @@ function transmit(state: GatewayState, to: NodeId, requests: readonly Pending[],
 
 /** Sends requests to the actors of this node. */
 function submit(state: GatewayState, requests: readonly Pending[], now: Instant): GatewayEffect[] {
-  const outgoing = nothingOutgoing();
+  const outgoing = nothingOutgoing(now);
   const commands: Command[] = [];
   const queries: Query[] = [];
   const renewals: Renewal[] = [];
@@ -180,10 +185,15 @@ function forward(state: GatewayState, to: NodeId, requests: readonly Pending[], 
     else recordAttempt(state, pending, to, now);
     const attempt = progress.type === "queued" ? progress.attempt : pending.attempt;
     const committedAtArrival = arrivalIndex(state, pending);
-    forwarded.push({ requestId, committedAtArrival, operation, bytes, budget, attempt, gateway: state.incarnation });
+    const request = { requestId, committedAtArrival, operation, bytes, budget, attempt, gateway: state.incarnation };
+    const trace = pending.callers.find(needsSpan)?.trace;
+    forwarded.push(trace === undefined ? request : { ...request, trace });
   }
   return forwarded.length === 0 ? [] : [send("peers", { type: "forward", to, requests: forwarded })];
 }
+
+/** The reminders of a queued request are not traced. */
+const needsSpan = ({ trace, isWaiting }: Caller): boolean => Boolean(trace) && !isWaiting;
 
 /**
  * The commit index when the request is first sent. The request cannot have been executed by an entry up to this index.
@@ -219,6 +229,7 @@ function recordAttempt(state: GatewayState, pending: Pending, to: NodeId, now: I
   state.attempts += 1;
   pending.attempt = state.attempts;
   pending.attempts += 1;
+  if (progress.type === "held") pending.routedAt = now;
   const retries = progress.type === "held" ? progress.retries : 0;
   setProgress(
     state,

@@ -15,6 +15,7 @@ import {
   type LogIndex,
   logIndex,
   type Millis,
+  millis,
   type NodeId,
   type RequestId,
   term,
@@ -44,6 +45,9 @@ export interface Caller {
   readonly mayWait: boolean;
   /** Whether it has received `queued`. */
   isWaiting: boolean;
+  /** These two are only for timing.ts. */
+  readonly receivedAt: Instant;
+  readonly trace: string | undefined;
 }
 
 /** An attempt of another gateway. */
@@ -83,6 +87,9 @@ export interface Pending {
   attempts: number;
   /** When the request fails if no leader could be reached. */
   readonly sendBy: Instant;
+  /** When it was first sent to the current leader, and whether it had to wait for one. Only for timing.ts. */
+  routedAt: Instant;
+  lackedLeader: boolean;
   /** Its share of `inflight` and `waiting`: responses that are due, and callers that wait for locks. */
   readonly counted: { inflight: number; waiting: number };
 }
@@ -107,6 +114,7 @@ export interface GatewayState {
   readonly waitingBytesMax: number;
   readonly retryMs: Millis;
   readonly leaderWaitMs: Millis;
+  readonly slowRequestMs: Millis;
 
   readonly pending: LargeMap<RequestId, Pending>;
   /** The number of admitted requests so far. */
@@ -168,6 +176,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   waitingBytesMax: node.waitingBytesMax,
   retryMs: node.retryMs,
   leaderWaitMs: node.leaderWaitMs,
+  slowRequestMs: node.slowRequestMs ?? millis(Number.POSITIVE_INFINITY),
   pending: new LargeMap(node.hashSeed),
   admitted: 0,
   attempts: 0,
@@ -239,7 +248,7 @@ export function limitFor({ limits }: GatewayState, operation: Operation): Limit 
   return limit ?? null;
 }
 
-type NewCaller = Pick<Caller, "from" | "deadline">;
+type NewCaller = Pick<Caller, "from" | "deadline" | "receivedAt" | "trace">;
 
 /** Admits a request. */
 export function admit(
@@ -259,6 +268,8 @@ export function admit(
     attempt: 0,
     attempts: 0,
     sendBy: request.sendBy,
+    routedAt: caller.receivedAt,
+    lackedLeader: false,
     counted: { inflight: 0, waiting: 0 },
   };
   state.pending.set(pending.requestId, pending);
@@ -270,10 +281,10 @@ export function admit(
 export function join(
   state: GatewayState,
   pending: Pending,
-  { from, deadline }: NewCaller,
+  { from, deadline, receivedAt, trace }: NewCaller,
   operation = pending.operation,
 ): void {
-  const caller = { from, deadline, since: state.attempts + 1, mayWait: mayWait(operation), isWaiting: false };
+  const caller = { from, deadline, since: state.attempts + 1, mayWait: mayWait(operation), isWaiting: false, receivedAt, trace };
   // `push` would allocate space for 17 callers.
   pending.callers = pending.callers.length === 0 ? [caller] : [...pending.callers, caller];
   if ("call" in from) state.calls.set(from.call, pending.requestId);

@@ -6,12 +6,12 @@ import type { ClientPayload, ServerPayload } from "../messages.ts";
 import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from "./errors.ts";
 import { backOffMs, type Call, cancelTimer, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
 
-export const write = (keeper: Keeper, id: number | bigint, message: ClientPayload): void =>
-  toStream(keeper, { type: "write", message: { id: BigInt(id), message } });
+export const write = (keeper: Keeper, id: number | bigint, message: ClientPayload, traceparent?: string): void =>
+  toStream(keeper, { type: "write", message: { id: BigInt(id), message, ...(traceparent !== undefined && { traceparent }) } });
 
-export function startCall(keeper: Keeper, purpose: Purpose, payload: ClientPayload): Call {
+export function startCall(keeper: Keeper, purpose: Purpose, payload: ClientPayload, traceparent?: string): Call {
   const id = ++keeper.lastId;
-  const call: Call = { id, purpose, payload, attempts: 0, sentAt: null, lastError: null, hasTimers: false };
+  const call: Call = { id, purpose, payload, traceparent, attempts: 0, sentAt: null, lastError: null, hasTimers: false };
   keeper.calls.set(id, call);
   if ("lease" in purpose) purpose.lease.calls.add(call);
   sendCall(keeper, call);
@@ -28,7 +28,7 @@ export function sendCall(keeper: Keeper, call: Call): void {
   if (keeper.session.type !== "up" || call.sentAt !== null) return;
   call.sentAt = keeper.now;
   call.attempts += 1;
-  write(keeper, call.id, call.payload);
+  write(keeper, call.id, call.payload, call.traceparent);
 }
 
 /** Ends a call without its response. This does not undo it on the service. */

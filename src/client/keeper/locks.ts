@@ -69,15 +69,15 @@ export function loseLock(keeper: Keeper, lock: HeldLock, reason: LossReason, why
   }
 }
 
-export function releaseLock(keeper: Keeper, lock: HeldLock): void {
+export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string): void {
   if (lock.stage.type === "lost") forgetLock(keeper, lock);
-  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.name);
+  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.name, traceparent);
 }
 
-function sendRelease(keeper: Keeper, lock: HeldLock, name: string): void {
+function sendRelease(keeper: Keeper, lock: HeldLock, name: string, traceparent?: string): void {
   const { lease, token } = lock;
   const value = { leaseId: lease.id, token, lock: name, requestId: newRequestId(keeper) };
-  const call = startCall(keeper, { type: "release", lease, lock }, { $case: "release", value });
+  const call = startCall(keeper, { type: "release", lease, lock }, { $case: "release", value }, traceparent);
   lock.stage = { type: "releasing", call };
 }
 

@@ -7,10 +7,10 @@ import { dropCall, setCallTimeout, startCall } from "./calls.ts";
 import { failureFrom, isTransient } from "./errors.ts";
 import { type Call, type Keeper, newRequestId, notify } from "./state.ts";
 
-export function startQuery(keeper: Keeper, { call: number, payload, timeoutMs }: Query): void {
+export function startQuery(keeper: Keeper, { call: number, payload, timeoutMs, traceparent }: Query): void {
   const needsId = isChange(payload) && payload.value.requestId === "";
   const named = needsId ? { ...payload, value: { ...payload.value, requestId: newRequestId(keeper) } } : payload;
-  const call = startCall(keeper, { type: "query", number }, named as ClientPayload);
+  const call = startCall(keeper, { type: "query", number }, named as ClientPayload, traceparent);
   keeper.queries.set(number, call);
   if (timeoutMs !== null) setCallTimeout(keeper, call, timeoutMs);
 }

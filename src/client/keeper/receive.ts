@@ -45,12 +45,12 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "start":
       return session.openSession(keeper, leases.hello(keeper));
     case "acquire":
-      return requests.startRequest(keeper, message.call, message.spec);
+      return requests.startRequest(keeper, message.call, message.spec, message.traceparent);
     case "abandon":
       ifPresent(keeper, keeper.locks.get(message.call), undoGrant);
       return ifPresent(keeper, keeper.requests.get(message.call), requests.abandonRequest);
     case "release":
-      return ifPresent(keeper, keeper.locks.get(message.call), releaseLock);
+      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) => releaseLock(keeper, lock, message.traceparent));
     case "expired": {
       const lease = [...keeper.leases.values()].find(({ key }) => key === message.lease);
       if (lease !== undefined) loseLease(keeper, lease, "expired", "lost");

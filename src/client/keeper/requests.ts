@@ -23,13 +23,13 @@ const requestsMax = 9_000;
 const nameOf = ({ spec }: Request): string => spec.demands[0]?.lock ?? "";
 const ttlOf = ({ config }: Keeper, { spec }: Request): number => spec.ttlMs ?? config.ttlMs;
 
-export function startRequest(keeper: Keeper, number: CallNumber, spec: AcquireSpec): void {
+export function startRequest(keeper: Keeper, number: CallNumber, spec: AcquireSpec, traceparent?: string): void {
   if (keeper.phase !== "running") return notify(keeper, { type: "failed", call: number, error: closed });
   if (keeper.requests.size >= requestsMax) {
     const message = `too many open requests on this client (limit ${requestsMax})`;
     return notify(keeper, { type: "failed", call: number, error: { code: "OVERLOADED", message } });
   }
-  const request: Request = { number, spec, startedAt: keeper.now, stage: { type: "needsLease" } };
+  const request: Request = { number, spec, traceparent, startedAt: keeper.now, stage: { type: "needsLease" } };
   keeper.requests.set(number, request);
   if (spec.waitMs !== null) {
     setTimer(
@@ -60,7 +60,7 @@ export function sendRequest(keeper: Keeper, request: Request): void {
     waitMs: spec.waitMs === 0 ? 0n : BigInt(Math.max(1, leftMs)),
     requestId,
   };
-  const call = startCall(keeper, { type: "acquire", lease, request }, { $case: "acquire", value });
+  const call = startCall(keeper, { type: "acquire", lease, request }, { $case: "acquire", value }, request.traceparent);
   request.stage = { type: "sent", lease, call, requestId, isQueued: false, mustVerify: false };
 }
 

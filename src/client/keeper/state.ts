@@ -4,7 +4,7 @@
 import type { CallError, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { LossReason } from "../errors.cts";
-import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, FromKeeper, Setting, ToKeeper } from "../messages.ts";
+import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, FromKeeper, Setting, ToKeeper, Traced } from "../messages.ts";
 
 export interface KeeperConfig extends Omit<Setting, "security"> {
   /** Unique among all clients, also of earlier processes. Request ids begin with it. */
@@ -68,7 +68,7 @@ export type Session =
   | { readonly type: "up"; readonly hello: number; lastMessageAt: number; failingSince: number | null };
 
 /** A message to the service that has no final response yet. */
-export interface Call {
+export interface Call extends Traced {
   readonly id: number;
   readonly purpose: Purpose;
   payload: ClientPayload;
@@ -115,7 +115,7 @@ export interface Lease {
 }
 
 /** A request of the program for locks. */
-export interface Request {
+export interface Request extends Traced {
   readonly number: CallNumber;
   readonly spec: AcquireSpec;
   readonly startedAt: number;

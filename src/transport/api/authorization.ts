@@ -2,10 +2,10 @@
 // here.
 
 import { hash } from "node:crypto";
-import type { CallId, ClientsToGateway } from "../../actors/messages.ts";
-import type { Operation, Result, WatchOptions } from "../../actors/operations.ts";
+import type { ClientsToGateway } from "../../actors/messages.ts";
+import { type Operation, outcomeName, type Result, type WatchOptions } from "../../actors/operations.ts";
 import { isWithin, type LocalQuotas } from "../../actors/principals.ts";
-import { type Millis, type RequestId, requestId } from "../../actors/scalars.ts";
+import { type RequestId, requestId } from "../../actors/scalars.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import { isMissing, type Missing, permit, permitWatch, redact } from "../security/permits.ts";
@@ -49,20 +49,18 @@ export type RequestMessage = Extract<ClientsToGateway, { type: "request" }>;
 /** The message that passes a permitted request to the gateway. */
 export function requestMessage(
   { operation, requestId: id, quotas }: Permitted,
-  { call, bytes, budget }: { readonly call: CallId; readonly bytes: number; readonly budget: Millis },
+  { call, bytes, budget, receivedAt }: Pick<RequestMessage, "call" | "bytes" | "budget" | "receivedAt">,
 ): RequestMessage {
   // Written out, because a spread in the middle of an object is slow.
-  const message = { type: "request", call, operation, requestId: id, bytes, budget } as const;
+  const message = { type: "request", call, operation, requestId: id, bytes, budget, receivedAt } as const;
   return quotas === undefined ? message : { ...message, quotas };
 }
 
 /** The result of a permitted operation, as the client may see it. */
 export function resultFor(audit: Audit, caller: Caller, operation: Operation, result: Result): Result {
-  if (audit.includes(operation, result)) audit.operation(caller, operation, outcomeOf(result));
+  if (audit.includes(operation, result)) audit.operation(caller, operation, outcomeName(result));
   return caller.identity === null || result.type === "refused" ? result : redact(caller.identity, result);
 }
-
-const outcomeOf = (result: Result): string => (result.type === "refused" ? result.refusal : result.type);
 
 /** As `authorize`, for a watch. */
 export function authorizeWatch(

@@ -8,6 +8,7 @@ import type { ActorContext, IoActor } from "../host/io-actor.ts";
 import { openAccess } from "../security/access.ts";
 import { newAudit } from "../security/audit.ts";
 import { openCertificates } from "../security/certificates.ts";
+import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
 import { newCalls } from "./calls.ts";
 import type { Services } from "./grpc/call.ts";
@@ -53,7 +54,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const { settings, now, inspectNode, instance } = actor;
   const isFirst = instance === 0;
   const log = isFirst ? actor.log : actor.log.child({}, { level: "silent" });
-  const post: RequestContext["post"] = (message) => actor.post("gateway", message);
+  const observer = await openRequestObserver(actor);
+  const { post } = observer;
   let clusterStatus: ClusterStatus | null = null;
   const calls = newCalls(post, { instance, instances: settings.ioThreads });
   const admission = newAdmission(settings, now);
@@ -112,7 +114,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const ioActor: IoActor<"clients"> = {
     receive: (message) => {
       switch (message.type) {
+        case "timed":
+          return observer.timed(message);
         case "responded":
+          observer.responded?.(message);
           return calls.result(message.call, message.result);
         case "waiting":
           return calls.wait(message.call, message.result);
@@ -160,6 +165,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       await Promise.all([grpc.stop(deadline.passed), http?.stop(deadline.passed)]);
       deadline.clear();
       calls.abandon();
+      await observer.stop();
     },
   };
   return ioActor;

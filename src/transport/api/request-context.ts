@@ -8,6 +8,7 @@ import { type Instant, type Millis, millis, type WallTime } from "../../actors/s
 import type { Settings } from "../config/settings.ts";
 import type { Access } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
+import type { TraceCarrier } from "../tracing/spans.ts";
 import type { Admission } from "./admission/admission.ts";
 import type { Calls } from "./calls.ts";
 import { refusalMessage } from "./error-messages.ts";
@@ -17,7 +18,8 @@ import type { Failure } from "./status-codes.ts";
 /** What the implementation of every call needs. */
 export interface RequestContext {
   readonly settings: Settings;
-  readonly post: (message: ClientsToGateway) => void;
+  /** `carrier` may contain the trace context of a request. It is read only if tracing is on. */
+  readonly post: (message: ClientsToGateway, carrier?: TraceCarrier) => void;
   readonly now: () => Instant;
   /** The time of day, for people only. */
   readonly wallNow: () => WallTime;
@@ -32,6 +34,12 @@ export interface RequestContext {
   readonly links: () => Promise<readonly LinkView[]>;
   /** The state that each actor reports, once all have started. */
   readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;
+}
+
+/** What the slow-request log and the spans need to know about a call. */
+export interface Arrival {
+  readonly receivedAt?: Instant | undefined;
+  readonly carrier?: TraceCarrier | undefined;
 }
 
 /** The memory that a request needs in addition to its encoded size. */

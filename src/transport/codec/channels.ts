@@ -18,6 +18,7 @@ import type {
   Renewal,
   RequestResult,
   StateDigest,
+  Timing,
 } from "../../actors/messages.ts";
 import type { ClusterStatus, Counts, Limit, Result, WatchOptions } from "../../actors/operations.ts";
 import type { LocalQuotas } from "../../actors/principals.ts";
@@ -78,7 +79,7 @@ const proposals = { propose: { commands }, read: { queries } };
 
 const results = list(record<RequestResult>({ requestId: text, result, attempt: optional(nullable(integer)) }));
 
-export const forwardedRequest = record<ForwardedRequest>({
+const forwardedFields = {
   requestId: text,
   committedAtArrival: integer,
   operation,
@@ -86,6 +87,20 @@ export const forwardedRequest = record<ForwardedRequest>({
   budget: real,
   attempt: integer,
   gateway: text,
+};
+/** Between nodes, `trace` is outside of this row. */
+export const forwardedRequest = record<Omit<ForwardedRequest, "trace">>(forwardedFields);
+const trace = optional(text);
+const forwardedRequests = list(record<ForwardedRequest>({ ...forwardedFields, trace }));
+const timing = record<Timing>({
+  requestId: text,
+  operation,
+  result: nullable(result),
+  attempts: integer,
+  receivedAt: real,
+  lackedLeader: flag,
+  sent: nullable(record<NonNullable<Timing["sent"]>>({ to: text, at: real, attempt: integer })),
+  endedAt: real,
 });
 export const attemptResult = record<AttemptResult>({ requestId: text, result, attempt: integer });
 export const regionMessage = union<RegionMessage>("message", { ping: { sentAt: real }, pong: { sentAt: real } });
@@ -133,7 +148,7 @@ export const channelCodecs: ChannelCodecs = {
   },
   clients: {
     gateway: union("message", {
-      request: { call: integer, requestId: nullable(text), operation, bytes: integer, budget: real, quotas },
+      request: { call: integer, requestId: nullable(text), operation, bytes: integer, budget: real, quotas, receivedAt: optional(real), trace },
       count: { call: integer },
       watch: { ...watch, quotas },
       backUp,
@@ -150,6 +165,7 @@ export const channelCodecs: ChannelCodecs = {
       watched,
       watchTooOld,
       backedUp,
+      timed: { call: optional(integer), forwardedBy: optional(text), trace, timing },
       clusterStatus: {
         clusterStatus: record<ClusterStatus>({
           role,
@@ -176,7 +192,7 @@ export const channelCodecs: ChannelCodecs = {
       unwatch: { call: integer },
     }),
     peers: union("message", {
-      forward: { to: text, requests: list(forwardedRequest) },
+      forward: { to: text, requests: forwardedRequests },
       reply: { to: text, results: list(attemptResult) },
     }),
   },
@@ -233,7 +249,7 @@ export const channelCodecs: ChannelCodecs = {
       introduced: { introduction },
     }),
     gateway: union("message", {
-      forwarded: { from: text, requests: list(forwardedRequest) },
+      forwarded: { from: text, requests: forwardedRequests },
       replied: { from: text, results: list(attemptResult) },
       link: { node: text, clientAddress: nullable(text) },
     }),

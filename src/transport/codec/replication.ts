@@ -26,6 +26,8 @@ import {
   type Codec,
   checked,
   commonText,
+  decode,
+  encode,
   flag,
   integer,
   list,
@@ -69,6 +71,10 @@ const sealable = <Value extends object>(open: Codec<Value>): Codec<Value> => ({
 
 const command = sealable(openCommand);
 export const commands = list(command);
+
+/** A command with its fields, also in a thread that keeps it sealed. */
+export const unsealed = (value: Command): Command =>
+  typeof value === "string" ? decode(command, encode(command, value), "command") : value;
 
 export const membership = record<Membership>({
   uid: text,

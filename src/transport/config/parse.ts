@@ -7,6 +7,7 @@ import { formatLevel } from "../../actors/members.ts";
 import { memberId, millis, type NodeId, regionId, type WallTime } from "../../actors/scalars.ts";
 import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
+import { readOtlpProtocol } from "./otlp.ts";
 import { regionsOf, relations } from "./relations.ts";
 import type { Settings, TlsFiles } from "./settings.ts";
 import { type Draft, flagOf, helpText, table, type Values, type Variable, variables } from "./table.ts";
@@ -63,8 +64,9 @@ export function readSettings(
     problems.push(
       `${draft.nameOf("IO_THREADS")}: ${draft.values.IO_THREADS} is not supported on this system; more than one thread needs Linux and Node.js 22.12 or newer`,
     );
+  const otlpProtocol = readOtlpProtocol(env, problems);
   if (problems.length > 0) return { problems };
-  return { settings: freeze(settingsOf(draft.values, addresses, own)) };
+  return { settings: freeze({ ...settingsOf(draft.values, addresses, own), otlpProtocol }) };
 }
 
 /** A flag takes precedence over its variable. An empty text counts as not set. */
@@ -95,7 +97,7 @@ function readValues(
   return { values: values as Values, wrong, set, nameOf };
 }
 
-function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Settings {
+function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit<Settings, "otlpProtocol"> {
   const ownRegion = regionId(values.REGION_ID);
   const memberOf = (name: string): NodeId => memberId(ownRegion, name);
   const founders = [values.NODE_ID, ...values.RAFT_PEERS.map(({ nodeName }) => nodeName)];
@@ -139,6 +141,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Sett
         waitingBytesMax: values.WAITING_BYTES_MAX,
         retryMs: millis(500),
         leaderWaitMs: millis(values.QUORUM_TIMEOUT_MS),
+        ...(values.SLOW_REQUEST_MS > 0 && { slowRequestMs: millis(values.SLOW_REQUEST_MS) }),
         leaderRegions: values.LEADER_REGIONS,
       },
     },

@@ -24,6 +24,8 @@ export interface TlsFiles {
   readonly ca: string | null;
 }
 
+export type OtlpProtocol = "http/protobuf" | "http/json" | "grpc";
+
 export interface Settings {
   /** NODE_ID as configured: unique in its region. */
   readonly nodeName: string;
@@ -54,6 +56,8 @@ export interface Settings {
    */
   readonly restoreId: string | null;
   readonly logLevel: "trace" | "debug" | "info" | "warn" | "error" | "fatal" | "silent";
+  /** How spans are exported. Null: tracing is off. */
+  readonly otlpProtocol: OtlpProtocol | null;
   /** Limits of TTLs. A TTL outside of them is clamped or rejected, depending on the interface. */
   readonly lockMsDefault: Millis;
   readonly lockMsMin: Millis;

@@ -130,6 +130,11 @@ export const table = {
   ),
   LEASE_MAX_TTL_MS: row(integer(1, spanMax), "86400000", "longest time to live of a lease"),
   LOG_LEVEL: row(oneOf(...logLevels), "info", "minimum level of log messages"),
+  SLOW_REQUEST_MS: row(
+    integer(0, 300_000),
+    "1000",
+    "requests that take this long, not counting the time in the queues of locks, are logged; 0: none",
+  ),
   CLOCK_RATE_ERROR_MAX: row(
     fraction(0, 0.2),
     "0.01",

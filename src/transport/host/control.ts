@@ -24,6 +24,7 @@ export interface ThreadControl {
   readonly end: () => void;
   readonly inspect: () => NodeInspection;
   readonly health: () => ThreadHealth;
+  readonly setLogLevel: (level: Settings["logLevel"]) => void;
 }
 
 /** The procedures of the main thread that workers call. */
@@ -32,6 +33,8 @@ export interface NodeControl {
   readonly inspectNode: () => Promise<NodeInspection>;
   /** Resolves when all actors have started. */
   readonly nodeStarted: () => Promise<void>;
+  /** Resolves when all threads use this level. */
+  readonly setLogLevel: (level: Settings["logLevel"]) => Promise<void>;
 }
 
 /** The contents of a `StartError`. An error would lose its exit code when it is sent to another thread. */
@@ -53,6 +56,7 @@ export interface WorkerInit {
   readonly settings: Settings;
   /** The worker's ends of its channels. They are passed before any actor starts, so no message can be lost. */
   readonly channels: readonly ChannelEnd[];
+  readonly batchTimes: SharedArrayBuffer;
   /** The port at which the worker serves its `ThreadControl`. */
   readonly threadPort: MessagePort;
   /** The port at which the worker calls the `NodeControl`. */

@@ -30,6 +30,10 @@ export interface ActorContext<Self extends ActorName> {
   readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;
   /** Resolves when all actors of the node have started. */
   readonly nodeStarted: () => Promise<void>;
+  /** Changes the level of the log. Resolves when all threads use it. */
+  readonly setLogLevel: (level: Settings["logLevel"]) => Promise<void>;
+  /** Shared by all threads; see tracing/batch-times.ts. */
+  readonly batchTimes: SharedArrayBuffer;
 }
 
 export interface IoActor<Self extends ActorName> {

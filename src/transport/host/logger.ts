@@ -3,7 +3,7 @@
 
 import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { type DestinationStream, destination, type Logger, pino } from "pino";
+import { type DestinationStream, destination, type Level, type Logger, pino } from "pino";
 import type { Settings } from "../config/settings.ts";
 
 const stdout = 1;
@@ -35,8 +35,11 @@ function toReadable(line: string): string {
 /** How many warnings about strangers are logged per second. They can connect as often as they like. */
 const strangersLogged = 10;
 
-/** Logs a limited number of warnings per second. The next one contains how many were left out. */
-export function limitLines(log: Logger): (details: object, message: string) => void {
+/** Logs a limited number of lines per second. The next one contains how many were left out. */
+export function limitLines(
+  log: Logger,
+  { level = "warn", linesMax = strangersLogged }: { readonly level?: Level; readonly linesMax?: number } = {},
+): (details: object, message: string) => void {
   let second = 0;
   let lines = 0;
   let leftOut = 0;
@@ -45,8 +48,8 @@ export function limitLines(log: Logger): (details: object, message: string) => v
     if (now !== second) lines = 0;
     second = now;
     lines += 1;
-    if (lines > strangersLogged) return void leftOut++;
-    log.warn(leftOut === 0 ? details : { ...details, leftOut }, message);
+    if (lines > linesMax) return void leftOut++;
+    log[level](leftOut === 0 ? details : { ...details, leftOut }, message);
     leftOut = 0;
   };
 }

@@ -4,11 +4,13 @@
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { Remote } from "comlink";
+import type { Logger } from "pino";
 import type { ActorName, Channels } from "../../actors/messages.ts";
 import { channels } from "../../actors/topology.ts";
 import { problemWith, type ReservedPort, reservePort } from "../api/listen.ts";
 import { codecOf } from "../codec/channels.ts";
 import type { Settings } from "../config/settings.ts";
+import { newBatchTimes } from "../tracing/batch-times.ts";
 import {
   mergeInspections,
   type NodeControl,
@@ -57,6 +59,8 @@ interface SpawnOptions {
   readonly settings: Settings;
   /** The file that each worker runs; it calls `serveThread`. */
   readonly entry: URL;
+  /** The log of the main thread. */
+  readonly log: Logger;
   readonly onExit: (exit: WorkerExit) => void;
   /** How long a thread may take to end by itself before it is terminated. */
   readonly exitMsMax: number;
@@ -72,14 +76,15 @@ interface SpawnOptions {
 const collectorFlags = "--no-allocation-site-pretenuring --no-parallel-scavenge";
 
 /** Creates the threads. Their actors do not run before `start` is called. */
-export function spawnThreads({ settings, entry, onExit, exitMsMax }: SpawnOptions): Threads {
+export function spawnThreads({ settings, entry, log, onExit, exitMsMax }: SpawnOptions): Threads {
   setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
   const started = new Promise<void>((resolve) => {
     noteStarted = resolve;
   });
-  const nodeControl: NodeControl = { inspectNode: () => inspect(), nodeStarted: () => started };
+  const nodeControl: NodeControl = { inspectNode: () => inspect(), nodeStarted: () => started, setLogLevel };
+  const batchTimes = newBatchTimes();
   const placed = threadsOf(settings);
   const { ends, own } = connectThreads(placed);
   const all = placed.map(spawnWorker);
@@ -91,7 +96,7 @@ export function spawnThreads({ settings, entry, onExit, exitMsMax }: SpawnOption
     const toThread = new MessageChannel();
     const toNode = new MessageChannel();
     const controlPorts = { threadPort: toThread.port2, nodePort: toNode.port2 };
-    const init: WorkerInit = { thread, settings, channels: ownEnds, ...controlPorts };
+    const init: WorkerInit = { thread, settings, channels: ownEnds, batchTimes, ...controlPorts };
     const transferList = [...Object.values(controlPorts), ...ownEnds.map((end) => end.port)];
     const worker = new Worker(entry, { name, workerData: init, transferList });
     let error: Error | null = null;
@@ -111,6 +116,11 @@ export function spawnThreads({ settings, entry, onExit, exitMsMax }: SpawnOption
   async function inspect(): Promise<NodeInspection> {
     const parts = await Promise.all(all.map((thread) => thread.control.inspect()));
     return mergeInspections(parts);
+  }
+
+  async function setLogLevel(level: Settings["logLevel"]): Promise<void> {
+    log.level = level;
+    await Promise.all(all.map(({ control }) => control.setLogLevel(level)));
   }
 
   const outbox = openOutbox();

@@ -55,7 +55,7 @@ interface NodeOptions {
 export async function runNode({ settings, entry, log, timing = defaultTiming }: NodeOptions): Promise<void> {
   let phase: "starting" | "running" | "stopping" | "ending" = "starting";
   let stoppingSince = timing.now();
-  const threads = spawnThreads({ settings, entry, onExit, exitMsMax: timing.exitMsMax });
+  const threads = spawnThreads({ settings, entry, log, onExit, exitMsMax: timing.exitMsMax });
 
   function end(exitCode: number): void {
     if (phase === "ending") return;

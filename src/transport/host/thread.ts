@@ -23,18 +23,20 @@ interface PureActor<Self extends ActorName> {
 
 /** How to start an actor: a pure actor or an I/O actor. */
 export type ActorImplementation<Self extends ActorName> =
-  | { readonly type: "pure"; readonly start: (config: Config) => PureActor<Self> }
+  | { readonly type: "pure"; readonly start: (config: Config, batchTimes: SharedArrayBuffer) => PureActor<Self> }
   | { readonly type: "io"; readonly start: StartIoActor<Self> };
 
 /** The implementation of each actor. It is loaded only by the thread that hosts the actor. */
 export type ActorRegistry = { readonly [Self in HostedActor]: () => Promise<ActorImplementation<Self>> };
 
-/** The implementation of a pure actor. */
+/** The implementation of a pure actor. `observed` wraps it in something that records its times. */
 export const pureActor = <Self extends ActorName, State>(
-  behaviour: Behaviour<Self, State>,
+  plain: Behaviour<Self, State>,
+  observed?: (behaviour: Behaviour<Self, State>, batchTimes: SharedArrayBuffer) => Behaviour<Self, State>,
 ): ActorImplementation<Self> => ({
   type: "pure",
-  start: (config) => {
+  start: (config, batchTimes) => {
+    const behaviour = observed?.(plain, batchTimes) ?? plain;
     const state = behaviour.start(config);
     return {
       receive: (message, now) => behaviour.receive(state, message, now),
@@ -71,6 +73,8 @@ interface ThreadOptions {
   readonly fail: (failure: Failure) => void;
   readonly inspectNode: ActorContext<ActorName>["inspectNode"];
   readonly nodeStarted: ActorContext<ActorName>["nodeStarted"];
+  readonly setLogLevel: ActorContext<ActorName>["setLogLevel"];
+  readonly batchTimes: SharedArrayBuffer;
 }
 
 export interface Failure {
@@ -203,6 +207,8 @@ export function hostThread(options: ThreadOptions): HostedThread {
       fail: (error) => fail({ actor: actor.name, error, cause: "io" }),
       inspectNode: options.inspectNode,
       nodeStarted: options.nodeStarted,
+      setLogLevel: options.setLogLevel,
+      batchTimes: options.batchTimes,
     };
     const running: IoActor<"peers"> = await start(context);
     actor.inspect = running.inspect;
@@ -222,7 +228,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
     for (const name of actors) hosted.set(name, notStarted(name));
     for (const [name, implementation] of implementations) {
       if (implementation.type !== "pure") continue;
-      hostPureActor(hosted.get(name) as Hosted, implementation.start(settings.config) as unknown as PureActor<"raft">);
+      hostPureActor(hosted.get(name) as Hosted, implementation.start(settings.config, options.batchTimes) as unknown as PureActor<"raft">);
     }
     // Only the lock actor reads commands.
     const isSealed = !hosted.has("lock");

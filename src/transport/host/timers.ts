@@ -16,12 +16,15 @@ let wallOffsetMs = Number.NEGATIVE_INFINITY;
 const wallDriftMsMax = 100;
 
 /** The time of day at a moment of the monotonic clock. */
-export function wallTimeAt(moment: Instant): WallTime {
+export const wallTimeAt = (moment: Instant): WallTime => wallTime(Math.round(moment + wallOffset()));
+
+/** The wall clock minus the monotonic clock, in milliseconds. */
+export function wallOffset(): number {
   // The thread can pause between two readings, so they only give bounds.
   const [before, wall, later] = [now(), Date.now(), now()];
   const isStale = wallOffsetMs < wall - later - wallDriftMsMax || wallOffsetMs > wall - before + wallDriftMsMax;
   if (isStale) wallOffsetMs = wall - later;
-  return wallTime(Math.round(moment + wallOffsetMs));
+  return wallOffsetMs;
 }
 
 /** The clock, system timers and randomness, which tests replace. */

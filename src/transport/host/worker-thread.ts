@@ -4,6 +4,7 @@
 import { performance } from "node:perf_hooks";
 import { workerData } from "node:worker_threads";
 import type { Remote } from "comlink";
+import type { Settings } from "../config/settings.ts";
 import { type NodeControl, reachControl, type StartProblem, serveControl, type WorkerInit } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
@@ -12,7 +13,7 @@ import { machineClockwork } from "./timers.ts";
 
 /** Called once, by the entry point of a worker. */
 export function serveThread(registry: ActorRegistry): void {
-  const { thread: placed, channels, settings: configured, threadPort, nodePort } = workerData as WorkerInit;
+  const { thread: placed, channels, settings: configured, batchTimes, threadPort, nodePort } = workerData as WorkerInit;
   const { name: thread, actors, instance } = placed;
   const log = openLog(configured);
   const node: Remote<NodeControl> = reachControl<NodeControl>(nodePort);
@@ -32,8 +33,8 @@ export function serveThread(registry: ActorRegistry): void {
 
   async function start(grpcPort: number): Promise<StartProblem | null> {
     const settings = { ...configured, grpcAddress: { ...configured.grpcAddress, port: grpcPort } };
-    const ofNode = { inspectNode: () => node.inspectNode(), nodeStarted: () => node.nodeStarted() };
-    const own = { registry, settings, actors, instance, channels };
+    const ofNode = { inspectNode: () => node.inspectNode(), nodeStarted: () => node.nodeStarted(), setLogLevel: (level: Settings["logLevel"]) => node.setLogLevel(level) };
+    const own = { registry, settings, actors, instance, channels, batchTimes };
     host = hostThread({ ...own, clockwork: machineClockwork, log, fail, ...ofNode });
     try {
       await host.start();
@@ -50,6 +51,9 @@ export function serveThread(registry: ActorRegistry): void {
       stop: async (actor) => host?.stop(actor),
       end: () => process.exit(0),
       inspect: () => host?.inspect() ?? {},
+      setLogLevel: (level) => {
+        log.level = level;
+      },
       health: () => ({
         messagesRead: host?.messagesRead() ?? 0,
         utilization: performance.eventLoopUtilization().utilization,

@@ -19,6 +19,7 @@ export interface HandshakeSettings {
   readonly peers: Settings["peers"];
   readonly join: Settings["join"];
   readonly restoreId: string | null;
+  readonly otlpProtocol?: Settings["otlpProtocol"];
 }
 
 /** What this node knows about its cluster from its data directory and its log. */
@@ -31,7 +32,7 @@ export interface Identity {
 /** The handshake of this node for `node`. `node` is null if only its region is known. */
 export function helloTo(
   { regionId: toRegionId, nodeId: toNodeId }: { readonly regionId: RegionId; readonly nodeId: NodeId | null },
-  { config, grpcAddress, restoreId, peers, join }: HandshakeSettings,
+  { config, grpcAddress, restoreId, peers, join, otlpProtocol = null }: HandshakeSettings,
   { membership, since, directory }: Identity,
 ): Hello {
   const { cluster, node } = config;
@@ -56,6 +57,7 @@ export function helloTo(
     software: node.version,
     level: node.level,
     hosts: hostsIn(membership, { peers, join }),
+    isTracing: otlpProtocol !== null,
   };
 }
 

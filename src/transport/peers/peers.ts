@@ -67,6 +67,9 @@ export async function startPeers(
   /** While this node has no cluster: the nodes that have one. */
   const inCluster = new Set<NodeId>();
 
+  /** The nodes that export spans, by their last handshake. */
+  const tracing = new Set<NodeId>();
+
   /** While another node has a cluster, this one must not create another. */
   function noteCluster({ nodeId, uid }: Hello): void {
     const had = inCluster.size;
@@ -81,6 +84,8 @@ export async function startPeers(
     const problem = hosts?.problemOf(theirs, chain) ?? admission.check(theirs, hello(target));
     if (problem !== null) return problem;
     hosts?.learn(theirs);
+    if (theirs.isTracing) tracing.add(theirs.nodeId);
+    else tracing.delete(theirs.nodeId);
     post("raft", { type: "introduced", introduction: introductionOf(theirs) });
     if (hello(target).uid === null) noteCluster(theirs);
     return null;
@@ -91,6 +96,7 @@ export async function startPeers(
     const results: AttemptResult[] = [];
     for (const item of items) {
       if (item.type === "request") requests.push(item.request);
+      else if (item.type === "tracedRequest") requests.push({ ...item.request, trace: item.trace });
       else if (item.type === "result") results.push(item.result);
       else if (item.type === "raft") post("raft", { type: "received", from, message: item.message });
       else if (item.type === "region") post("region", { type: "received", from, message: item.message });
@@ -178,7 +184,11 @@ export async function startPeers(
         way?.send({ type: "raft", message: message.message });
         break;
       case "forward":
-        for (const request of message.requests) way?.send({ type: "request", request });
+        for (const request of message.requests) {
+          const { trace } = request;
+          const isTraced = trace !== undefined && tracing.has(message.to);
+          way?.send(isTraced ? { type: "tracedRequest", request, trace } : { type: "request", request });
+        }
         break;
       case "reply":
         for (const result of message.results) way?.send({ type: "result", result });

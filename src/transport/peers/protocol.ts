@@ -12,6 +12,7 @@ import {
   type Codec,
   checked,
   decode,
+  flag,
   integer,
   list,
   nullable,
@@ -66,11 +67,13 @@ export interface Hello {
   readonly level: number;
   /** The hosts of other nodes, as far as it knows them. */
   readonly hosts: readonly KnownHost[];
+  /** Whether it exports spans. Only then does it get `tracedRequest`, which earlier versions cannot read. */
+  readonly isTracing: boolean;
 }
 
 const knownHost = record<KnownHost>({ host: text, regionId: nullable(text), nodeId: nullable(text) });
 
-const plainHello = record<Hello>({
+const plainHello = record<Omit<Hello, "isTracing">>({
   version: integer,
   nodeId: text,
   toNodeId: nullable(text),
@@ -94,11 +97,15 @@ const plainHello = record<Hello>({
 
 /** Later versions may add fields at the end. */
 const helloCodec: Codec<Hello> = {
-  write: plainHello.write,
+  write: (writer, hello) => {
+    plainHello.write(writer, hello);
+    flag.write(writer, hello.isTracing);
+  },
   read: (reader) => {
     const hello = plainHello.read(reader);
+    const isTracing = !reader.isAtEnd && flag.read(reader);
     reader.skipAll();
-    return hello;
+    return { ...hello, isTracing };
   },
 };
 
@@ -137,7 +144,8 @@ export type PeerItem =
   | { readonly type: "request"; readonly request: ForwardedRequest }
   | { readonly type: "result"; readonly result: AttemptResult }
   | { readonly type: "region"; readonly message: RegionMessage }
-  | Rejection;
+  | Rejection
+  | { readonly type: "tracedRequest"; readonly request: ForwardedRequest; readonly trace: string };
 
 const peerItem = checked(
   union<PeerItem>("message", {
@@ -146,6 +154,7 @@ const peerItem = checked(
     result: { result: attemptResult },
     region: { message: regionMessage },
     rejection,
+    tracedRequest: { request: forwardedRequest, trace: text },
   }),
   (item) => {
     if (item.type === "raft" && item.message.type === "appendRequest") checkEntries(item.message);

@@ -2,6 +2,7 @@
 // order, however many there are and however they are batched. A timer expires once, not early, and not at all if it was
 // set again or cancelled before.
 
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { suite } from "uvu";
@@ -194,6 +195,8 @@ for (const seed of seeds) {
       fail: (failure) => failures.push(failure),
       inspectNode: async () => ({}),
       nodeStarted: async () => undefined,
+      setLogLevel: async () => undefined,
+      batchTimes: newBatchTimes(),
     });
     const started = thread.start();
     await new Promise(setImmediate);
@@ -239,6 +242,8 @@ test("an actor that was stopped receives no pending timeout", async () => {
     fail: ({ error }) => assert.unreachable(String(error)),
     inspectNode: async () => ({}),
     nodeStarted: async () => undefined,
+    setLogLevel: async () => undefined,
+    batchTimes: newBatchTimes(),
   });
   await thread.start();
   const outbox = openOutbox();

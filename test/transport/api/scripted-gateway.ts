@@ -1,5 +1,6 @@
 // Starts the I/O actor `clients` on real sockets, with a scripted gateway behind it. Every port is ephemeral.
 
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { request as httpRequest } from "node:http";
 import { type Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
@@ -136,6 +137,8 @@ export async function startServer(changes: Partial<Settings> = {}): Promise<Test
       },
       inspectNode: async () => ({ clients: actor.inspect(), raft: { commitIndex: 12, role: "leader" } }),
       nodeStarted: async () => undefined,
+      setLogLevel: async () => undefined,
+      batchTimes: newBatchTimes(),
     },
     () => access,
   );

@@ -1,5 +1,6 @@
 // How a thread exchanges messages with the instances of an actor on other threads.
 
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { test } from "uvu";
@@ -46,6 +47,8 @@ test("a message about a call goes to the instance that opened it, other messages
     fail: ({ error }) => assert.unreachable(String(error)),
     inspectNode: async () => ({}),
     nodeStarted: async () => undefined,
+    setLogLevel: async () => undefined,
+    batchTimes: newBatchTimes(),
   });
   for (const [index, { port2 }] of [toSecond, toThird].entries()) {
     const take = (messages: readonly unknown[]) => received[index + 1]?.push(...messages);

@@ -1,3 +1,4 @@
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { test } from "uvu";
@@ -67,6 +68,8 @@ function stage(parts: Partial<ActorRegistry>, { actors, channels = [], clockwork
     fail: (failure) => failures.push(failure),
     inspectNode: async () => ({}),
     nodeStarted: async () => undefined,
+    setLogLevel: async () => undefined,
+    batchTimes: newBatchTimes(),
   });
   return { thread, failures };
 }

@@ -17,6 +17,7 @@ export interface ReceivedCall {
   readonly bytes: Buffer;
   readonly headers: Headers;
   readonly caller: Caller;
+  readonly receivedAt: Instant;
   /** How long the client still waits, in milliseconds; Infinity if it has given no deadline. */
   readonly left: number;
   /** For a request that may wait: to be called when it is in its queues. */
@@ -86,7 +87,7 @@ export function addUnary<Request, Response extends object>(
               queuedAt ??= now();
             }
           : undefined;
-        id = begin({ bytes, headers, caller: call.caller, left: call.left(), onQueued }, request, respond);
+        id = begin({ bytes, headers, caller: call.caller, left: call.left(), onQueued, receivedAt: startedAt }, request, respond);
         if (id !== null && mayWait) waiting?.streams.add(end, call.caller);
       },
       cancelled: (code) => {

@@ -10,7 +10,7 @@ import type { Settings } from "../../config/settings.ts";
 import type { Caller } from "../../security/access.ts";
 import { authorize, resultFor } from "../authorization.ts";
 import { idempotencyKeyBytesMax } from "../field-checks.ts";
-import { type RequestContext, requestBytesExtra } from "../request-context.ts";
+import { type Arrival, type RequestContext, requestBytesExtra } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 
 /** A request that is rejected because a field or a header is invalid. */
@@ -28,7 +28,7 @@ export interface Method<Request, Response> {
 }
 
 /** A request as it was received. */
-export interface IncomingCall<Request> {
+export interface IncomingCall<Request> extends Arrival {
   readonly request: Request;
   /** The request encoded in protobuf, even if it arrived as JSON. */
   readonly bytes: Uint8Array;
@@ -55,7 +55,7 @@ export function procedure<Request, Response>(
   { operation, response }: Method<Request, Response>,
 ): Procedure<Request, Response> {
   const { calls, post, wallNow, audit } = context;
-  return ({ request, bytes, caller, key, budget }, done) => {
+  return ({ request, bytes, caller, key, budget, receivedAt, carrier }, done) => {
     const arrivedAt = wallNow();
     const decoded = keyProblem(key) ?? operation(request, arrivedAt);
     if (decoded.type === "invalid") {
@@ -76,7 +76,7 @@ export function procedure<Request, Response>(
     const call = calls.open((result) =>
       done(response(resultFor(audit, caller, permitted.operation, result), request, arrivedAt)),
     );
-    post({ type: "request", call, ...permitted, bytes: bytes.length + requestBytesExtra, budget });
+    post({ type: "request", call, ...permitted, bytes: bytes.length + requestBytesExtra, budget, receivedAt }, carrier);
     return call;
   };
 }

@@ -84,9 +84,9 @@ const ofProcedure = <Request, Response>(
   { settings }: RequestContext,
   procedure: Procedure<Request, Response>,
 ): UnaryCall<Request, Response> => ({
-  begin: ({ bytes, headers, caller, left }, request, done) => {
+  begin: ({ bytes, headers, caller, left, receivedAt }, request, done) => {
     const key = idempotencyKey((name) => headers.get(name), settings);
-    return procedure({ request, bytes, caller, key, budget: budgetWithin(left, settings) }, done);
+    return procedure({ request, bytes, caller, key, budget: budgetWithin(left, settings), receivedAt, carrier: headers }, done);
   },
   toError: grpcError,
 });

@@ -13,12 +13,12 @@ import { noMemory, type Reads } from "../admission/large-reads.ts";
 import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
 import type { Queued, WatchResult } from "../calls.ts";
 import { errorMessage, refusalMessage } from "../error-messages.ts";
-import { budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
+import { type Arrival, budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 import { toEvent } from "./messages.ts";
 import type { NativeMethod } from "./methods.ts";
 
-export interface NativeCall<Request> {
+export interface NativeCall<Request> extends Arrival {
   readonly request: Request;
   /** The size of the request in bytes. */
   readonly size: number;
@@ -40,7 +40,7 @@ export function beginNative<Request, Response>(
   done: (result: Response | Failure) => void,
 ): CallId | null {
   if (method.begin !== undefined) return method.begin(nativeCall, done);
-  const { request, size, caller, left, onQueued } = nativeCall;
+  const { request, size, caller, left, onQueued, receivedAt, carrier } = nativeCall;
   const { calls, post, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   if (requested.type === "rejected") {
@@ -65,18 +65,19 @@ export function beginNative<Request, Response>(
     const isUnread = operation.type === "inspect" && !context.admission.unsent.allows(caller.socket, 0);
     done(isUnread ? noMemory : method.fromResult(resultFor(context.audit, caller, operation, result), request));
   }, onQueued);
-  const message = requestMessage(permitted, { call, bytes, budget: nativeBudget(left, { waitMs, requestMsMax }) });
+  const message = requestMessage(permitted, { call, bytes, receivedAt, budget: nativeBudget(left, { waitMs, requestMsMax }) });
   if (!isViewQuery(operation) && !isLocalQuery(operation)) {
-    post(message);
+    post(message, carrier);
     return call;
   }
   const reads = operation.type === "inspect" ? admission.checks : admission.reads;
-  beginRead(context, reads, { message, left, connection: caller.socket, refuse: done });
+  beginRead(context, reads, { message, carrier, left, connection: caller.socket, refuse: done });
   return calls.isOpen(call) ? call : null;
 }
 
 interface Read {
   readonly message: RequestMessage;
+  readonly carrier: Arrival["carrier"];
   /** As in `NativeCall`. */
   readonly left: number;
   readonly connection: object;
@@ -90,7 +91,7 @@ interface Read {
 function beginRead(
   { settings: { requestMsMax }, calls, post, now }: RequestContext,
   reads: Reads,
-  { message, left, connection, refuse }: Read,
+  { message, carrier, left, connection, refuse }: Read,
 ): void {
   const { call } = message;
   const since = now();
@@ -114,7 +115,7 @@ function beginRead(
         // A session sends the response at the end of this turn, and only then are its bytes counted.
         process.nextTick(finished);
       });
-      post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) });
+      post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) }, carrier);
     },
     refuse: refuseCall,
   });

@@ -85,8 +85,8 @@ const unaryCall = <Request, Response extends object>(
   method: NativeMethod<Request, Response>,
 ): UnaryCall<Request, Response> => ({
   waiting: { streams, mayWait: (request) => method.wait(request) > 0 },
-  begin: ({ bytes, caller, left, onQueued }, request, done) =>
-    beginNative(context, method, { request, size: bytes.length, caller, left, onQueued }, done),
+  begin: ({ bytes, headers, caller, left, onQueued, receivedAt }, request, done) =>
+    beginNative(context, method, { request, size: bytes.length, caller, left, onQueued, receivedAt, carrier: headers }, done),
   toError: nativeError,
 });
 

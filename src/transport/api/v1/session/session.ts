@@ -172,7 +172,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     else return false;
     return true;
   };
-  const begin = (id: bigint, { $case, value }: CallPayload, size: number, done: Done): void => {
+  const begin = (id: bigint, { $case, value }: CallPayload, size: number, done: Done, carrier?: ClientMessage): void => {
     const { method, response, withLease } = calls[$case];
     const key = keyOf(id);
     const startedAt = context.now();
@@ -185,7 +185,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
       if (queued.position !== position) send(id, { $case: "queued", value: toQueued(queued) });
       ({ position } = queued);
     };
-    const call = { request: withLease(value, lease), size, caller: pipe.caller, left: pipe.left(), onQueued };
+    const call = { request: withLease(value, lease), size, caller: pipe.caller, left: pipe.left(), onQueued, receivedAt: startedAt, carrier };
     opened.call = beginNative(context, method, call, (result) => {
       open.delete(key);
       const hasFailed = isFailure(result);
@@ -280,7 +280,8 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
 
   // Receiving.
 
-  const handle = ({ id, message: request }: ClientMessage, size: number): void => {
+  const handle = (message: ClientMessage, size: number): void => {
+    const { id, message: request } = message;
     if (phase === "ended") return;
     if (phase === "new" && request?.$case !== "hello") return end(invalid("the first message must be hello"));
     if (request === undefined) return sendFailure(id, unknownMessage);
@@ -298,7 +299,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
       case "watch":
         return handleWatch(id, request.value);
       default:
-        if (!isRejected(id)) begin(id, request, size, respond);
+        if (!isRejected(id)) begin(id, request, size, respond, message);
     }
   };
   return {
