@@ -18,7 +18,7 @@ import type { LocalQuotas, Principal } from "./principals.ts";
 import type { LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts";
 import type * as region from "./region-messages.ts";
 import type { AlarmId, Command, Entry, HardState, RaftMessage, SnapshotChunk, StateDigest } from "./replication.ts";
-import type { LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
+import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
 
 export type { RegionView } from "./members.ts";
 export type {

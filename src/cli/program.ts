@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { addGlobalOptions, setAction } from "./command.ts";
 import { addLockCommands } from "./commands/locks.ts";
+import { addLogLevelCommand } from "./commands/log-level.ts";
 import { addMemberCommands } from "./commands/members.ts";
 import { addOperatorCommands } from "./commands/operator.ts";
 import { addSnapshotCommands } from "./commands/snapshot.ts";
@@ -71,6 +72,7 @@ export function newProgram(): Command {
   addMemberCommands(program);
   addSnapshotCommands(program);
   addStatusCommand(program);
+  addLogLevelCommand(program);
   addTokenCommand(program);
   addCompletionCommand(program);
   return program;

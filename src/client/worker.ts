@@ -41,7 +41,11 @@ export const abortedError = (signal: AbortSignal): LockError =>
 
 export const closedError = (): LockError => toError(closed);
 
-export function newLink(setting: Setting, activeTraceparent: () => string | undefined, onNews: (message: ClientNews) => void): Link {
+export function newLink(
+  setting: Setting,
+  activeTraceparent: () => string | undefined,
+  onNews: (message: ClientNews) => void,
+): Link {
   const { port1: port, port2 } = new MessageChannel();
   const worker = new Worker(new URL("./host/thread.js", import.meta.url), {
     workerData: { setting, port: port2 },

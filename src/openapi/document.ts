@@ -66,6 +66,7 @@ export function generateOpenApi(settings: Settings): JsonSchema {
       { name: "backup", description: "Back up the locks and leases." },
       { name: "elections", description: "Elections. The holder of a lock is the leader." },
       { name: "members", description: "The members of the cluster." },
+      { name: "log-level", description: "The log level of the node." },
       { name: "leased", description: "The older interface: leases and locks, without queues." },
       { name: "node", description: "Health and metrics of the node." },
     ],
@@ -77,7 +78,7 @@ export function generateOpenApi(settings: Settings): JsonSchema {
 const examplesOf = ({ verb, path }: NativeRoute): Examples => examples[`${verb} ${path}`] ?? {};
 
 function operation(route: NativeRoute, settings: Settings): JsonSchema {
-  const [, tag = ""] = /^\/v1\/(\w+)/.exec(route.path) ?? [];
+  const [, tag = ""] = /^\/v1\/([\w-]+)/.exec(route.path) ?? [];
   const method = methodNamed(route.call);
   // The comment begins with the routes of the call.
   const description = commentOf(method).replace(

@@ -243,6 +243,10 @@ export const examples: Readonly<Record<string, Examples>> = {
       links: [{ node_id: "node-2", region_id: "default", connected: true, round_trip_ms: 0.4 }],
     },
   },
+  "POST /v1/log-level": {
+    body: { level: "debug" },
+    response: { node_id: "node-1", level: "debug", previous_level: "info" },
+  },
   "GET /v1/members": { response: { members: [leader, learner] } },
   "POST /v1/members": {
     body: { node_id: "node-2", address: "10.0.0.2:9091" },

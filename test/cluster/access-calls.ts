@@ -72,6 +72,7 @@ const native: readonly (readonly [call: string, need: Need, request: Row["reques
   ["ClusterService/GetCluster", "some", () => ({})],
   ["ClusterService/ListMembers", "some", () => ({})],
   ["ClusterService/AddMember", "all", (_lock, site) => member(site)],
+  ["ClusterService/SetLogLevel", "all", () => ({ level: "info" })],
   ["ClusterService/RemoveMember", "all", () => ({ node_id: "nobody" })],
 ];
 

@@ -128,7 +128,11 @@ test("a request through a follower is traced to the stalled disk of the leader, 
   await withStalledDisks(cluster.nodes, () => acquire(follower.site, "disk", client.headers));
   const forwarded = await requestBelow(client);
   const executed = await requestBelow(forwarded);
-  const about = ({ traceId, texts }: CollectedSpan) => [traceId, texts["service.instance.id"], texts["lockmgr.outcome"]];
+  const about = ({ traceId, texts }: CollectedSpan) => [
+    traceId,
+    texts["service.instance.id"],
+    texts["lockmgr.outcome"],
+  ];
   assert.equal(about(forwarded), [client.traceId, follower.site.nodeId, "granted"]);
   assert.equal(about(executed), [client.traceId, leader.site.nodeId, "granted"]);
   assert.ok(stageMs(forwarded, "forward") >= stallMs);
@@ -212,7 +216,7 @@ test("a node serves and stops while its collector does not respond, and after th
   }).finally(own.close);
 });
 
-test("a node without tracing loads no module of OpenTelemetry", async () => {
+test("a node without tracing loads no module of the SDK of OpenTelemetry", async () => {
   const hook = `export const resolve = (name, context, next) => {
     if (name.includes("@opentelemetry") && !context.parentURL.includes("node_modules")) throw new Error(name);
     return next(name, context);

@@ -227,7 +227,9 @@ function onForwarded(
     const refusal = overload(state, bytes, operation);
     if (refusal === null) {
       const arrival = { requestId, operation, bytes, committedAtArrival: request.committedAtArrival, sendBy: deadline };
-      admitted.push(admit(state, arrival, { from: { node: from, gateway, attempt }, deadline, receivedAt: now, trace }));
+      admitted.push(
+        admit(state, arrival, { from: { node: from, gateway, attempt }, deadline, receivedAt: now, trace }),
+      );
     } else {
       reply(refusals, from, { requestId, result: refusePeer(state, refusal), attempt });
     }

@@ -64,17 +64,17 @@ export function reply({ replies }: Outgoing, node: NodeId, result: AttemptResult
   else message.results.push(result);
 }
 
-function time(state: GatewayState, { effects, now }: Outgoing, pending: Pending, caller: Caller, result: Result | null): void {
+function time(
+  state: GatewayState,
+  { effects, now }: Outgoing,
+  pending: Pending,
+  caller: Caller,
+  result: Result | null,
+): void {
   if (isTimed(state, caller, now)) effects.push(reportTiming(pending, caller, result, now));
 }
 
-function respondTo(
-  state: GatewayState,
-  outgoing: Outgoing,
-  pending: Pending,
-  caller: Caller,
-  result: Result,
-): void {
+function respondTo(state: GatewayState, outgoing: Outgoing, pending: Pending, caller: Caller, result: Result): void {
   const { requestId } = pending;
   time(state, outgoing, pending, caller, result);
   if (result.type === "refused") state.refused[result.refusal] += 1;

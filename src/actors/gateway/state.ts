@@ -284,7 +284,15 @@ export function join(
   { from, deadline, receivedAt, trace }: NewCaller,
   operation = pending.operation,
 ): void {
-  const caller = { from, deadline, since: state.attempts + 1, mayWait: mayWait(operation), isWaiting: false, receivedAt, trace };
+  const caller = {
+    from,
+    deadline,
+    since: state.attempts + 1,
+    mayWait: mayWait(operation),
+    isWaiting: false,
+    receivedAt,
+    trace,
+  };
   // `push` would allocate space for 17 callers.
   pending.callers = pending.callers.length === 0 ? [caller] : [...pending.callers, caller];
   if ("call" in from) state.calls.set(from.call, pending.requestId);

@@ -7,11 +7,23 @@ import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from 
 import { backOffMs, type Call, cancelTimer, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
 
 export const write = (keeper: Keeper, id: number | bigint, message: ClientPayload, traceparent?: string): void =>
-  toStream(keeper, { type: "write", message: { id: BigInt(id), message, ...(traceparent !== undefined && { traceparent }) } });
+  toStream(keeper, {
+    type: "write",
+    message: { id: BigInt(id), message, ...(traceparent !== undefined && { traceparent }) },
+  });
 
 export function startCall(keeper: Keeper, purpose: Purpose, payload: ClientPayload, traceparent?: string): Call {
   const id = ++keeper.lastId;
-  const call: Call = { id, purpose, payload, traceparent, attempts: 0, sentAt: null, lastError: null, hasTimers: false };
+  const call: Call = {
+    id,
+    purpose,
+    payload,
+    traceparent,
+    attempts: 0,
+    sentAt: null,
+    lastError: null,
+    hasTimers: false,
+  };
   keeper.calls.set(id, call);
   if ("lease" in purpose) purpose.lease.calls.add(call);
   sendCall(keeper, call);

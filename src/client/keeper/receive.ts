@@ -50,7 +50,9 @@ function handle(keeper: Keeper, message: Inbox): void {
       ifPresent(keeper, keeper.locks.get(message.call), undoGrant);
       return ifPresent(keeper, keeper.requests.get(message.call), requests.abandonRequest);
     case "release":
-      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) => releaseLock(keeper, lock, message.traceparent));
+      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) =>
+        releaseLock(keeper, lock, message.traceparent),
+      );
     case "expired": {
       const lease = [...keeper.leases.values()].find(({ key }) => key === message.lease);
       if (lease !== undefined) loseLease(keeper, lease, "expired", "lost");

@@ -4,7 +4,16 @@
 import type { CallError, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { LossReason } from "../errors.cts";
-import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, FromKeeper, Setting, ToKeeper, Traced } from "../messages.ts";
+import type {
+  AcquireSpec,
+  CallNumber,
+  ClientPayload,
+  ErrorData,
+  FromKeeper,
+  Setting,
+  ToKeeper,
+  Traced,
+} from "../messages.ts";
 
 export interface KeeperConfig extends Omit<Setting, "security"> {
   /** Unique among all clients, also of earlier processes. Request ids begin with it. */

@@ -86,6 +86,15 @@ export function backupRefusal(audit: Audit, caller: Caller): Failure | null {
   return isAllowed ? null : forbidden(identity.name, { right: "manage", lock: "" });
 }
 
+/** Why a client may not change the node itself; null if it may. Both are audited, with `about`. */
+export function nodeCallRefusal(audit: Audit, caller: Caller, name: string, about: object): Failure | null {
+  const { identity, problem } = caller;
+  if (problem !== null) return unauthenticated(audit, caller, name);
+  const isAllowed = identity === null || isWithin("", identity.may.manage);
+  audit.call(caller, name, { ...about, outcome: isAllowed ? "done" : "forbidden" });
+  return isAllowed ? null : forbidden(identity.name, { right: "manage", lock: "" });
+}
+
 /** How many characters of a path are logged. */
 const shownMax = 100;
 

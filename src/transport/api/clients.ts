@@ -76,6 +76,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     inspectNode: () => actor.nodeStarted().then(inspectNode),
     access,
     audit,
+    logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
 
   const metrics = newMetrics();

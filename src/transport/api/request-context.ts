@@ -29,6 +29,11 @@ export interface RequestContext {
   readonly clusterStatus: () => ClusterStatus | null;
   readonly access: Access;
   readonly audit: Audit;
+  /** The level of the log. `set` resolves when all threads use it. */
+  readonly logLevel: {
+    readonly get: () => Settings["logLevel"];
+    readonly set: (level: Settings["logLevel"]) => Promise<void>;
+  };
   readonly regions: Pick<Regions, "views" | "voters">;
   /** The connections to the other voters. */
   readonly links: () => Promise<readonly LinkView[]>;

@@ -148,7 +148,16 @@ export const channelCodecs: ChannelCodecs = {
   },
   clients: {
     gateway: union("message", {
-      request: { call: integer, requestId: nullable(text), operation, bytes: integer, budget: real, quotas, receivedAt: optional(real), trace },
+      request: {
+        call: integer,
+        requestId: nullable(text),
+        operation,
+        bytes: integer,
+        budget: real,
+        quotas,
+        receivedAt: optional(real),
+        trace,
+      },
       count: { call: integer },
       watch: { ...watch, quotas },
       backUp,

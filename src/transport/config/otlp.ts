@@ -28,7 +28,13 @@ export function readOtlpProtocol(env: Environment, problems: string[]): OtlpProt
     problems.push(`${nameOf("ENDPOINT")}: ${quoted(endpoint)} is invalid; it must be a URL with http:// or https://`);
   }
   const samplers = ["always_on", "always_off", "traceidratio"];
-  choose("OTEL_TRACES_SAMPLER", "parentbased_always_on", "parentbased_always_off", "parentbased_traceidratio", ...samplers);
+  choose(
+    "OTEL_TRACES_SAMPLER",
+    "parentbased_always_on",
+    "parentbased_always_off",
+    "parentbased_traceidratio",
+    ...samplers,
+  );
   const ratio = textOf("OTEL_TRACES_SAMPLER_ARG");
   if (textOf("OTEL_TRACES_SAMPLER").endsWith("ratio") && !(Number(ratio) >= 0 && Number(ratio) <= 1)) {
     problems.push(`OTEL_TRACES_SAMPLER_ARG: ${quoted(ratio)} is invalid; it must be a number from 0 to 1`);

@@ -228,7 +228,10 @@ export function hostThread(options: ThreadOptions): HostedThread {
     for (const name of actors) hosted.set(name, notStarted(name));
     for (const [name, implementation] of implementations) {
       if (implementation.type !== "pure") continue;
-      hostPureActor(hosted.get(name) as Hosted, implementation.start(settings.config, options.batchTimes) as unknown as PureActor<"raft">);
+      hostPureActor(
+        hosted.get(name) as Hosted,
+        implementation.start(settings.config, options.batchTimes) as unknown as PureActor<"raft">,
+      );
     }
     // Only the lock actor reads commands.
     const isSealed = !hosted.has("lock");

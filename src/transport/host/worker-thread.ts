@@ -33,7 +33,11 @@ export function serveThread(registry: ActorRegistry): void {
 
   async function start(grpcPort: number): Promise<StartProblem | null> {
     const settings = { ...configured, grpcAddress: { ...configured.grpcAddress, port: grpcPort } };
-    const ofNode = { inspectNode: () => node.inspectNode(), nodeStarted: () => node.nodeStarted(), setLogLevel: (level: Settings["logLevel"]) => node.setLogLevel(level) };
+    const ofNode = {
+      inspectNode: () => node.inspectNode(),
+      nodeStarted: () => node.nodeStarted(),
+      setLogLevel: (level: Settings["logLevel"]) => node.setLogLevel(level),
+    };
     const own = { registry, settings, actors, instance, channels, batchTimes };
     host = hostThread({ ...own, clockwork: machineClockwork, log, fail, ...ofNode });
     try {

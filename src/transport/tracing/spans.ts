@@ -1,6 +1,7 @@
 // The spans of requests, and their export by OTLP. The SDK of OpenTelemetry reads the OTEL_* variables: it samples,
 // keeps a bounded queue of spans, and drops them if the collector does not take them. No request waits for an export.
 
+import type { IncomingHttpHeaders } from "node:http";
 import {
   type Attributes,
   type Context,
@@ -19,6 +20,7 @@ import type { CallId, ClientsToGateway, Timed, Timing } from "../../actors/messa
 import { type Operation, outcomeName, type Result } from "../../actors/operations.ts";
 import type { Instant } from "../../actors/scalars.ts";
 import type { OtlpProtocol, Settings } from "../config/settings.ts";
+import type { ClientMessage } from "../generated/lockmgr/v1/lock.ts";
 import type { ActorContext } from "../host/io-actor.ts";
 import { limitLines } from "../host/logger.ts";
 import { wallOffset } from "../host/timers.ts";
@@ -26,7 +28,7 @@ import { locksOf } from "../security/permits.ts";
 import type { Stage } from "./stages.ts";
 
 /** What may contain a W3C trace context: gRPC metadata, HTTP headers, or a message of a session. */
-export type TraceCarrier = ReadonlyMap<string, string> | { readonly traceparent?: string | string[] | undefined };
+export type TraceCarrier = ReadonlyMap<string, string> | IncomingHttpHeaders | Pick<ClientMessage, "traceparent">;
 
 interface Spans {
   /** Begins the span of a call. Returns its `traceparent`, or null if it is not sampled. */

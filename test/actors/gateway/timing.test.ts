@@ -69,7 +69,11 @@ const cases: readonly (readonly [name: string, steps: readonly Step[], reports: 
   ],
   [
     "a request that has waited for a leader says so",
-    [[10, request], [2_000, b.clusterStatus("a")], [2_001, grant]],
+    [
+      [10, request],
+      [2_000, b.clusterStatus("a")],
+      [2_001, grant],
+    ],
     [report({ lackedLeader: true, sent: { to: "a", at: 2_000, attempt: 1 }, endedAt: 2_001 })],
   ],
   [

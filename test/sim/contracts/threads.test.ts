@@ -2,7 +2,6 @@
 // order, however many there are and however they are batched. A timer expires once, not early, and not at all if it was
 // set again or cancelled before.
 
-import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { suite } from "uvu";
@@ -21,6 +20,7 @@ import {
   pureActor,
 } from "../../../src/transport/host/thread.ts";
 import { type Clockwork, createTimers } from "../../../src/transport/host/timers.ts";
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { toySettings } from "../../transport/host/toy-settings.ts";
 import { createRandom, type Random } from "../random.ts";
 

@@ -1,6 +1,5 @@
 // Starts the I/O actor `clients` on real sockets, with a scripted gateway behind it. Every port is ephemeral.
 
-import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { request as httpRequest } from "node:http";
 import { type Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
@@ -24,6 +23,7 @@ import * as native from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import * as leased from "../../../src/transport/generated/lowkey/v1/lock.ts";
 import type { IoActor } from "../../../src/transport/host/io-actor.ts";
 import { openAccess } from "../../../src/transport/security/access.ts";
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { settingsOf } from "../actor-context.ts";
 
 export type Request = Extract<ClientsToGateway, { type: "request" }>;

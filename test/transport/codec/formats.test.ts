@@ -78,6 +78,7 @@ const formats: Readonly<Record<string, Format>> = {
       ...many(regionMessage).map((message) => ({ type: "region", message })),
       ...operationsOfEachKind.map((kind) => ({ type: "request", request: { ...forwarded, operation: one(kind) } })),
       ...outcomesOfEachKind.map((kind) => ({ type: "result", result: { ...response, result: one(kind) } })),
+      { type: "tracedRequest", request: forwarded, trace: "context" },
       { type: "rejection", code: "replaced", reason: "why" },
     ],
     kindOf: (item: Record<string, Record<string, { type: string }> & { type: string }>) => {

@@ -1,6 +1,5 @@
 // How a thread exchanges messages with the instances of an actor on other threads.
 
-import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { test } from "uvu";
@@ -10,6 +9,7 @@ import { fencingToken, instant, term } from "../../../src/actors/scalars.ts";
 import { channelCodecs } from "../../../src/transport/codec/channels.ts";
 import { openOutbox, takeMessages } from "../../../src/transport/host/outbox.ts";
 import { type ActorRegistry, hostThread, ioActor, pureActor } from "../../../src/transport/host/thread.ts";
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { toySettings } from "./toy-settings.ts";
 
 const counted = (call: number) =>

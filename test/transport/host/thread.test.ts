@@ -1,4 +1,3 @@
-import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { test } from "uvu";
@@ -20,6 +19,7 @@ import {
   pureActor,
 } from "../../../src/transport/host/thread.ts";
 import type { Clockwork } from "../../../src/transport/host/timers.ts";
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { toySettings } from "./toy-settings.ts";
 
 type GatewayEffects = (message: Inbox<"gateway">) => Effect<"gateway">[];

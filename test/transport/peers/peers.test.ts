@@ -7,6 +7,7 @@ import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../sr
 import type { Settings } from "../../../src/transport/config/settings.ts";
 import { exitCodes, StartError } from "../../../src/transport/host/io-actor.ts";
 import { defaultTimeouts } from "../../../src/transport/peers/stream.ts";
+import { forwardedRequest } from "../../actors/gateway/builders.ts";
 import { appendRequest, entries } from "../../actors/raft/build.ts";
 import { freePort } from "../../cluster/ports.ts";
 import { settingsOf, type TestContext } from "../actor-context.ts";
@@ -88,6 +89,22 @@ test("messages arrive at the other node unchanged and in order", async () => {
   const results = [{ requestId: "r", result: { type: "free" }, attempt: 3 }];
   assert.equal(await a.room.message("gateway", "replied"), { type: "replied", from: "b", results });
   await stop();
+});
+
+test("only a node that exports spans gets the trace context of a request", async () => {
+  const request = forwardedRequest("r", { type: "check", lock: "l" });
+  const traced = { ...request, trace: "context" };
+  for (const [otlpProtocol, expected] of [
+    [null, request],
+    ["grpc", traced],
+  ] as const) {
+    const { a, b, stop } = await startPair({ otlpProtocol });
+    await Promise.all([up(a), up(b)]);
+    a.peers.receive({ type: "forward", to: nodeId("b"), requests: [traced] });
+    const { requests } = await b.room.message("gateway", "forwarded");
+    await stop();
+    assert.equal(requests, [expected]);
+  }
 });
 
 test("nodes with different configurations exchange no messages", async () => {

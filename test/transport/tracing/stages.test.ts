@@ -71,7 +71,11 @@ function newLeader() {
 
 test("a write has the times of its own batch", () => {
   const { append, flush, commit, stages } = newLeader();
-  for (const [moment, ...batch] of [[2, write(3)], [13, write(4), write(5), write(6), elapsed], [90, write(7)]] as const) {
+  for (const [moment, ...batch] of [
+    [2, write(3)],
+    [13, write(4), write(5), write(6), elapsed],
+    [90, write(7)],
+  ] as const) {
     append(moment, ...batch);
     flush(moment + (moment === 13 ? 7 : 1));
     commit(moment + (moment === 13 ? 37 : 1));

@@ -87,7 +87,11 @@ export function addUnary<Request, Response extends object>(
               queuedAt ??= now();
             }
           : undefined;
-        id = begin({ bytes, headers, caller: call.caller, left: call.left(), onQueued, receivedAt: startedAt }, request, respond);
+        id = begin(
+          { bytes, headers, caller: call.caller, left: call.left(), onQueued, receivedAt: startedAt },
+          request,
+          respond,
+        );
         if (id !== null && mayWait) waiting?.streams.add(end, call.caller);
       },
       cancelled: (code) => {

@@ -88,7 +88,15 @@ export function serveCall(route: NativeRoute, method: NativeMethod<Message, obje
       hold.onQueued(queued);
     };
     const left = waitMs > 0 ? holdMs + context.settings.requestMsMax : Number.POSITIVE_INFINITY;
-    const nativeCall = { request: message, size, caller: request.caller, left, onQueued, receivedAt: startedAt, carrier: request.headers };
+    const nativeCall = {
+      request: message,
+      size,
+      caller: request.caller,
+      left,
+      onQueued,
+      receivedAt: startedAt,
+      carrier: request.headers,
+    };
     call = beginNative(context, { ...method, fromResult }, nativeCall, done);
     if (call === null) return;
     if (waitMs > 0) {

@@ -120,7 +120,18 @@ function serve<F extends Fields, Response extends object>(
     const key = idempotencyKey((name) => request.headers[name]?.toString(), settings);
     const { caller } = request;
     const bytes = encode(decoded);
-    const call = procedure({ request: decoded, bytes, caller, key, budget: settings.requestMsMax, receivedAt: startedAt, carrier: request.headers }, done);
+    const call = procedure(
+      {
+        request: decoded,
+        bytes,
+        caller,
+        key,
+        budget: settings.requestMsMax,
+        receivedAt: startedAt,
+        carrier: request.headers,
+      },
+      done,
+    );
     if (call === null) return;
     reply.raw.on("close", () => {
       if (calls.cancel(call)) count(status.CANCELLED);

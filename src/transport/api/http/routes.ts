@@ -50,6 +50,7 @@ const table: readonly (readonly [route: string, call: string, style?: Style])[] 
   ["GET /v1/members", "ClusterService/ListMembers"],
   ["POST /v1/members", "ClusterService/AddMember"],
   ["DELETE /v1/members/{node_id}", "ClusterService/RemoveMember"],
+  ["POST /v1/log-level", "ClusterService/SetLogLevel"],
 ];
 
 export const nativeRoutes: readonly NativeRoute[] = table.map(([route, call, style = "response"]) => {

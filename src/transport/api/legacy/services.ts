@@ -86,7 +86,10 @@ const ofProcedure = <Request, Response>(
 ): UnaryCall<Request, Response> => ({
   begin: ({ bytes, headers, caller, left, receivedAt }, request, done) => {
     const key = idempotencyKey((name) => headers.get(name), settings);
-    return procedure({ request, bytes, caller, key, budget: budgetWithin(left, settings), receivedAt, carrier: headers }, done);
+    return procedure(
+      { request, bytes, caller, key, budget: budgetWithin(left, settings), receivedAt, carrier: headers },
+      done,
+    );
   },
   toError: grpcError,
 });

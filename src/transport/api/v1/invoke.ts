@@ -65,7 +65,12 @@ export function beginNative<Request, Response>(
     const isUnread = operation.type === "inspect" && !context.admission.unsent.allows(caller.socket, 0);
     done(isUnread ? noMemory : method.fromResult(resultFor(context.audit, caller, operation, result), request));
   }, onQueued);
-  const message = requestMessage(permitted, { call, bytes, receivedAt, budget: nativeBudget(left, { waitMs, requestMsMax }) });
+  const message = requestMessage(permitted, {
+    call,
+    bytes,
+    receivedAt,
+    budget: nativeBudget(left, { waitMs, requestMsMax }),
+  });
   if (!isViewQuery(operation) && !isLocalQuery(operation)) {
     post(message, carrier);
     return call;

@@ -116,6 +116,7 @@ export const fixedLimits = {
   ObserveRequest: of<election.ObserveRequest>({ election: name, afterRevision: optionalId }),
   ResignRequest: of<election.ResignRequest>(grant),
   GetClusterRequest: of<cluster.GetClusterRequest>({}),
+  SetLogLevelRequest: of<cluster.SetLogLevelRequest>({}),
   ListMembersRequest: of<cluster.ListMembersRequest>({}),
   AddMemberRequest: of<cluster.AddMemberRequest>({
     nodeId: text(1, 64),

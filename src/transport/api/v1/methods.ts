@@ -39,7 +39,10 @@ export interface NativeMethod<Request, Response> {
   /** The response for a final result. `toQueued` of messages.ts converts results that are not final. */
   readonly fromResult: (result: Result, request: Request) => Response | Failure;
   /** Replaces `beginNative`, for a method that needs more than the result of its operation. */
-  readonly begin?: (call: { readonly caller: Caller }, done: (result: Response | Failure) => void) => CallId | null;
+  readonly begin?: (
+    call: { readonly caller: Caller; readonly request: Request },
+    done: (result: Response | Failure) => void,
+  ) => CallId | null;
 }
 
 /** All methods except the streams. */

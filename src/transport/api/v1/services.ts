@@ -17,6 +17,7 @@ import type { RequestContext } from "../request-context.ts";
 import { backupService } from "./backup.ts";
 import { getClusterMethod } from "./cluster-state.ts";
 import { beginNative } from "./invoke.ts";
+import { setLogLevelMethod } from "./log-level.ts";
 import { type NativeMethod, newNativeMethods } from "./methods.ts";
 import { newSessionCalls } from "./session/calls.ts";
 import { frameBytes } from "./session/outbox.ts";
@@ -72,7 +73,7 @@ export function addNativeServices(services: Services, options: Context): void {
     ...ElectionServiceService,
     ...ClusterServiceService,
   };
-  const unary = { ...rows, getCluster: getClusterMethod(context, rows) };
+  const unary = { ...rows, getCluster: getClusterMethod(context, rows), setLogLevel: setLogLevelMethod(context, rows) };
   for (const [key, row] of Object.entries(unary) as [string, NativeMethod<object, object>][]) {
     const definition = { ...(methods[key] as MethodDefinition<object, object>), decode: strictly(row.codec) };
     addUnary(services, context, definition, unaryCall(options, row), meterOf(row.name));
@@ -86,7 +87,12 @@ const unaryCall = <Request, Response extends object>(
 ): UnaryCall<Request, Response> => ({
   waiting: { streams, mayWait: (request) => method.wait(request) > 0 },
   begin: ({ bytes, headers, caller, left, onQueued, receivedAt }, request, done) =>
-    beginNative(context, method, { request, size: bytes.length, caller, left, onQueued, receivedAt, carrier: headers }, done),
+    beginNative(
+      context,
+      method,
+      { request, size: bytes.length, caller, left, onQueued, receivedAt, carrier: headers },
+      done,
+    ),
   toError: nativeError,
 });
 

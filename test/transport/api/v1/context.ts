@@ -33,6 +33,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     links: async () => [],
     inspectNode: async () => ({}),
     access,
+    logLevel: { get: () => "info", set: async () => undefined },
     audit,
   };
   const advance = (ms: number): void => {

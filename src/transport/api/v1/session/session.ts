@@ -172,7 +172,13 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     else return false;
     return true;
   };
-  const begin = (id: bigint, { $case, value }: CallPayload, size: number, done: Done, carrier?: ClientMessage): void => {
+  const begin = (
+    id: bigint,
+    { $case, value }: CallPayload,
+    size: number,
+    done: Done,
+    carrier?: ClientMessage,
+  ): void => {
     const { method, response, withLease } = calls[$case];
     const key = keyOf(id);
     const startedAt = context.now();
@@ -185,7 +191,15 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
       if (queued.position !== position) send(id, { $case: "queued", value: toQueued(queued) });
       ({ position } = queued);
     };
-    const call = { request: withLease(value, lease), size, caller: pipe.caller, left: pipe.left(), onQueued, receivedAt: startedAt, carrier };
+    const call = {
+      request: withLease(value, lease),
+      size,
+      caller: pipe.caller,
+      left: pipe.left(),
+      onQueued,
+      receivedAt: startedAt,
+      carrier,
+    };
     opened.call = beginNative(context, method, call, (result) => {
       open.delete(key);
       const hasFailed = isFailure(result);

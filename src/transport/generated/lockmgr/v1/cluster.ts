@@ -46,6 +46,41 @@ export namespace MemberRole {
   export type UNRECOGNIZED = typeof MemberRole.UNRECOGNIZED;
 }
 
+/** The least severe lines that a node logs. */
+export const LogLevel = {
+  /** LOG_LEVEL_UNSPECIFIED - The level stays as it is. */
+  LOG_LEVEL_UNSPECIFIED: 0,
+  /** LOG_LEVEL_TRACE - Everything. */
+  LOG_LEVEL_TRACE: 1,
+  /** LOG_LEVEL_DEBUG - Also requests, with the time of their stages. */
+  LOG_LEVEL_DEBUG: 2,
+  /** LOG_LEVEL_INFO - Also changes of the leader, of members and of connections. */
+  LOG_LEVEL_INFO: 3,
+  /** LOG_LEVEL_WARN - Also warnings, such as slow requests. */
+  LOG_LEVEL_WARN: 4,
+  /** LOG_LEVEL_ERROR - Also errors. */
+  LOG_LEVEL_ERROR: 5,
+  /** LOG_LEVEL_FATAL - Only why the node stops. */
+  LOG_LEVEL_FATAL: 6,
+  /** LOG_LEVEL_SILENT - Nothing but audits. */
+  LOG_LEVEL_SILENT: 7,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type LogLevel = (typeof LogLevel)[keyof typeof LogLevel];
+
+export namespace LogLevel {
+  export type LOG_LEVEL_UNSPECIFIED = typeof LogLevel.LOG_LEVEL_UNSPECIFIED;
+  export type LOG_LEVEL_TRACE = typeof LogLevel.LOG_LEVEL_TRACE;
+  export type LOG_LEVEL_DEBUG = typeof LogLevel.LOG_LEVEL_DEBUG;
+  export type LOG_LEVEL_INFO = typeof LogLevel.LOG_LEVEL_INFO;
+  export type LOG_LEVEL_WARN = typeof LogLevel.LOG_LEVEL_WARN;
+  export type LOG_LEVEL_ERROR = typeof LogLevel.LOG_LEVEL_ERROR;
+  export type LOG_LEVEL_FATAL = typeof LogLevel.LOG_LEVEL_FATAL;
+  export type LOG_LEVEL_SILENT = typeof LogLevel.LOG_LEVEL_SILENT;
+  export type UNRECOGNIZED = typeof LogLevel.UNRECOGNIZED;
+}
+
 /** Returns the state of the cluster. */
 export interface GetClusterRequest {}
 
@@ -153,6 +188,22 @@ export interface Member {
   lastContactMs?: bigint | undefined;
   /** The version of lockmgr that it runs. Empty if the leader does not know it. */
   version: string;
+}
+
+/** Changes the log level of a node. */
+export interface SetLogLevelRequest {
+  /** The new level. Without one, the call only returns the current level. */
+  level: LogLevel;
+}
+
+/** All threads of the node use the level. */
+export interface SetLogLevelResponse {
+  /** The id of the node, as in Member. */
+  nodeId: string;
+  /** Its level now. */
+  level: LogLevel;
+  /** Its level before the call. */
+  previousLevel: LogLevel;
 }
 
 function createBaseGetClusterRequest(): GetClusterRequest {
@@ -928,6 +979,120 @@ export const Member: MessageFns<Member> = {
   },
 };
 
+function createBaseSetLogLevelRequest(): SetLogLevelRequest {
+  return { level: 0 };
+}
+
+export const SetLogLevelRequest: MessageFns<SetLogLevelRequest> = {
+  encode(message: SetLogLevelRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.level !== 0) {
+      writer.uint32(8).int32(message.level);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetLogLevelRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetLogLevelRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.level = reader.int32() as any;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetLogLevelResponse(): SetLogLevelResponse {
+  return { nodeId: "", level: 0, previousLevel: 0 };
+}
+
+export const SetLogLevelResponse: MessageFns<SetLogLevelResponse> = {
+  encode(message: SetLogLevelResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.level !== 0) {
+      writer.uint32(16).int32(message.level);
+    }
+    if (message.previousLevel !== 0) {
+      writer.uint32(24).int32(message.previousLevel);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetLogLevelResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetLogLevelResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.level = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.previousLevel = reader.int32() as any;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 /**
  * Lists and changes the members of the cluster. Changes are made one after the other, and a call returns when its
  * change is committed. All calls may be sent to any node, and repeated.
@@ -984,6 +1149,19 @@ export const ClusterServiceService = {
       Buffer.from(RemoveMemberResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RemoveMemberResponse => RemoveMemberResponse.decode(value),
   },
+  /**
+   * POST /v1/log-level. Changes the log level of the node that receives the call, until it is restarted. It needs no
+   * leader.
+   */
+  setLogLevel: {
+    path: "/lockmgr.v1.ClusterService/SetLogLevel" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetLogLevelRequest): Buffer => Buffer.from(SetLogLevelRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SetLogLevelRequest => SetLogLevelRequest.decode(value),
+    responseSerialize: (value: SetLogLevelResponse): Buffer => Buffer.from(SetLogLevelResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SetLogLevelResponse => SetLogLevelResponse.decode(value),
+  },
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
@@ -1004,6 +1182,11 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
    * remaining members that can be reached are not a quorum.
    */
   removeMember: handleUnaryCall<RemoveMemberRequest, RemoveMemberResponse>;
+  /**
+   * POST /v1/log-level. Changes the log level of the node that receives the call, until it is restarted. It needs no
+   * leader.
+   */
+  setLogLevel: handleUnaryCall<SetLogLevelRequest, SetLogLevelResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
@@ -1079,6 +1262,25 @@ export interface ClusterServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RemoveMemberResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * POST /v1/log-level. Changes the log level of the node that receives the call, until it is restarted. It needs no
+   * leader.
+   */
+  setLogLevel(
+    request: SetLogLevelRequest,
+    callback: (error: ServiceError | null, response: SetLogLevelResponse) => void,
+  ): ClientUnaryCall;
+  setLogLevel(
+    request: SetLogLevelRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetLogLevelResponse) => void,
+  ): ClientUnaryCall;
+  setLogLevel(
+    request: SetLogLevelRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetLogLevelResponse) => void,
   ): ClientUnaryCall;
 }
 

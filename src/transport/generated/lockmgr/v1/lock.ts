@@ -585,6 +585,8 @@ export interface ClientMessage {
     /** Opens an additional lease. */
     | { $case: "openLease"; value: OpenLeaseRequest }
     | undefined;
+  /** The W3C `traceparent` of the caller's span. A node that exports spans continues this trace. */
+  traceparent?: string | undefined;
 }
 
 /**
@@ -3620,7 +3622,7 @@ export const SessionRequest: MessageFns<SessionRequest> = {
 };
 
 function createBaseClientMessage(): ClientMessage {
-  return { id: 0n, message: undefined };
+  return { id: 0n, message: undefined, traceparent: undefined };
 }
 
 export const ClientMessage: MessageFns<ClientMessage> = {
@@ -3695,6 +3697,9 @@ export const ClientMessage: MessageFns<ClientMessage> = {
       case "openLease":
         OpenLeaseRequest.encode(message.message.value, writer.uint32(170).fork()).join();
         break;
+    }
+    if (message.traceparent !== undefined) {
+      writer.uint32(322).string(message.traceparent);
     }
     return writer;
   },
@@ -3878,6 +3883,14 @@ export const ClientMessage: MessageFns<ClientMessage> = {
             }
 
             message.message = { $case: "openLease", value: OpenLeaseRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.traceparent = reader.string();
             continue;
           }
         }
