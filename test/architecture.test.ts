@@ -54,6 +54,7 @@ const kernel: Readonly<Record<string, number>> = {
   "electorate.ts": 2,
   "operations.ts": 2,
   "records.ts": 3,
+  "timing-messages.ts": 3,
   "remaining-time.ts": 3,
   "replication.ts": 4,
   "messages.ts": 5,

@@ -19,6 +19,7 @@ import type { LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts"
 import type * as region from "./region-messages.ts";
 import type { AlarmId, Command, Entry, HardState, RaftMessage, SnapshotChunk, StateDigest } from "./replication.ts";
 import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
+import type { Timed } from "./timing-messages.ts";
 
 export type { RegionView } from "./members.ts";
 export type {
@@ -103,30 +104,6 @@ export type GatewayToClients =
   | BackedUp
   | Timed
   | { readonly type: "clusterStatus"; readonly clusterStatus: ClusterStatus };
-
-/** A slow or traced request gets its first response, or its caller has left. It has `call` or `forwardedBy`. */
-export type Timed = {
-  readonly type: "timed";
-  readonly call?: CallId;
-  readonly forwardedBy?: NodeId;
-  readonly trace?: string;
-  readonly timing: Timing;
-};
-
-/** What the gateway knows about the time of a request. */
-export interface Timing {
-  readonly requestId: RequestId;
-  readonly operation: Operation;
-  /** Null if the caller has left without one. */
-  readonly result: Result | null;
-  readonly attempts: number;
-  readonly receivedAt: Instant;
-  /** Whether it had to wait for a leader, or for a connection to the leader. */
-  readonly lackedLeader: boolean;
-  /** When it was first sent to the current leader, and its last attempt. Null if it is held. */
-  readonly sent: { readonly to: NodeId; readonly at: Instant; readonly attempt: number } | null;
-  readonly endedAt: Instant;
-}
 
 /**
  * Requests the lock table of this node, slice by slice, as soon as it contains the outcome of the request `after`. This

@@ -19,7 +19,7 @@ test("an operator changes the level in all threads of one node, and that is audi
       (await fetch(`${site.http}/v1/log-level`, { method: "POST", headers, body: JSON.stringify(body) })).json();
 
     assert.is((await run("manager", "debug")).code, 77);
-    assert.match(JSON.stringify(await post(node, { level: "loud" })), /invalid level.*debug/);
+    assert.match(JSON.stringify(await post(node, { level: "loud" })), /level must be one of .*debug/);
     const { grpc: endpoint, nodeId } = node.site;
     const { stdout } = await run("operator", "debug");
     assert.equal(JSON.parse(stdout), [{ endpoint, nodeId, level: "debug", previousLevel: "info" }]);

@@ -55,17 +55,15 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const isFirst = instance === 0;
   const log = isFirst ? actor.log : actor.log.child({}, { level: "silent" });
   const observer = await openRequestObserver(actor);
-  const { post } = observer;
   let clusterStatus: ClusterStatus | null = null;
-  const calls = newCalls(post, { instance, instances: settings.ioThreads });
+  const calls = newCalls(observer.post, { instance, instances: settings.ioThreads });
   const admission = newAdmission(settings, now);
   const regions = newRegions(settings.config.cluster, log, now);
   const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);
-  const audit = newAudit(settings.audit, actor.log);
   const context: RequestContext = {
     settings,
-    post,
+    post: observer.post,
     now,
     wallNow: () => wallTime(Date.now()),
     calls,
@@ -75,7 +73,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     links: links.list,
     inspectNode: () => actor.nodeStarted().then(inspectNode),
     access,
-    audit,
+    audit: newAudit(settings.audit, actor.log),
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
 

@@ -18,10 +18,10 @@ import type {
   Renewal,
   RequestResult,
   StateDigest,
-  Timing,
 } from "../../actors/messages.ts";
 import type { ClusterStatus, Counts, Limit, Result, WatchOptions } from "../../actors/operations.ts";
 import type { LocalQuotas } from "../../actors/principals.ts";
+import type { Timing } from "../../actors/timing-messages.ts";
 import { by, memberChange, operation, result, viewQuery } from "./operations.ts";
 import { event, localQuery, visible } from "./overview.ts";
 import { chunk, commands, entry, hardState, membership, position, raftMessage, since, slice } from "./replication.ts";

@@ -152,10 +152,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
     dataDir: values.DATA_DIR,
     restoreId,
     logLevel: values.LOG_LEVEL,
-    lockMsDefault: millis(values.LOCK_DEFAULT_TIMEOUT_MS),
-    lockMsMin: millis(values.LOCK_MIN_TIMEOUT_MS),
-    lockMsMax: millis(values.LOCK_MAX_TIMEOUT_MS),
-    leaseMsMax: millis(values.LEASE_MAX_TTL_MS),
+    ...ttlLimitsOf(values),
     requestMsMax: millis(values.QUORUM_TIMEOUT_MS),
     mapBytes: values.STORAGE_MAP_BYTES,
     requestBytesMax: values.REQUEST_BYTES_MAX,
@@ -168,6 +165,13 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
     version: own.version,
   };
 }
+
+const ttlLimitsOf = (values: Values) => ({
+  lockMsDefault: millis(values.LOCK_DEFAULT_TIMEOUT_MS),
+  lockMsMin: millis(values.LOCK_MIN_TIMEOUT_MS),
+  lockMsMax: millis(values.LOCK_MAX_TIMEOUT_MS),
+  leaseMsMax: millis(values.LEASE_MAX_TTL_MS),
+});
 
 const securityOf = (values: Values) => ({
   httpOrigins: values.HTTP_ORIGINS,

@@ -50,6 +50,36 @@ function openPeerCertificates({ tls, peerTls }: Settings, log: Logger): Certific
   return peerTls === null ? null : openCertificates(peerTls, setting, log);
 }
 
+const outdated = (cause: Error): Error =>
+  new Error(`${cause.message}; this node needs a newer version of lockmgr`, { cause });
+
+/** Tells the actors when a connection is established or lost. */
+const linkReports = ({ post }: ActorContext<"peers">) => ({
+  onUp: (node: NodeId, clientAddress: string) => {
+    post("gateway", { type: "link", node, clientAddress });
+    post("region", { type: "link", node, isUp: true });
+  },
+  onDown: (node: NodeId) => {
+    post("gateway", { type: "link", node, clientAddress: null });
+    post("region", { type: "link", node, isUp: false });
+  },
+});
+
+/** Passes the messages of another node to the actors. */
+function deliverItems({ post }: ActorContext<"peers">, from: NodeId, items: readonly PeerItem[]): void {
+  const requests: ForwardedRequest[] = [];
+  const results: AttemptResult[] = [];
+  for (const item of items) {
+    if (item.type === "request") requests.push(item.request);
+    else if (item.type === "tracedRequest") requests.push({ ...item.request, trace: item.trace });
+    else if (item.type === "result") results.push(item.result);
+    else if (item.type === "raft") post("raft", { type: "received", from, message: item.message });
+    else if (item.type === "region") post("region", { type: "received", from, message: item.message });
+  }
+  if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
+  if (results.length > 0) post("gateway", { type: "replied", from, results });
+}
+
 /** Listens on REGION_PORT, even if no other node is configured. */
 export async function startPeers(
   context: ActorContext<"peers">,
@@ -67,8 +97,8 @@ export async function startPeers(
   /** While this node has no cluster: the nodes that have one. */
   const inCluster = new Set<NodeId>();
 
-  /** The nodes that export spans, by their last handshake. */
-  const tracing = new Set<NodeId>();
+  /** Whether each node exports spans, by its last handshake. */
+  const isTracing = new Map<NodeId, boolean>();
 
   /** While another node has a cluster, this one must not create another. */
   function noteCluster({ nodeId, uid }: Hello): void {
@@ -84,26 +114,13 @@ export async function startPeers(
     const problem = hosts?.problemOf(theirs, chain) ?? admission.check(theirs, hello(target));
     if (problem !== null) return problem;
     hosts?.learn(theirs);
-    if (theirs.isTracing) tracing.add(theirs.nodeId);
-    else tracing.delete(theirs.nodeId);
+    isTracing.set(theirs.nodeId, theirs.isTracing);
     post("raft", { type: "introduced", introduction: introductionOf(theirs) });
     if (hello(target).uid === null) noteCluster(theirs);
     return null;
   }
 
-  function deliver(from: NodeId, items: readonly PeerItem[]): void {
-    const requests: ForwardedRequest[] = [];
-    const results: AttemptResult[] = [];
-    for (const item of items) {
-      if (item.type === "request") requests.push(item.request);
-      else if (item.type === "tracedRequest") requests.push({ ...item.request, trace: item.trace });
-      else if (item.type === "result") results.push(item.result);
-      else if (item.type === "raft") post("raft", { type: "received", from, message: item.message });
-      else if (item.type === "region") post("region", { type: "received", from, message: item.message });
-    }
-    if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
-    if (results.length > 0) post("gateway", { type: "replied", from, results });
-  }
+  const deliver = (from: NodeId, items: readonly PeerItem[]): void => deliverItems(context, from, items);
 
   const server = await openServer({
     address: settings.regionAddress,
@@ -117,8 +134,7 @@ export async function startPeers(
     onItems: deliver,
     onUp: (theirs, stream) => connections.use(theirs, stream),
     onDown: (node, stream) => connections.leave(node, stream),
-    onUnreadableEntry: (error) =>
-      fail(new Error(`${error.message}; this node needs a newer version of lockmgr`, { cause: error })),
+    onUnreadableEntry: (error) => fail(outdated(error)),
   });
 
   const connections = openConnections({
@@ -128,14 +144,7 @@ export async function startPeers(
     certificates,
     check,
     onItems: deliver,
-    onUp: (node, clientAddress) => {
-      post("gateway", { type: "link", node, clientAddress });
-      post("region", { type: "link", node, isUp: true });
-    },
-    onDown: (node) => {
-      post("gateway", { type: "link", node, clientAddress: null });
-      post("region", { type: "link", node, isUp: false });
-    },
+    ...linkReports(context),
   });
 
   let stopJoining = (): void => undefined;
@@ -186,7 +195,7 @@ export async function startPeers(
       case "forward":
         for (const request of message.requests) {
           const { trace } = request;
-          const isTraced = trace !== undefined && tracing.has(message.to);
+          const isTraced = trace !== undefined && isTracing.get(message.to);
           way?.send(isTraced ? { type: "tracedRequest", request, trace } : { type: "request", request });
         }
         break;

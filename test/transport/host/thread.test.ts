@@ -19,8 +19,7 @@ import {
   pureActor,
 } from "../../../src/transport/host/thread.ts";
 import type { Clockwork } from "../../../src/transport/host/timers.ts";
-import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
-import { toySettings } from "./toy-settings.ts";
+import { quietNode, toySettings } from "./toy-settings.ts";
 
 type GatewayEffects = (message: Inbox<"gateway">) => Effect<"gateway">[];
 
@@ -66,10 +65,7 @@ function stage(parts: Partial<ActorRegistry>, { actors, channels = [], clockwork
     clockwork: { now: () => instant(0), random: () => 0, alarm: () => () => undefined, ...clockwork },
     log: pino({ enabled: false }),
     fail: (failure) => failures.push(failure),
-    inspectNode: async () => ({}),
-    nodeStarted: async () => undefined,
-    setLogLevel: async () => undefined,
-    batchTimes: newBatchTimes(),
+    ...quietNode(),
   });
   return { thread, failures };
 }

@@ -2,6 +2,7 @@
 
 import { millis, regionId } from "../../../src/actors/scalars.ts";
 import type { Settings } from "../../../src/transport/config/settings.ts";
+import { newBatchTimes } from "../../../src/transport/tracing/batch-times.ts";
 import { patienceMs } from "../../patience.ts";
 import { settingsOf } from "../actor-context.ts";
 
@@ -22,4 +23,12 @@ export const toySettings = (changes: Partial<Settings> = {}): Settings => ({
     node: { ...config.node, electionMsMin: millis(patienceMs / 2), electionMsMax: millis(patienceMs / 2) },
   },
   ...changes,
+});
+
+/** What a thread needs of its node, for tests without one. */
+export const quietNode = () => ({
+  inspectNode: async () => ({}),
+  nodeStarted: async () => undefined,
+  setLogLevel: async () => undefined,
+  batchTimes: newBatchTimes(),
 });

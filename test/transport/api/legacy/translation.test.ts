@@ -4,7 +4,7 @@ import { status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { fencingToken, instant, leaseId, millis } from "../../../../src/actors/scalars.ts";
 import {
   idempotencyKeyBytesMax,
   textBytesMax,
@@ -28,7 +28,7 @@ function openMethods() {
 
 const request = { lockId: "the lock", clientId: "the client", timeoutMs: 7000n };
 const incomingCall = (key: string | null = null) =>
-  ({ request, bytes: new Uint8Array(10), caller: anyone(), key, budget: millis(123) }) as const;
+  ({ request, bytes: new Uint8Array(10), caller: anyone(), key, budget: millis(123), receivedAt: instant(5) }) as const;
 
 test("an acquire reaches the gateway with all its fields", () => {
   const { context, messages, methods } = openMethods();
@@ -52,6 +52,7 @@ test("an acquire reaches the gateway with all its fields", () => {
       // The encoded size, and the additional memory of a request.
       bytes: 10 + 64,
       budget: 123,
+      receivedAt: 5,
     },
   ]);
 });

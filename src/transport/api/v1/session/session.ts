@@ -172,13 +172,7 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
     else return false;
     return true;
   };
-  const begin = (
-    id: bigint,
-    { $case, value }: CallPayload,
-    size: number,
-    done: Done,
-    carrier?: ClientMessage,
-  ): void => {
+  const begin = (id: bigint, { $case, value }: CallPayload, size: number, done: Done, carrier?: ClientMessage) => {
     const { method, response, withLease } = calls[$case];
     const key = keyOf(id);
     const startedAt = context.now();
