@@ -22,7 +22,7 @@ test("an operator changes the level in all threads of one node, and that is audi
     assert.match(JSON.stringify(await post(node, { level: "loud" })), /level must be one of .*debug/);
     const { grpc: endpoint, nodeId } = node.site;
     const { stdout } = await run("operator", "debug");
-    assert.equal(JSON.parse(stdout), [{ endpoint, nodeId, level: "debug", previousLevel: "info" }]);
+    assert.equal(JSON.parse(stdout), [{ endpoint, node_id: nodeId, level: "debug", previous_level: "info" }]);
     assert.equal(await post(other, {}), { node_id: other.site.nodeId, level: "info", previous_level: "info" });
     await fetch(`${node.site.http}/v1/locks/seen`, { headers });
     await until("the request is logged", () => /"locks":\["seen"\].*"stagesMs"/.test(node.stdout()));

@@ -1,5 +1,5 @@
-// `lockmgr log-level`: shows or changes the log level of each endpoint. Calls every node directly, so that it also works
-// while there is no leader.
+// `lockmgr log-level`: shows or changes the log level of each endpoint. Calls every node directly, so that it also
+// works while there is no leader.
 
 import type { Command } from "commander";
 import { ClusterServiceService, LogLevel } from "../../transport/generated/lockmgr/v1/cluster.ts";

@@ -66,7 +66,7 @@ const linkReports = ({ post }: ActorContext<"peers">) => ({
 });
 
 /** Passes the messages of another node to the actors. */
-function deliverItems({ post }: ActorContext<"peers">, from: NodeId, items: readonly PeerItem[]): void {
+function deliver({ post }: ActorContext<"peers">, from: NodeId, items: readonly PeerItem[]): void {
   const requests: ForwardedRequest[] = [];
   const results: AttemptResult[] = [];
   for (const item of items) {
@@ -120,8 +120,6 @@ export async function startPeers(
     return null;
   }
 
-  const deliver = (from: NodeId, items: readonly PeerItem[]): void => deliverItems(context, from, items);
-
   const server = await openServer({
     address: settings.regionAddress,
     certificates,
@@ -131,7 +129,7 @@ export async function startPeers(
     responseTo: (theirs, chain) => check(theirs, chain) ?? hello(theirs),
     isAcquainted: (theirs, chain) =>
       theirs.uid !== null && theirs.uid === identity?.membership?.uid && !hosts?.problemOf(theirs, chain),
-    onItems: deliver,
+    onItems: (from, items) => deliver(context, from, items),
     onUp: (theirs, stream) => connections.use(theirs, stream),
     onDown: (node, stream) => connections.leave(node, stream),
     onUnreadableEntry: (error) => fail(outdated(error)),
@@ -143,7 +141,7 @@ export async function startPeers(
     helloTo: hello,
     certificates,
     check,
-    onItems: deliver,
+    onItems: (from, items) => deliver(context, from, items),
     ...linkReports(context),
   });
 
