@@ -5,6 +5,7 @@
 import type { ClusterStatus } from "../../actors/operations.ts";
 import { type NodeId, wallTime } from "../../actors/scalars.ts";
 import type { ActorContext, IoActor } from "../host/io-actor.ts";
+import { withOwnLevel } from "../host/logger.ts";
 import { openAccess } from "../security/access.ts";
 import { newAudit } from "../security/audit.ts";
 import { openCertificates } from "../security/certificates.ts";
@@ -53,7 +54,7 @@ const listed = [...serviceNames, "grpc.health.v1.Health"];
 export const startClients = async (actor: ActorContext<"clients">, open = openAccess): Promise<IoActor<"clients">> => {
   const { settings, now, inspectNode, instance } = actor;
   const isFirst = instance === 0;
-  const log = isFirst ? actor.log : actor.log.child({}, { level: "silent" });
+  const log = isFirst ? actor.log : withOwnLevel(actor.log, "silent");
   const observer = await openRequestObserver(actor);
   let clusterStatus: ClusterStatus | null = null;
   const calls = newCalls(observer.post, { instance, instances: settings.ioThreads });

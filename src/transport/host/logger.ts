@@ -15,6 +15,13 @@ export function openLog(settings: Pick<Settings, "logLevel" | "config">): Logger
   return pino(options, isatty(stdout) ? readable : destination({ fd: stdout, sync: true }));
 }
 
+/** A logger that keeps its level when that of `log` changes. An option of `child` would not, if the two are equal. */
+export function withOwnLevel(log: Logger, level: Settings["logLevel"]): Logger {
+  const child = log.child({});
+  child.level = level;
+  return child;
+}
+
 const readable: DestinationStream = { write: (line) => void writeSync(stdout, `${toReadable(line)}\n`) };
 
 const commonKeys = new Set(["level", "time", "node", "region", "msg", "actor", "err"]);

@@ -5,7 +5,7 @@ import type { Logger } from "pino";
 import { isWrite } from "../../actors/gateway/operation-kinds.ts";
 import type { Operation, Result } from "../../actors/operations.ts";
 import type { Settings } from "../config/settings.ts";
-import { limitLines } from "../host/logger.ts";
+import { limitLines, withOwnLevel } from "../host/logger.ts";
 import type { Caller } from "./access.ts";
 import { isManagement, locksOf } from "./permits.ts";
 
@@ -21,8 +21,8 @@ export interface Audit {
 const logged: ReadonlySet<string> = new Set(["lease", "token", "request", "prefix", "reason", "node"]);
 
 export function newAudit(level: Settings["audit"], log: Logger): Audit {
-  // LOG_LEVEL does not suppress an audit, unless it is "silent".
-  const lines = log.child({}, { level: level === "off" || log.level === "silent" ? "silent" : "info" });
+  // LOG_LEVEL does not suppress an audit, unless it is "silent" at the start.
+  const lines = withOwnLevel(log, level === "off" || log.level === "silent" ? "silent" : "info");
   // For clients without valid credentials or over their rate: they may send any number of requests.
   const writeLimited = limitLines(lines);
   const write = (caller: Caller, operation: string, about: { readonly outcome: string }): void => {
