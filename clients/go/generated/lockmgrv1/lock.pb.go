@@ -3001,7 +3001,9 @@ type ClientMessage struct {
 	//	*ClientMessage_Ping
 	//	*ClientMessage_Pong
 	//	*ClientMessage_OpenLease
-	Message       isClientMessage_Message `protobuf_oneof:"message"`
+	Message isClientMessage_Message `protobuf_oneof:"message"`
+	// The W3C `traceparent` of the caller's span. A node that exports spans continues this trace.
+	Traceparent   *string `protobuf:"bytes,40,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3228,6 +3230,13 @@ func (x *ClientMessage) GetOpenLease() *OpenLeaseRequest {
 		}
 	}
 	return nil
+}
+
+func (x *ClientMessage) GetTraceparent() string {
+	if x != nil && x.Traceparent != nil {
+		return *x.Traceparent
+	}
+	return ""
 }
 
 type isClientMessage_Message interface {
@@ -4350,7 +4359,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x0eBackUpResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"G\n" +
 	"\x0eSessionRequest\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\x86\t\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xbd\t\n" +
 	"\rClientMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05hello\x18\x02 \x01(\v2\x11.lockmgr.v1.HelloH\x00R\x05hello\x125\n" +
@@ -4376,8 +4385,10 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x04ping\x18\x13 \x01(\v2\x10.lockmgr.v1.PingH\x00R\x04ping\x12&\n" +
 	"\x04pong\x18\x14 \x01(\v2\x10.lockmgr.v1.PongH\x00R\x04pong\x12=\n" +
 	"\n" +
-	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLeaseB\t\n" +
-	"\amessage\"{\n" +
+	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12%\n" +
+	"\vtraceparent\x18( \x01(\tH\x01R\vtraceparent\x88\x01\x01B\t\n" +
+	"\amessageB\x0e\n" +
+	"\f_traceparent\"{\n" +
 	"\x05Hello\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x120\n" +
 	"\x04open\x18\x02 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestR\x04open\x12%\n" +
