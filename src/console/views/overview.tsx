@@ -108,7 +108,7 @@ const columns: readonly Column<Node>[] = [
       </>
     ),
   },
-  { title: "Region", cell: ({ region }) => region },
+  { title: "Region", cell: ({ region }) => <span class="badge">{region}</span> },
   {
     title: "State",
     cell: ({ isReachable, member }) => (
