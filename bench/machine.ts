@@ -65,3 +65,10 @@ export function limitOf({ generator, servers, busy, total }: Usage, spanMs: numb
   if (generator > 0.9 * spanMs) return "load generator";
   return busy > 0.95 * total ? "machine" : null;
 }
+
+/** The memory of a process without mapped files. NaN if the system has no /proc. */
+export function memoryBytes(pid: number): number {
+  const path = `/proc/${pid}/status`;
+  const kibibytes = existsSync(path) ? /^RssAnon:\s+(\d+) kB$/m.exec(readFileSync(path, "utf8"))?.[1] : undefined;
+  return Number(kibibytes ?? Number.NaN) * 1024;
+}

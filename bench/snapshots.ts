@@ -10,6 +10,7 @@ import { at, type Cluster, withCluster } from "../test/cluster/cluster.ts";
 import { joining, removeMember, untilVoters } from "../test/cluster/members.ts";
 import { kill, launch, planSites, type Site } from "../test/cluster/node-process.ts";
 import { connectClients, runLoad } from "./load.ts";
+import { memoryBytes } from "./machine.ts";
 import { rowOf } from "./rounds.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "./session.ts";
 import { percentile } from "./statistics.ts";
@@ -33,6 +34,7 @@ await withCluster({ size: 1 }, async (cluster) => {
   const site = at(cluster.sites, 0);
   console.log(`acquiring ${grouped(locks)} locks`);
   await fill(await openSession("holder", site.grpc));
+  console.log(`memory of the node: ${(memoryBytes(at(cluster.nodes, 0).pid) / 2 ** 30).toFixed(2)} GiB`);
   await report("restart after a crash under full load", () => restart(cluster));
   await pause(snapshotDueMs);
   await report("restart from a snapshot alone", () => restart(cluster));

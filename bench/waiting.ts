@@ -1,9 +1,9 @@
 // `npm run bench -- waiting`: measures the memory that held locks and waiting requests need, and the time from the
 // release of a lock to its next grant. Every lock has one holder and one waiting request.
 
-import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { at, startCluster } from "../test/cluster/cluster.ts";
+import { memoryBytes } from "./machine.ts";
 import { acquireMessage, openSession, releaseMessage, type ServerPayload, type Session, tokenOf } from "./session.ts";
 import { percentile } from "./statistics.ts";
 import { grouped, span } from "./table.ts";
@@ -68,8 +68,7 @@ async function measure(locks: number): Promise<string[]> {
 /** The memory of a node after a pause for garbage collection, without the pages of the database. */
 async function memoryOf(pid: number): Promise<number> {
   await pause(settleMs);
-  const kibibytes = /^RssAnon:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-  return Number(kibibytes ?? Number.NaN) * 1024;
+  return memoryBytes(pid);
 }
 
 /** Calls `one` for every lock, with limited concurrency per session. Returns how long it took. */
