@@ -3,8 +3,8 @@
 // only, which the garbage collector does not visit.
 
 const slotsMin = 8;
-/** Tables with at most this many slots do not shrink: the requests in progress come and go in batches. */
-const keptSlotsMax = 1024;
+/** Tables with at most this many slots do not shrink. */
+const keptSlotsMax = 64;
 
 /** The place in a free slot, and of a key that has no entry. */
 export const nowhere = -1;

@@ -17,6 +17,8 @@ const pageBits = 9;
 const pageMask = (1 << pageBits) - 1;
 /** An entry consists of its key, its value and the hash of its key. */
 const entryLength = 3;
+/** The first page shrinks with the map, but not below a few times this many entries. */
+const keptEntries = 8;
 
 /** The maximum number of entries that are not in the hash table yet, so that no look-up takes long. */
 const unindexedMax = 64;
@@ -190,5 +192,7 @@ export class LargeMap<Key extends string | number, Value extends NonNullable<unk
     const place = --this.#size;
     this.#write(place, undefined, undefined, 0);
     if (this.#pages.length > (place >> pageBits) + 1) this.#pages.pop();
+    const first = this.#pageOf(0);
+    if (first.length > 4 * entryLength * Math.max(place, keptEntries)) first.length = entryLength * place;
   }
 }

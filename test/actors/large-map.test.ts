@@ -10,6 +10,17 @@ import { worksOf } from "../work.ts";
 
 const test = suite("actors/large-map");
 
+v8.setFlagsFromString("--expose-gc");
+const collect = runInNewContext("gc") as (options?: { type: "minor" }) => void;
+
+function usedBytes(): number {
+  // The second collection waits until the first has freed its buffers.
+  collect();
+  collect();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}
+
 test("it has the same entries as a Map after any changes", () => {
   // Few keys, so that most are replaced or removed again, and many changes, so that parts are added.
   const key = fc.nat(1500);
@@ -83,8 +94,6 @@ test("a look-up takes no longer after many entries were added", () => {
 });
 
 test("removed entries are garbage that a minor collection frees", () => {
-  v8.setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as (options?: { type: "minor" }) => void;
   const large = new LargeMap<number, number[]>(7);
   large.set(0, []);
   // Moves the map to the heap for old objects.
@@ -97,6 +106,17 @@ test("removed entries are garbage that a minor collection frees", () => {
   }
   const grown = process.memoryUsage().heapUsed - before;
   assert.ok(grown < 4_000_000, `${grown} bytes`);
+});
+
+test("a map that was large for a moment keeps little memory, because each session has one", () => {
+  const maps = Array.from({ length: 2_000 }, () => new LargeMap<number, number>(7));
+  const before = usedBytes();
+  for (const large of maps) {
+    for (let key = 0; key < 600; key += 1) large.set(key, key);
+    for (let key = 1; key < 600; key += 1) large.delete(key);
+  }
+  const kept = (usedBytes() - before) / maps.length;
+  assert.ok(kept < 2_500, `${kept} bytes`);
 });
 
 test.run();

@@ -165,7 +165,7 @@ function nextNames({ table: { names }, holders: { through } }: Capture): string[
 
 /** Like `bytesOf`, but faster. */
 const lockBytes = ({ lock, owner, requestId, terms }: LockRecord): number =>
-  176 + 2 * (lock.length + owner.length + requestId.length) + (terms === undefined ? 0 : bytesOf(terms));
+  168 + 2 * (lock.length + owner.length + requestId.length) + (terms === undefined ? 0 : 8 + bytesOf(terms));
 
 /** Adds a slice. The first slice of a snapshot starts a new restoration and discards the current one. */
 export function addSlice(current: Restoration | null, slice: SnapshotSlice, freshTable: () => Table): Restoration {
