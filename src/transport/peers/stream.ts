@@ -20,7 +20,7 @@ export interface PeerTimeouts {
 /** With these values, a broken connection is detected within three seconds. */
 export const defaultTimeouts: PeerTimeouts = { helloMs: 2_000, idleMs: 1_000, responseMs: 2_000, closeMs: 500 };
 
-const protocolName = Buffer.from("lockmgr\n");
+export const protocolName = Buffer.from("lockmgr\n");
 /** The size of the length before each message. */
 export const lengthBytes = 4;
 const keepalive = Buffer.alloc(lengthBytes);

@@ -1,7 +1,10 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, term } from "../../../src/actors/scalars.ts";
-import { messageBytesMax, newPeerMessages } from "../../../src/transport/peers/protocol.ts";
+import { logIndex, regionId, term } from "../../../src/actors/scalars.ts";
+import { helloTo } from "../../../src/transport/peers/handshake.ts";
+import { decodeHello, encodeHello, messageBytesMax, newPeerMessages } from "../../../src/transport/peers/protocol.ts";
+import { protocolName } from "../../../src/transport/peers/stream.ts";
+import { settingsOf } from "../actor-context.ts";
 
 const test = suite("transport/peers protocol");
 
@@ -17,6 +20,19 @@ test("many items are divided into messages of limited size, and an item above th
   const sizes = messages.take().map(({ length }) => Math.round(length / 100_000));
   assert.equal(sizes, [12, 26, 0]);
   assert.equal(messages.take(), []);
+});
+
+test("the handshake of an earlier version ends before `isTracing`, and means that the node exports no spans", () => {
+  const identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
+  const hello = helloTo(
+    { regionId: regionId("default"), nodeId: null },
+    settingsOf({ otlpProtocol: "grpc" }),
+    identity,
+  );
+  // Without the name of the protocol, and the length.
+  const bytes = encodeHello(hello).subarray(protocolName.length + 4);
+  assert.equal(decodeHello(bytes), { ...hello, isTracing: true });
+  assert.equal(decodeHello(bytes.subarray(0, -1)), { ...hello, isTracing: false });
 });
 
 test.run();
