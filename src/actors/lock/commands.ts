@@ -36,6 +36,7 @@ import { quotaRefusal } from "./quotas.ts";
 import { sizeOf } from "./sorted-list.ts";
 import type { Table } from "./table.ts";
 import { forceReleaseGrant, requestYield } from "./tasks.ts";
+import { charactersOfCycle } from "./views.ts";
 
 type WriteOf<Type extends Write["type"]> = Extract<Write, { type: Type }>;
 
@@ -172,8 +173,23 @@ function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleO
 function deadlock(context: ApplyContext, { demands, owner, lease }: WaiterRecord, cycle: readonly WaitEdge[]): Outcome {
   const named = cycle.find((edge) => demands.some(({ lock }) => lock === edge.lock)) ?? demands[0];
   invariant(named !== undefined, "a request names at least one lock");
-  context.events.push({ ...newEvent(context, "deadlock", { lock: named.lock, owner, lease }), cycle });
+  context.events.push({
+    ...newEvent(context, "deadlock", { lock: named.lock, owner, lease }),
+    cycle: shortened(cycle),
+  });
   return { type: "deadlock", cycle };
+}
+
+/** Like the longest metadata. All clients share the memory for events, so no event may take much more than others. */
+const cycleCharactersMax = 4096;
+
+/** The first edges of a cycle, as many as an event can have. */
+function shortened(cycle: readonly WaitEdge[]): readonly WaitEdge[] {
+  let characters = 0;
+  return cycle.filter((edge) => {
+    characters += charactersOfCycle([edge]);
+    return characters <= cycleCharactersMax;
+  });
 }
 
 /** Ends a grant, identified by its token, on all its locks. */

@@ -182,4 +182,17 @@ test("the last deadlocks are kept, newest first", () => {
   assert.is(lock.inspect(state).deadlocksRejected, deadlocksKept + 5);
 });
 
+test("the event of a very long cycle has its first edges, so that all kept deadlocks can be listed", () => {
+  const state = replicaWithLeases();
+  const parties = 20;
+  const nameOf = (party: number) => `${party % parties}`.padEnd(512, "x");
+  const by = (party: number, name: string) => ({ ...acquireAll(1, name), context: `task ${party}` });
+  for (let party = 0; party < parties; party += 1) grantAtOnce(state, by(party, nameOf(party)));
+  for (let party = 1; party < parties; party += 1) enqueue(state, by(party, nameOf(party + 1)), `q${party}`);
+  const outcomes = Array.from({ length: deadlocksKept }, () => responseTo(state, by(0, nameOf(1))));
+  const cycle = outcomes[0]?.type === "deadlock" ? outcomes[0].cycle : [];
+  const { events } = resultOf(state, { type: "deadlocks" }, "deadlockList");
+  assert.equal([cycle.length, events.length, events[0]?.cycle?.[0]], [parties, deadlocksKept, cycle[0]]);
+});
+
 test.run();

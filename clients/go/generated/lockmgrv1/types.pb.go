@@ -1218,7 +1218,7 @@ type Event struct {
 	// When the node that sends the event applied the change, in milliseconds since 1970 by its clock. For
 	// EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
 	AtMs int64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// Only for EVENT_KIND_DEADLOCK.
+	// Only for EVENT_KIND_DEADLOCK. Of a cycle with more than about 4,000 characters, it has only the first edges.
 	Deadlock      *AvoidedDeadlock `protobuf:"bytes,12,opt,name=deadlock,proto3,oneof" json:"deadlock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

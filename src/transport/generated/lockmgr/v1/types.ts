@@ -321,7 +321,7 @@ export interface Event {
    * EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
    */
   atMs: bigint;
-  /** Only for EVENT_KIND_DEADLOCK. */
+  /** Only for EVENT_KIND_DEADLOCK. Of a cycle with more than about 4,000 characters, it has only the first edges. */
   deadlock?: AvoidedDeadlock | undefined;
 }
 
