@@ -491,7 +491,7 @@ export interface Timers {
   raft: "election" | "heartbeat" | "append" | "confirm" | "transfer" | "snapshot";
   storage: never;
   peers: never;
-  lock: "apply" | "scan";
+  lock: "apply" | "scan" | "watch";
   lease: "tick";
   region: "tick";
 }

@@ -23,7 +23,8 @@ import { inspectStatistics, markTimelines, restartTimelines } from "./statistics
 import { stateDigest } from "./table.ts";
 import { evaluateView } from "./views.ts";
 import { paceOf, updatePaces } from "./wait-estimate.ts";
-import { continueWatch, needsOnlyEvents, notifyWatchers, restartWatches, unwatch, watch } from "./watches.ts";
+import { nextWatchTurn, serveWatch } from "./watch-turns.ts";
+import { needsOnlyEvents, notifyWatchers, restartWatches, unwatch } from "./watches.ts";
 
 type Effects = Effect<"lock">[];
 type Write = Extract<Command, { type: "write" }>;
@@ -49,11 +50,12 @@ function receive(state: LockState, message: Inbox<"lock">, now: Instant): Effect
 /** Messages that arrive while an entry is being applied wait until it is complete. */
 function dispatch(state: LockState, message: Inbox<"lock">, now: Instant): Effects {
   const slice = { now, stepsLeft: stepsMax };
-  if (message.type === "timeout") return message.timer === "scan" ? continueScan(state, now) : resume(state, slice);
+  if (message.type === "timeout" && message.timer === "scan") return continueScan(state, now);
+  if (message.type === "timeout" && message.timer === "apply") return resume(state, slice);
   if (isBusy(state)) {
     // A large entry can have more events than the buffer holds, so watchers may read while it is applied.
     if (message.type === "continueWatch" && needsOnlyEvents(state.watching, message.call)) {
-      return continueWatch(state.watching, state.table, message.call);
+      return serveWatch(state.watching, state.table, message);
     }
     pushLast(state.backlog, message);
     return [];
@@ -93,12 +95,14 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
     case "query":
       return onQuery(state, message.call, message.query, slice.now);
     case "watch":
-      return watch(state.watching, state.table, message.call, message.options);
+      return serveWatch(state.watching, state.table, message);
+    case "timeout":
+      return nextWatchTurn(state.watching, state.table);
     case "backUp":
       return backUp(state, message);
     case "continueWatch":
       if (message.call === state.backup?.call) return continueBackup(state);
-      return continueWatch(state.watching, state.table, message.call);
+      return serveWatch(state.watching, state.table, message);
     case "unwatch":
       if (message.call === state.backup?.call) endBackup(state);
       unwatch(state.watching, message.call);

@@ -52,8 +52,8 @@ export interface LockState {
   readonly scans: Fifo<QueueScan>;
 }
 
-/** All messages except timeouts. */
-export type LockMessage = Exclude<Inbox<"lock">, { readonly type: "timeout" }>;
+/** What waits while an entry is applied. Of the timeouts, this is only that of the timer `watch`. */
+export type LockMessage = Inbox<"lock">;
 
 export interface Applying {
   readonly entries: readonly Entry[];

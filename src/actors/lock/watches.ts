@@ -3,7 +3,7 @@
 // costs no memory. If its next events have been dropped, its watch ends with `watchTooOld`. Watches are not replicated,
 // but all nodes have the same events with the same revisions.
 
-import { type Effect, send } from "../actor.ts";
+import { type Effect, type Inbox, send } from "../actor.ts";
 import { dropOldest, emptyFifo, type Fifo, fifoSize, itemOf, oldest, pushLast } from "../fifo.ts";
 import type { CallId } from "../messages.ts";
 import type { LockEvent, WatchOptions } from "../operations.ts";
@@ -42,6 +42,8 @@ interface Watcher {
   isReady: boolean;
 }
 
+export type WatchMessage = Extract<Inbox<"lock">, { type: "watch" | "continueWatch" }>;
+
 export interface Watching {
   readonly events: Fifo<LockEvent>;
   /** The number of the oldest event that is kept. Every event has the next number. */
@@ -59,6 +61,9 @@ export interface Watching {
   readonly ofPrefix: Map<string, Set<Watcher>>;
   /** Ready watchers that have received events of an entry before it was completely applied. */
   readonly ahead: Set<Watcher>;
+  /** How many stored events were read in this turn, and what waits for the next one. See watch-turns.ts. */
+  examined: number;
+  readonly postponed: Map<CallId, WatchMessage>;
 }
 
 export const noWatching = (): Watching => ({
@@ -73,6 +78,8 @@ export const noWatching = (): Watching => ({
   ofHolder: new Map(),
   ofPrefix: new Map(),
   ahead: new Set(),
+  examined: 0,
+  postponed: new Map(),
 });
 
 export function watch(watching: Watching, table: Table, call: CallId, options: WatchOptions): Effects {
@@ -98,10 +105,12 @@ export function watch(watching: Watching, table: Table, call: CallId, options: W
 type Filter = Pick<Watcher, "what" | "visible" | "hasDeadlocks" | "present">;
 
 /** The revision after which the last `count` matching events have happened, or all of them that are still there. */
-function revisionBefore({ events, oldest }: Watching, table: Table, filter: Filter, count: number): LogIndex {
+function revisionBefore(watching: Watching, table: Table, filter: Filter, count: number): LogIndex {
+  const { events, oldest } = watching;
   let before = table.index;
   for (let place = fifoSize(events) - 1, left = count; place >= 0 && left > 0; place -= 1) {
     const event = itemOf(events, place) as LockEvent;
+    watching.examined += 1;
     if (!matches(filter, event)) continue;
     before = logIndex(event.revision - 1);
     left -= 1;
@@ -109,7 +118,7 @@ function revisionBefore({ events, oldest }: Watching, table: Table, filter: Filt
   return laterOf(before, oldest);
 }
 
-const endOf = ({ first, events }: Watching): number => first + fifoSize(events);
+export const endOf = ({ first, events }: Watching): number => first + fifoSize(events);
 
 /** The number of the first event after a revision. */
 function numberAfter({ first, events }: Watching, revision: LogIndex): number {
@@ -151,6 +160,7 @@ function pageOf(watching: Watching, table: Table, watcher: Watcher): readonly Lo
   const page = newPage();
   for (const end = endOf(watching); watcher.next < end; watcher.next += 1) {
     const event = itemOf(watching.events, watcher.next - watching.first) as LockEvent;
+    watching.examined += 1;
     if (event.revision <= watcher.sentThrough || !matches(watcher, event)) continue;
     if (!page.add(event)) {
       watcher.sentThrough = laterOf(
@@ -292,6 +302,7 @@ function markBusy(watching: Watching, watcher: Watcher, next: number): void {
 }
 
 export function unwatch(watching: Watching, call: CallId): void {
+  watching.postponed.delete(call);
   const watcher = watching.watchers.get(call);
   if (watcher === undefined) return;
   watching.watchers.delete(call);

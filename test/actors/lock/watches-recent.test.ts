@@ -2,9 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { send, setTimer } from "../../../src/actors/actor.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
+import { eventsKept } from "../../../src/actors/lock/watches.ts";
 import type { WatchOptions } from "../../../src/actors/operations.ts";
-import { leaseId, logIndex } from "../../../src/actors/scalars.ts";
+import { leaseId, logIndex, millis } from "../../../src/actors/scalars.ts";
 import { applyWrite, receive } from "./build.ts";
 import { acquireAll, enqueue, eventTexts, grantAtOnce, releaseAll, replicaWithLeases } from "./queue-build.ts";
 import { all, eventsOfWrite, read } from "./watch-build.ts";
@@ -76,6 +78,36 @@ test("only a watch that has requested deadlocks receives them, at once or later"
     applyWrite(late, acquireAll(2, "x"));
     assert.equal(start(late, { ...options, after: logIndex(8) }), expected, JSON.stringify(options));
   }
+});
+
+test("watches that search all events take turns, and entries are applied in between", () => {
+  const state = history();
+  for (let n = 0; n < eventsKept / 64; n += 1) {
+    grantAtOnce(
+      state,
+      acquireAll(
+        3,
+        Array.from({ length: 64 }, (_, each) => `${n}/${each}`),
+      ),
+    );
+  }
+  const callsIn = (effects: ReturnType<typeof receive>) =>
+    effects.flatMap((effect) =>
+      effect.type === "send" && effect.message.type === "watched" ? effect.message.call : [],
+    );
+  const begin = (call: number, options: Partial<WatchOptions>) =>
+    receive(state, { type: "watch", call, options: { what: { lock: "unused" }, after: null, ...options } });
+  const nextTurn = () => receive(state, { type: "timeout", timer: "watch" });
+  const first = begin(1, { recent: 1 });
+  assert.equal([callsIn(first), first.at(-1)], [[1], setTimer("watch", millis(0))]);
+  const later = [begin(2, { recent: 1 }), begin(3, { recent: 1 }), begin(4, { after: state.watching.oldest })];
+  assert.equal(later.flat(), []);
+  assert.equal(callsIn(begin(5, {})), [5], "a watch that does not search");
+  receive(state, { type: "unwatch", call: 3 });
+  grantAtOnce(state, acquireAll(3, "between"));
+  assert.equal(callsIn(nextTurn()), [2]);
+  assert.equal(nextTurn()[0], send("gateway", { type: "watchTooOld", call: 4, oldest: state.watching.oldest }));
+  assert.equal(nextTurn(), []);
 });
 
 test.run();
