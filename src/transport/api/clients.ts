@@ -30,7 +30,7 @@ import { type Metrics, newMetrics } from "./metrics.ts";
 import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newLinks, newRegions } from "./regions.ts";
-import { type RequestContext, stopping } from "./request-context.ts";
+import { type RequestContext, shared, stopping } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";
 import { addNativeServices, clusterService, electionService, nativeService } from "./v1/services.ts";
 
@@ -72,7 +72,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     clusterStatus: () => clusterStatus,
     regions,
     links: links.list,
-    inspectNode: () => actor.nodeStarted().then(inspectNode),
+    inspectNode: shared(() => actor.nodeStarted().then(inspectNode)),
     access,
     audit: newAudit(settings.audit, actor.log),
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },

@@ -60,3 +60,14 @@ export function budgetWithin(left: number, { requestMsMax }: Pick<Settings, "req
   if (left >= requestMsMax) return requestMsMax;
   return millis(Math.max(0, Math.floor(left - Math.min(50, left / 10))));
 }
+
+/** Concurrent calls get the result of a single one. */
+export function shared<Result>(run: () => Promise<Result>): () => Promise<Result> {
+  let running: Promise<Result> | null = null;
+  return () => {
+    running ??= run().finally(() => {
+      running = null;
+    });
+    return running;
+  };
+}

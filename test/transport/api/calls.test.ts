@@ -3,6 +3,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { newCalls } from "../../../src/transport/api/calls.ts";
+import { shared } from "../../../src/transport/api/request-context.ts";
 
 const test = suite("transport/api/calls");
 
@@ -23,6 +24,12 @@ test("abandoning all calls ends each of them once, also if the end of one cancel
     assert.ok(ended.indexOf("cancelled") <= ended.indexOf("inner"));
     assert.is(calls.inProgress(), 0);
   }
+});
+
+test("concurrent calls of a shared function run it once, and a later call runs it again", async () => {
+  let runs = 0;
+  const run = shared(async () => ++runs);
+  assert.equal([await Promise.all([run(), run(), run()]), await run()], [[1, 1, 1], 2]);
 });
 
 test.run();

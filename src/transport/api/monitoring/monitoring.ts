@@ -7,7 +7,7 @@ import type { ClusterStatus } from "../../../actors/operations.ts";
 import type { Term } from "../../../actors/scalars.ts";
 import type { NodeInspection } from "../../host/control.ts";
 import type { Metrics } from "../metrics.ts";
-import type { RequestContext } from "../request-context.ts";
+import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
 import { linesOf } from "./metric.ts";
 import { metricTable } from "./table.ts";
@@ -56,7 +56,6 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
   collectDefaultMetrics({ register: registry });
   // These are gauges with the names of counters. Each is the sum of another metric.
   for (const kind of ["handles", "requests", "resources"]) registry.removeSingleMetric(`nodejs_active_${kind}_total`);
-  let scraping: Promise<string> | null = null;
   const scrape = async (): Promise<string> => {
     // If the actors do not respond, the metrics of the process are still useful.
     const [process, node] = await Promise.all([registry.metrics(), inspectNode().catch((): NodeInspection => ({}))]);
@@ -66,16 +65,7 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
     const lines = Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
     return `${process}\n${lines.join("\n")}\n`;
   };
-  return {
-    contentType: registry.contentType,
-    // Concurrent scrapes share one result.
-    scrape: () => {
-      scraping ??= scrape().finally(() => {
-        scraping = null;
-      });
-      return scraping;
-    },
-  };
+  return { contentType: registry.contentType, scrape: shared(scrape) };
 }
 
 /** If the other threads do not respond in time, a sample is left out, and the next one contains its requests. */

@@ -38,6 +38,7 @@ export const getClusterMethod = (
     };
     beginNative(context, listMembers, { request: {}, size: 0, caller, left: leaderWaitMs }, (result) => {
       if (isFailure(result) && !leaderless.has(result.reason)) return finish(result);
+      if (!calls.isOpen(call)) return;
       clusterState(context, isFailure(result) ? [] : result.members).then(finish, ({ message }: Error) =>
         finish({ reason: "unexpected", message: `cannot read the state of this node: ${message}` }),
       );
