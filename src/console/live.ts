@@ -76,6 +76,7 @@ export function useLock(name: string): Live<Lock> {
 
 export const eventsMax = 500;
 const drawMs = 200;
+const unfocusedStreamMs = 500;
 
 export interface History {
   /** Oldest first. */
@@ -88,7 +89,10 @@ export interface History {
 export const useHistory = (lock: string): Live<History> =>
   useRepeated(withQuery("v1/events", { lock, recent: eventsMax, deadlocks: true }), readEvents, pollMs);
 
-/** Ends the stream of a busy lock early, so that the node does not send more events than the view can show. */
+/**
+ * Ends the stream of a busy lock early, so that the node does not send more events than the view can show. Only the
+ * window with the focus keeps its stream open, because all windows of a browser share six connections to a node.
+ */
 const readEvents: Read<History> = async (path, signal, show) => {
   const { body } = await open(path, { signal });
   const reader = (body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
@@ -99,6 +103,9 @@ const readEvents: Read<History> = async (path, signal, show) => {
     timer = 0;
     show({ events: events.slice(-eventsMax), untilMs: null });
   };
+  const focusCheck = setInterval(() => {
+    if (!document.hasFocus()) reader.cancel().catch(() => undefined);
+  }, unfocusedStreamMs);
   try {
     while (events.length < 2 * eventsMax) {
       const { done, value } = await reader.read();
@@ -110,6 +117,7 @@ const readEvents: Read<History> = async (path, signal, show) => {
     }
   } finally {
     clearTimeout(timer);
+    clearInterval(focusCheck);
     const last = events.length < 2 * eventsMax ? undefined : events.at(-1);
     show({ events: events.slice(-eventsMax), untilMs: last?.at_ms ?? nodeTime() });
   }

@@ -10,6 +10,7 @@ export interface Node {
   readonly isReachable: boolean;
   /** Null without a leader. */
   readonly member: Member | null;
+  readonly lastContactMs: number | null;
   readonly roundTripMs: number | null;
 }
 
@@ -21,8 +22,13 @@ export function nodesOf({ node, members, links }: Cluster): Node[] {
   const nodes = [...regions].map(([id, region]): Node => {
     const member = members.find(({ node_id }) => node_id === id) ?? null;
     const link = links.find(({ node_id }) => node_id === id);
-    const isReachable = link?.connected !== false && (member?.last_contact_ms ?? 0) <= contactMsMax;
-    return { id, region, isSelf: id === node.node_id, isReachable, member, roundTripMs: link?.round_trip_ms ?? null };
+    const contactMs = member?.last_contact_ms ?? null;
+    const isSilent = (contactMs ?? 0) > contactMsMax;
+    const isReachable = link?.connected !== false && !isSilent;
+    // A new leader counts from its election, also for a node that has failed before.
+    const lastContactMs = isReachable || isSilent ? contactMs : null;
+    const roundTripMs = isReachable ? (link?.round_trip_ms ?? null) : null;
+    return { id, region, isSelf: id === node.node_id, isReachable, member, lastContactMs, roundTripMs };
   });
   return nodes.sort((one, other) => one.id.localeCompare(other.id, "en", { numeric: true }));
 }

@@ -36,6 +36,9 @@ export const Metadata = ({ text }: { text: string }): JSX.Element | null =>
 
 export const Since = ({ atMs }: { atMs: number }): JSX.Element => <>{age(useNow() - atMs)}</>;
 
+/** After this time without news, the lease may have been renewed, or a new leader may have restarted it. */
+const countedMsMax = 6_000;
+
 interface CountdownProps {
   readonly of: { readonly remaining_ms: number; readonly ttl_ms: number };
   /** When `remaining_ms` was read. */
@@ -44,7 +47,9 @@ interface CountdownProps {
 
 /** The time until a lease expires. A healthy client renews it long before the bar turns red. */
 export function Countdown({ of: { remaining_ms, ttl_ms }, atMs }: CountdownProps): JSX.Element {
-  const leftMs = Math.max(0, Math.min(ttl_ms, remaining_ms - (useNow() - atMs)));
+  const ageMs = useNow() - atMs;
+  if (ageMs > countedMsMax) return <span class="countdown">{age(remaining_ms)} when last read</span>;
+  const leftMs = Math.max(0, Math.min(ttl_ms, remaining_ms - ageMs));
   return (
     <span class="countdown" title={`The time to live is ${span(ttl_ms)}`}>
       <Meter share={leftMs / ttl_ms} isBad={remaining_ms < ttl_ms / 4} />

@@ -53,7 +53,11 @@ export function LockView({ name }: { name: string }): JSX.Element {
           )}
         </Panel>
       )}
-      <Panel title="Events" note={`The last ${listedMax}, newest first`} live={history}>
+      <Panel
+        title="Events"
+        note={`The last ${listedMax}, with the time at which this node applied them`}
+        live={history}
+      >
         {({ events }) => (
           <Table
             rows={events.slice(-listedMax).reverse()}

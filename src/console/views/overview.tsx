@@ -118,7 +118,7 @@ const columns: readonly Column<Node>[] = [
     ),
   },
   { title: "Lag in entries", kind: "number", cell: ({ member }) => (member ? count(member.lag) : unknown) },
-  { title: "Last contact", kind: "number", cell: ({ member }) => spanIfKnown(member?.last_contact_ms) },
+  { title: "Last contact", kind: "number", cell: ({ lastContactMs }) => spanIfKnown(lastContactMs) },
   { title: "Round trip", kind: "number", cell: ({ roundTripMs }) => spanIfKnown(roundTripMs) },
   { title: "Version", kind: "number", cell: ({ member }) => member?.version || unknown },
 ];

@@ -233,6 +233,12 @@ async function limits({ rule, call }: Setting): Promise<void> {
       await opened;
     }
   });
+  await rule("a window without the focus keeps no connection for its events", async ({ page, visit }) => {
+    await page.addInitScript("document.hasFocus = () => false");
+    await visit("lock?name=db%2Fledger");
+    for (const _ of [1, 2]) await page.waitForResponse(/\/v1\/events/);
+    await panel(page, "Events").getByText("granted").first().waitFor();
+  });
 }
 
 async function faults({ rule, http }: Setting, cluster: Cluster): Promise<void> {
