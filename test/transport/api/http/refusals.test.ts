@@ -32,9 +32,9 @@ test("a wrong method is 405, and Allow lists the methods of the path", async ({ 
 });
 
 test("the error for an unknown path names the OpenAPI document", async ({ server }) => {
-  const { status, json } = await requestJson(server, "GET /");
+  const { status, json } = await requestJson(server, "GET /nothing");
   assert.equal([status, json.reason], [404, "not-found"]);
-  assert.match(json.message, /^no such resource: GET \/; GET \/openapi\.json/);
+  assert.match(json.message, /^no such resource: GET \/nothing; GET \/openapi\.json/);
 });
 
 test("if locks are not available, the response has a status, a message, a reason and the details", async ({
