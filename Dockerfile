@@ -18,11 +18,12 @@ RUN node_modules/.bin/tsc -b \
  && find dist -name '*.d.ts' -o -name '.tsbuildinfo*' | xargs rm -f \
  && mkdir -m 700 /data
 
-# Installs the runtime dependencies.
+# Installs the runtime dependencies. Nearly half of OpenTelemetry's packages are source maps and types.
 FROM ${BUILD_IMAGE} AS dependencies
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
-RUN npm ci --omit=dev --no-audit --no-fund
+RUN npm ci --omit=dev --no-audit --no-fund \
+ && find node_modules/@opentelemetry -name '*.map' -o -name '*.d.ts' | xargs rm -f
 
 FROM ${NODE_IMAGE}
 ARG VERSION=0.1.0
