@@ -105,7 +105,7 @@ async function build() {
 
 /** A hash that changes if any input of the compiler changes. */
 function fingerprint() {
-  const inputs = ["src", "test", "bench"].flatMap((folder) =>
+  const inputs = ["src", "test", "bench", "tools"].flatMap((folder) =>
     filesUnder(folder).filter((path) => /\.(c?ts|tsx|json|css|html|svg)$/.test(path)),
   );
   inputs.push("tsconfig.json", "tsconfig.base.json", "package-lock.json", "scripts/bundle-console.mjs");

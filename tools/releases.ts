@@ -1,0 +1,59 @@
+// Builds a released commit from the history of this repository, with the dependencies and the build script that it had.
+// The migration and the tests of compatibility run these builds. A commit never changes, so each is built once for a
+// user, and kept in the cache that all checkouts share.
+
+import { execFile } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+/** The releases, oldest first, by their short names. */
+export const releases = {
+  b606a57: "b606a57dc2434c086156383d20d59d6c3d413e87",
+  "9e4d005c": "9e4d005c5391d43fbf75809b4dc5940dc8563a9f",
+} as const;
+export type Release = keyof typeof releases;
+
+/** The root of the repository. The compiled file is in dist/tools. */
+export const root: string = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Downloads and builds that do not depend on the working tree. Removing the folder only costs time. */
+export const cacheDirectory: string = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "lockmgr");
+
+/** A release cannot be built. The message names the cause and the remedy. */
+export class ReleaseError extends Error {}
+
+/** Returns the folder of a built release. It is laid out like a checkout, without tests, and must not be changed. */
+export async function buildRelease(release: Release): Promise<string> {
+  const folder = join(cacheDirectory, "releases", release);
+  if (existsSync(folder)) return folder;
+  const commit = releases[release];
+  await run("git", ["cat-file", "-e", `${commit}^{commit}`], root).catch((error: Error) => {
+    throw new ReleaseError(
+      `release ${release} is not in the history of ${root}: use a git clone with the whole history ` +
+        `(in a shallow clone, run \`git fetch --unshallow\`)\n${error.message}`,
+    );
+  });
+  console.error(`building release ${release} in ${folder}`);
+  mkdirSync(dirname(folder), { recursive: true });
+  const draft = mkdtempSync(`${folder}-`);
+  try {
+    await run("git", ["archive", `--output=${join(draft, "source.tar")}`, commit, ".", ":!test", ":!bench"], root);
+    await run("tar", ["-xf", "source.tar"], draft);
+    rmSync(join(draft, "source.tar"));
+    await run(process.execPath, [join("scripts", "setup.mjs")], draft);
+    renameSync(draft, folder);
+  } catch (error) {
+    // Another process may have finished the same build first.
+    if (!existsSync(folder)) throw new ReleaseError(`cannot build release ${release}: ${(error as Error).message}`);
+  } finally {
+    rmSync(draft, { recursive: true, force: true });
+  }
+  return folder;
+}
+
+async function run(program: string, args: readonly string[], cwd: string): Promise<void> {
+  await promisify(execFile)(program, args, { cwd });
+}
