@@ -1,4 +1,4 @@
-// Rules that hold for all operations and all rights. test/cluster/access.test.ts has a table of them.
+// Rules that hold for all operations and all rights. test/cluster/access.long.test.ts has a table of them.
 
 import { Socket } from "node:net";
 import { suite } from "uvu";

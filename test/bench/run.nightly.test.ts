@@ -1,0 +1,47 @@
+// Runs `npm run bench` with small numbers. This shows that it works, and says nothing about the speed.
+
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import * as assert from "uvu/assert";
+import { temporaryDirectory } from "../cluster/node-process.ts";
+import { suite } from "../suite.ts";
+
+const test = suite("bench");
+const program = fileURLToPath(new URL("../../bench/main.js", import.meta.url));
+
+async function runBench(...options: readonly string[]): Promise<{ output: string; page: string }> {
+  const report = join(temporaryDirectory(), "report.html");
+  const load = ["--clients", "2", "--rounds", "1", "--seconds", "0.2"];
+  const { stdout } = await promisify(execFile)(process.execPath, [program, ...load, ...options, "--report", report]);
+  return { output: stdout, page: readFileSync(report, "utf8") };
+}
+
+test("a run measures every installed system, reports the others, and writes a page that loads nothing", async () => {
+  const { output, page } = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper");
+  for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary"]) {
+    assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
+  }
+  for (const name of ["etcd", "Redis", "ZooKeeper"]) {
+    const missing = new RegExp(`${name} is not compared: .*`, "i").exec(output);
+    if (missing !== null) console.log(`\nNOT TESTED: ${missing[0]}`);
+    else assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
+  }
+  assert.is(page.match(/<svg /g)?.length, 3);
+  assert.not.match(page, /<script|<link|<img|@import|url\(|src=/);
+});
+
+test("a run with three nodes measures the outage after the leader was killed", async () => {
+  const { output, page } = await runBench("--nodes", "3");
+  const outages = [...output.matchAll(/no grant for ([\d. ]+) ms/g)].map(([, ms = ""]) => Number(ms.replace(" ", "")));
+  assert.is(outages.length, 3);
+  assert.ok(
+    outages.every((ms) => ms > 100 && ms < 60_000),
+    output,
+  );
+  assert.is(page.match(/<svg /g)?.length, 4);
+});
+
+test.run();
