@@ -224,13 +224,13 @@ function checkIdentity(path: string, identity: Identity): StoredIdentity | null 
       exitCodes.usage,
     );
   }
+  checkFormat(path, stored);
   const differences = (["clusterId", "regionId", "nodeId"] as const)
     .filter((field) => stored[field] !== identity[field])
     .map((field) => `${field} is "${stored[field]}" in the directory and "${identity[field]}" in the settings`);
   if (differences.length > 0) {
     throw new StartError(`DATA_DIR ${path} belongs to another node: ${differences.join(", ")}.`, exitCodes.usage);
   }
-  checkFormat(path, stored);
   const missing = [databaseFile, logDirectory].find((name) => !existsSync(join(path, name)));
   if (stored.inUse && missing !== undefined) {
     throw new StartError(`DATA_DIR ${path} is damaged: ${missing} is missing. ${howToRejoin}`, exitCodes.damagedData);
@@ -238,25 +238,34 @@ function checkIdentity(path: string, identity: Identity): StoredIdentity | null 
   return stored;
 }
 
-function checkFormat(path: string, stored: StoredIdentity): void {
-  if (stored.format === format) return;
-  const remedy =
-    stored.format > format
-      ? "Start the version that created it."
-      : `Start the version that created it, or ${howToStartAgain}`;
+function checkFormat(path: string, { format: found }: StoredIdentity): void {
+  if (found === format) return;
   throw new StartError(
-    `DATA_DIR ${path} has format ${stored.format}, but this version needs format ${format}. ${remedy}`,
+    `DATA_DIR ${path} has format ${found}, but this version needs format ${format}. ${remedyFor(found, path)}`,
     exitCodes.usage,
+  );
+}
+
+function remedyFor(found: number, path: string): string {
+  if (found > format) return "Start the version that created it.";
+  if (found === 1 || found === 2) {
+    return (
+      "Release b606a57 wrote it. Do not start with an empty directory: held locks would be granted again. Stop all " +
+      `nodes of all regions. In a git checkout of lockmgr, run \`npm run migrate -- FILE ${path}\`, with the ` +
+      "directories of the other nodes as further arguments. Then run `lockmgr snapshot restore FILE --data-dir NEW` " +
+      'for every node. See "Migrate the data of b606a57" in docs/OPERATIONS.md.'
+    );
+  }
+  return (
+    "No release wrote this format, and it cannot be migrated. Start the version that created it, or start an empty " +
+    "cluster: stop all nodes of all regions, wait until all leases have expired, and run " +
+    "`lockmgr snapshot restore --first-token N --data-dir NEW` for every node, with an N above every token so far."
   );
 }
 
 /** The remedy for a damaged directory. */
 export const howToRejoin =
   "Nothing was changed. To replace this node, remove it with `lockmgr member remove`, move the directory away, and start it with --join and an empty one.";
-
-/** The remedy for a directory of an incompatible version. */
-const howToStartAgain =
-  "start a new cluster: take a backup with `lockmgr snapshot save`, stop all nodes of all regions, and give every node an empty directory with `lockmgr snapshot restore`.";
 
 function listing(path: string): string[] {
   try {

@@ -73,6 +73,13 @@ export async function lockDirectory(directory: string, onLost: (error: Error) =>
   };
 }
 
+/** Throws a `StartError` if a running process has locked `directory`. Writes nothing, and leaves a stale lock there. */
+export async function checkUnlocked(directory: string): Promise<void> {
+  const file = join(directory, lockFile);
+  const holder = read(file);
+  if (holder !== null) await waitForEnd(directory, file, holder);
+}
+
 function describeSelf(): Holder {
   return {
     nonce: randomUUID(),

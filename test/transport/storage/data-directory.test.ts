@@ -113,15 +113,17 @@ test("a directory of another format is rejected unchanged, and the error contain
   const path = freshDirectory();
   (await openAs(path)).release();
   for (const [format, remedy] of [
-    [1, "Start the version that created it, or start a new cluster: take a backup"],
-    [2, "Start the version that created it, or start a new cluster: take a backup"],
+    [1, `In a git checkout of lockmgr, run \`npm run migrate -- FILE ${path}\``],
+    [2, `In a git checkout of lockmgr, run \`npm run migrate -- FILE ${path}\``],
+    [3, "`lockmgr snapshot restore --first-token N --data-dir NEW`"],
     [8, "Start the version that created it."],
   ] as const) {
     writeFileSync(join(path, "identity.json"), JSON.stringify({ format, ...ours, inUse: true }));
     const before = contents(path);
     const error = await refusal(path);
     assert.is(error.exitCode, exitCodes.usage);
-    assert.match(error.message, `has format ${format}, but this version needs format 7. ${remedy}`);
+    assert.match(error.message, `has format ${format}, but this version needs format 7. `);
+    assert.match(error.message, remedy);
     assert.equal(contents(path), before);
   }
 });

@@ -1,45 +1,32 @@
 // Takes a backup of a stopped node: applies its log to its snapshot, as the node itself would do if all entries were
 // committed.
 
-import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { retention } from "../../../actors/config.ts";
 import { begin, proceed } from "../../../actors/lock/apply.ts";
 import { newApplyContext } from "../../../actors/lock/apply-context.ts";
-import { addSlice, capture, finishRestoration, nextSlice, type Restoration } from "../../../actors/lock/snapshot.ts";
+import { addSlice, finishRestoration, type Restoration } from "../../../actors/lock/snapshot.ts";
 import { emptyTable, type Table } from "../../../actors/lock/table.ts";
 import type { Entry, SnapshotSlice } from "../../../actors/messages.ts";
 import { emptySlice } from "../../../actors/records.ts";
-import { instant, wallTime } from "../../../actors/scalars.ts";
-import { slice as sliceCodec } from "../../codec/replication.ts";
-import { encode } from "../../codec/schema.ts";
+import { instant } from "../../../actors/scalars.ts";
 import { checkedBody } from "../checksum.ts";
 import { openStoppedDirectory } from "../data-directory.ts";
 import { openDatabase, type Tables } from "../database.ts";
 import { loadSnapshot, type SnapshotRecord, withLog } from "../load.ts";
-import { decodeSlice, pack, unpack } from "../snapshot/compression-job.ts";
+import { decodeSlice, unpack } from "../snapshot/compression-job.ts";
 import { readLog } from "../write-ahead-log.ts";
-import { newBackupEncoder } from "./format.ts";
 import { createBackup } from "./new-file.ts";
 import type { BackupSummary } from "./summary.ts";
-
-const sliceRecords = 8_000;
+import { appendTable } from "./table.ts";
 
 /** Writes a backup of the node whose data are in `directory` to `file`. */
 export async function saveStopped(directory: string, file: string): Promise<BackupSummary> {
   const { databasePath, logPath, clusterId, restoreId, release } = await openStoppedDirectory(directory);
   try {
-    return await createBackup(file, async (append) => {
-      const table = await readTable(databasePath, logPath);
-      const encoder = newBackupEncoder();
-      append(encoder.begin({ id: randomUUID(), clusterId, restoreId, savedAt: wallTime(Date.now()) }));
-      const captured = capture(table);
-      for (let isLast = false; !isLast; ) {
-        const slice = nextSlice(captured, sliceRecords);
-        append(encoder.slice(pack(encode(sliceCodec, slice))));
-        isLast = slice.last;
-      }
-    });
+    return await createBackup(file, async (append) =>
+      appendTable(await readTable(databasePath, logPath), { clusterId, restoreId }, append),
+    );
   } finally {
     release();
   }
