@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -9,6 +9,7 @@ import { emptySlice } from "../../../src/actors/records.ts";
 import { leaseId, logIndex, millis, nodeId, requestId, term } from "../../../src/actors/scalars.ts";
 import { exitCodes, StartError } from "../../../src/transport/host/io-actor.ts";
 import { diskShareOf, isDiskLow } from "../../../src/transport/storage/disk-space.ts";
+import { readLogFile, sectorsOf, sizeOnDisk } from "../../../src/transport/storage/log-file.ts";
 import { startStorage } from "../../../src/transport/storage/storage.ts";
 import { openLog, readLog } from "../../../src/transport/storage/write-ahead-log.ts";
 import { patienceMs } from "../../patience.ts";
@@ -241,6 +242,28 @@ test("a node does not start without the snapshot that has replaced its log", asy
   const error = await startError(dataDir);
   assert.is(error.exitCode, exitCodes.damagedData);
   assert.match(error.message, "the snapshot at 200 is missing");
+});
+
+test("a log with an unknown kind of entry is not skipped: the node asks for the newer version", async () => {
+  const dataDir = freshDirectory();
+  const { room, storage } = await startIn(dataDir);
+  storage.receive(append([{ index: logIndex(1), term: term(1), command: { type: "noop" } }], voted));
+  await room.message("raft", "persisted");
+  await storage.stop();
+  const path = join(dataDir, "log", "0000000001.log");
+  const bytes = readFileSync(path);
+  const { id, bodies, end } = readLogFile(bytes);
+  const body = Buffer.from(bodies.at(-1) ?? []);
+  // After the kind of the command come its absent counter, the flag of its membership and the last index of the log.
+  body[body.length - 4] = 99;
+  const at = end - sizeOnDisk(body.length);
+  bytes.set(sectorsOf(body, id, at), at);
+  writeFileSync(path, bytes);
+
+  const error = await startError(dataDir);
+  assert.is(error.exitCode, 65);
+  assert.match(error.message, /was written by a newer version: .*unknown kind of command.*Start the newer version/);
+  assert.ok(readFileSync(path).equals(bytes));
 });
 
 test("a file that the system cannot read is not reported as damaged", async () => {
