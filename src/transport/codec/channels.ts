@@ -30,6 +30,8 @@ import {
   either,
   flag,
   integer,
+  type KindFields,
+  type Kinds,
   list,
   nullable,
   oneOf,
@@ -44,6 +46,15 @@ type ChannelCodecs = {
   readonly [From in keyof Channels]: { readonly [To in keyof Channels[From]]: Codec<Channels[From][To]> };
 };
 
+/** Kinds that never leave the process. Both sides run the same code, so a kind's position can be its number. */
+const localUnion = <Value extends { readonly type: string }>(what: string, kinds: KindFields<Value>): Codec<Value> =>
+  union<Value>(
+    what,
+    Object.fromEntries(
+      Object.entries(kinds).map(([type, fields], at) => [type, [at, fields]]),
+    ) as unknown as Kinds<Value>,
+  );
+
 const counts = record<Counts>({ leases: integer, locks: integer, fencingCounter: integer });
 const watched = { call: integer, revision: integer, events: list(event) };
 const watchTooOld = { call: integer, oldest: integer };
@@ -52,7 +63,12 @@ const backedUp = { call: integer, slice: nullable(slice) };
 const watch = {
   call: integer,
   options: record<WatchOptions>({
-    what: either<WatchOptions["what"]>("watch", { prefix: text, lock: text, lease: integer, holder: integer }),
+    what: either<WatchOptions["what"]>("watch", {
+      prefix: [0, text],
+      lock: [1, text],
+      lease: [2, integer],
+      holder: [3, integer],
+    }),
     visible,
     after: nullable(integer),
     recent: optional(integer),
@@ -63,12 +79,15 @@ const quotas = optional(
   record<LocalQuotas>({ principal: text, watches: nullable(integer), perSecond: nullable(integer) }),
 );
 
-const role = oneOf<ClusterStatus["role"]>("role", "leader", "follower", "candidate");
-const limit = { limit: oneOf<Limit>("limit", "disk-full", "log-full", "lock-table-full"), isReached: flag };
+const role = oneOf<ClusterStatus["role"]>("role", { leader: 0, follower: 1, candidate: 2 });
+const limit = {
+  limit: oneOf<Limit>("limit", { "disk-full": 0, "log-full": 1, "lock-table-full": 2 }),
+  isReached: flag,
+};
 const leadership = { leading: { term: integer }, following: { term: integer } };
 
 const queries = list(
-  union<Query>("query", {
+  localUnion<Query>("query", {
     check: { requestId: text, lock: text },
     view: { requestId: text, view: viewQuery },
     lease: { requestId: text, lease: integer },
@@ -103,7 +122,10 @@ const timing = record<Timing>({
   endedAt: real,
 });
 export const attemptResult = record<AttemptResult>({ requestId: text, result, attempt: integer });
-export const regionMessage = union<RegionMessage>("message", { ping: { sentAt: real }, pong: { sentAt: real } });
+export const regionMessage = union<RegionMessage>("message", {
+  ping: [0, { sentAt: real }],
+  pong: [1, { sentAt: real }],
+});
 
 const envelope = { to: text, message: raftMessage };
 const introduction = record<Introduction>({
@@ -123,7 +145,7 @@ const regionView = record<RegionView>({
 });
 
 const leaseChanges = list(
-  union<LeaseChange>("change", {
+  localUnion<LeaseChange>("change", {
     opened: { lease: integer, ttl: integer, renewals: integer, principal: optional(text) },
     renewed: { lease: integer, renewals: integer },
     ended: { lease: integer },
@@ -136,18 +158,18 @@ const leaseChanges = list(
 /** The voters of a region. */
 type Voters = Extract<Channels["raft"]["region"], { type: "electorate" }>["regions"][number];
 type LeaseResult = Extract<LockToLease, { type: "leases" }>["results"][number];
-const leaseOutcome = oneOf<LeaseOutcome>("lease outcome", "live", "unknown", "ended");
+const leaseOutcome = oneOf<LeaseOutcome>("lease outcome", { live: 0, unknown: 1, ended: 2 });
 
 const linkView = record<LinkView>({ node: text, region: text, isUp: flag, roundTrip: nullable(real) });
 
 /** Sender → receiver → codec. */
 export const channelCodecs: ChannelCodecs = {
   supervisor: {
-    raft: union("message", { transferLeadership: {} }),
-    gateway: union("message", { drain: {} }),
+    raft: localUnion("message", { transferLeadership: {} }),
+    gateway: localUnion("message", { drain: {} }),
   },
   clients: {
-    gateway: union("message", {
+    gateway: localUnion("message", {
       request: {
         call: integer,
         requestId: nullable(text),
@@ -164,10 +186,10 @@ export const channelCodecs: ChannelCodecs = {
       continueWatch: { call: integer },
       cancelled: { call: integer },
     }),
-    region: union("message", { listLinks: {} }),
+    region: localUnion("message", { listLinks: {} }),
   },
   gateway: {
-    clients: union("message", {
+    clients: localUnion("message", {
       responded: { call: integer, result },
       waiting: { call: integer, result: result as Codec<Result, never> },
       counted: { call: integer, counts },
@@ -185,14 +207,14 @@ export const channelCodecs: ChannelCodecs = {
         }),
       },
     }),
-    raft: union("message", {
+    raft: localUnion("message", {
       ...proposals,
       memberRequest: { requestId: text, change: nullable(memberChange) },
     }),
-    lease: union("message", {
+    lease: localUnion("message", {
       renew: { renewals: list(record<Renewal>({ requestId: text, lease: integer, by })) },
     }),
-    lock: union("message", {
+    lock: localUnion("message", {
       count: { call: integer },
       query: { call: integer, query: localQuery },
       watch,
@@ -200,46 +222,46 @@ export const channelCodecs: ChannelCodecs = {
       continueWatch: { call: integer },
       unwatch: { call: integer },
     }),
-    peers: union("message", {
+    peers: localUnion("message", {
       forward: { to: text, requests: forwardedRequests },
       reply: { to: text, results: list(attemptResult) },
     }),
   },
   raft: {
-    storage: union("message", {
+    storage: localUnion("message", {
       append: {
         hardState: nullable(hardState),
         entries: list(entry),
         replacements: integer,
-        release: list(union<Envelope>("message", { send: envelope })),
+        release: list(localUnion<Envelope>("message", { send: envelope })),
       },
       compact: { through: integer },
       readChunk: { to: text, position: nullable(position), chunk: integer },
       receiveChunk: { from: text, chunk },
     }),
-    peers: union("message", {
+    peers: localUnion("message", {
       send: envelope,
       members: { membership: nullable(membership), since, directory: nullable(text) },
     }),
-    lock: union("message", {
-      apply: { entries: list(entry), audience: oneOf("audience", "proposer", "forwarder", "none") },
+    lock: localUnion("message", {
+      apply: { entries: list(entry), audience: oneOf("audience", { proposer: 0, forwarder: 1, none: 2 }) },
       read: { queries },
       takeSnapshot: { membership: optional(membership) },
     }),
-    lease: union<Leadership>("message", leadership),
-    gateway: union("message", {
+    lease: localUnion<Leadership>("message", leadership),
+    gateway: localUnion("message", {
       clusterStatus: { role, term: integer, leader: nullable(text), committed: integer },
       level: { level: integer },
       results: { results },
       limit,
     }),
-    region: union("message", {
+    region: localUnion("message", {
       ...leadership,
       electorate: { regions: list(record<Voters>({ region: text, voters: list(text) })) },
     }),
   },
   storage: {
-    raft: union("message", {
+    raft: localUnion("message", {
       loaded: { directory: text, hardState, snapshot: nullable(position), entries: list(entry) },
       persisted: { replacements: integer, hardState, lastIndex: integer, lastTerm: integer },
       snapshotSaved: { position },
@@ -247,38 +269,38 @@ export const channelCodecs: ChannelCodecs = {
       chunkReceived: { from: text, position, next: nullable(integer) },
       snapshotInstalled: { from: text, position },
     }),
-    peers: union("message", { send: envelope }),
-    lock: union("message", { restore: { slice }, readyForSlice: {} }),
-    gateway: union("message", { limit }),
+    peers: localUnion("message", { send: envelope }),
+    lock: localUnion("message", { restore: { slice }, readyForSlice: {} }),
+    gateway: localUnion("message", { limit }),
   },
   peers: {
-    raft: union("message", {
+    raft: localUnion("message", {
       received: { from: text, message: raftMessage },
       founders: { region: text, members: list(text) },
       introduced: { introduction },
     }),
-    gateway: union("message", {
+    gateway: localUnion("message", {
       forwarded: { from: text, requests: forwardedRequests },
       replied: { from: text, results: list(attemptResult) },
       link: { node: text, clientAddress: nullable(text) },
     }),
-    region: union("message", {
+    region: localUnion("message", {
       received: { from: text, message: regionMessage },
       link: { node: text, isUp: flag },
     }),
   },
   lock: {
-    raft: union("message", {
+    raft: localUnion("message", {
       restored: { index: integer },
       digest: { digest: record<StateDigest>({ index: integer, digest: text }) },
     }),
-    lease: union("message", {
+    lease: localUnion("message", {
       confirmed: { ticket: integer },
       changed: { changes: leaseChanges },
       addRemainingTime: { results },
       leases: { results: list(record<LeaseResult>({ requestId: text, lease: integer, outcome: leaseOutcome })) },
     }),
-    gateway: union("message", {
+    gateway: localUnion("message", {
       results: { applied: integer, results },
       responded: { call: integer, result },
       counted: { call: integer, counts },
@@ -287,14 +309,14 @@ export const channelCodecs: ChannelCodecs = {
       backedUp,
       limit,
     }),
-    storage: union("message", { snapshotTaken: { slice } }),
+    storage: localUnion("message", { snapshotTaken: { slice } }),
   },
-  lease: { raft: union("message", proposals), gateway: union("message", { results: { results } }) },
+  lease: { raft: localUnion("message", proposals), gateway: localUnion("message", { results: { results } }) },
   region: {
-    raft: union("message", { transfer: { to: list(text) } }),
-    gateway: union("message", { quorum: { isReachable: flag, regions: integer } }),
-    peers: union("message", { sendRegionMessage: { to: text, message: regionMessage } }),
-    clients: union("message", {
+    raft: localUnion("message", { transfer: { to: list(text) } }),
+    gateway: localUnion("message", { quorum: { isReachable: flag, regions: integer } }),
+    peers: localUnion("message", { sendRegionMessage: { to: text, message: regionMessage } }),
+    clients: localUnion("message", {
       regions: { regions: list(regionView), voters: integer },
       links: { links: list(linkView) },
     }),

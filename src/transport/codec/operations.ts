@@ -27,12 +27,14 @@ import { MalformedError } from "./errors.ts";
 import { localOutcomes, localQueries, visible, waitEdge } from "./overview.ts";
 import {
   added,
+  type Codec,
   checked,
   commonText,
   constant,
   either,
   flag,
   integer,
+  type Kinds,
   list,
   nullable,
   oneOf,
@@ -43,8 +45,8 @@ import {
   union,
 } from "./schema.ts";
 
-export const ending = oneOf<Ending>("end of a grant", "released", "expired", "revoked", "forced");
-export const mode = oneOf<Mode>("mode", "exclusive", "shared", "semaphore");
+export const ending = oneOf<Ending>("end of a grant", { released: 0, expired: 1, revoked: 2, forced: 3 });
+export const mode = oneOf<Mode>("mode", { exclusive: 0, shared: 1, semaphore: 2 });
 
 export const demands = checked(
   list(record<Demand>({ lock: text, hold: added(integer), mode, permits: integer, limit: integer })),
@@ -55,7 +57,7 @@ export const demands = checked(
   },
 );
 
-const under = either<AcquireAll["under"]>("lease to acquire under", { lease: integer, ttl: integer });
+const under = either<AcquireAll["under"]>("lease to acquire under", { lease: [0, integer], ttl: [1, integer] });
 
 export const by = optional(
   record<Principal>({
@@ -65,71 +67,80 @@ export const by = optional(
   }),
 );
 
-/** The operations that go through the log. New ones are added at the end. */
+/** The operations that go through the log. All operations share one range of numbers. */
 const writes = {
-  openLease: { owner: commonText, ttl: integer, metadata: optional(text), by },
-  endLease: { lease: integer, by },
-  acquire: { lock: text, owner: commonText, under, requestedAt: integer, by },
-  release: {
-    lock: text,
-    grant: record<Extract<Write, { type: "release" }>["grant"]>({
-      lease: optional(integer),
-      token: optional(integer),
-      owner: optional(text),
-    }),
-    by,
-  },
-  acquireAll: {
-    demands,
-    owner: commonText,
-    under,
-    context: text,
-    wait: integer,
-    priority: integer,
-    delay: integer,
-    metadata: text,
-    requestedAt: integer,
-    by,
-  },
-  releaseAll: { lease: integer, token: integer, lock: optional(text), by },
-  cancel: { request: text, lease: nullable(integer), onlyWaiting: optional(constant<true>(true)), by },
-  proclaim: { lock: text, lease: integer, token: integer, metadata: text, by },
-  askYield: { lock: text, token: nullable(integer), reason: text, grace: integer, force: flag, by },
-  forceRelease: { lock: text, token: nullable(integer), reason: text, by },
-};
+  openLease: [0, { owner: commonText, ttl: integer, metadata: optional(text), by }],
+  endLease: [1, { lease: integer, by }],
+  acquire: [2, { lock: text, owner: commonText, under, requestedAt: integer, by }],
+  release: [
+    3,
+    {
+      lock: text,
+      grant: record<Extract<Write, { type: "release" }>["grant"]>({
+        lease: optional(integer),
+        token: optional(integer),
+        owner: optional(text),
+      }),
+      by,
+    },
+  ],
+  acquireAll: [
+    4,
+    {
+      demands,
+      owner: commonText,
+      under,
+      context: text,
+      wait: integer,
+      priority: integer,
+      delay: integer,
+      metadata: text,
+      requestedAt: integer,
+      by,
+    },
+  ],
+  releaseAll: [5, { lease: integer, token: integer, lock: optional(text), by }],
+  cancel: [6, { request: text, lease: nullable(integer), onlyWaiting: optional(constant<true>(true)), by }],
+  proclaim: [7, { lock: text, lease: integer, token: integer, metadata: text, by }],
+  askYield: [8, { lock: text, token: nullable(integer), reason: text, grace: integer, force: flag, by }],
+  forceRelease: [9, { lock: text, token: nullable(integer), reason: text, by }],
+} satisfies Kinds<Write>;
 
 export const write = union<Write>("operation", writes);
 
 const views = {
-  inspect: { lock: text, token: nullable(integer) },
-  list: {
-    prefix: text,
-    visible,
-    owner: text,
-    lease: nullable(integer),
-    grantedBefore: nullable(integer),
-    after: text,
-    limit: integer,
-  },
-  waiters: { lock: text, after: integer, limit: integer },
-  leases: { owner: text, principal: optional(text), after: integer, limit: integer },
-  waits: { visible, limit: integer },
-};
+  inspect: [10, { lock: text, token: nullable(integer) }],
+  list: [
+    11,
+    {
+      prefix: text,
+      visible,
+      owner: text,
+      lease: nullable(integer),
+      grantedBefore: nullable(integer),
+      after: text,
+      limit: integer,
+    },
+  ],
+  waiters: [12, { lock: text, after: integer, limit: integer }],
+  leases: [13, { owner: text, principal: optional(text), after: integer, limit: integer }],
+  waits: [14, { visible, limit: integer }],
+} satisfies Kinds<ViewQuery>;
 
 export const viewQuery = union<ViewQuery>("view", views);
 
 const memberChanges = {
-  addMember: { node: text, region: text, address: text, directory: nullable(text) },
-  removeMember: { node: text },
-};
+  addMember: [18, { node: text, region: text, address: text, directory: nullable(text) }],
+  removeMember: [19, { node: text }],
+} satisfies Kinds<MemberChange>;
 export const memberChange = union<MemberChange>("change", memberChanges);
 
 export const operation = union<Operation>("operation", {
   ...writes,
   ...views,
-  renewLease: { lease: integer, by },
-  check: { lock: text },
-  listMembers: {},
+  renewLease: [15, { lease: integer, by }],
+  check: [16, { lock: text }],
+  listMembers: [17, {}],
   ...memberChanges,
   ...localQueries,
 });
@@ -210,74 +221,77 @@ const memberView = record<MemberView>({
   version: nullable(text),
 });
 
-/** Snapshots contain outcomes. New ones are added at the end. */
+/** The lock table remembers only outcomes of writes, so a snapshot has none of a local query. */
+type StoredOutcome = Exclude<Outcome, { type: keyof typeof localOutcomes }>;
+
+/** Snapshots contain outcomes. They share one range of numbers with `refused` and with `localOutcomes`. */
 const outcomes = {
-  leaseOpened: { lease: integer, ttl: integer },
-  leaseRenewed: { lease: integer, ttl: integer },
-  granted: { lease: integer, token: integer, ttl: integer },
-  released: { token: integer },
-  locked: { holder },
-  free: {},
-  held: { holder },
-  grantEnded: { token: integer, how: ending },
-  leaseUnknown: { lease: integer },
-  leaseEnded: { lease: integer },
-  leaseOfAnother: { owner: text },
-  notHeld: {},
-  grantExpired: {},
-  staleToken: { holder },
-  heldByAnotherLease: { holder },
-  heldByAnotherOwner: { holder },
-  forgotten: {},
-  queued: { position: integer, blocker },
-  busy: { blocker },
-  waitTimedOut: {},
-  requestCancelled: {},
-  deadlock: { cycle: list(waitEdge) },
-  limitDiffers: { lock: text, limit: integer },
-  queueFull: { limit: integer },
-  quota: { quota: oneOf<Quota>("quota", "leases", "locks", "waiting", "watches"), limit: integer },
-  rateLimited: { limit: integer },
-  forbidden: { lock: text },
-  cancelled: { token: nullable(integer) },
-  leaseClosed: { locks: integer },
-  proclaimed: { token: integer },
-  yieldAsked: { tokens: list(integer) },
-  forced: { tokens: list(integer) },
-  lockView: { lock: lockView },
-  lockList: { locks: list(lockView), next: nullable(text) },
-  waiterList: { waiters: list(waiterView), total: integer },
-  leaseList: { leases: list(leaseView), next: nullable(integer) },
-  waitGraph: { waits: list(waitEdge), isWhole: flag },
-  memberList: { members: list(memberView) },
-  memberRejected: {
-    problem: oneOf<MemberProblem>(
-      "problem",
-      "otherRegion",
-      "lostData",
-      "addressInUse",
-      "tooMany",
-      "lastVoter",
-      "quorumLost",
-    ),
-  },
-};
+  leaseOpened: [0, { lease: integer, ttl: integer }],
+  leaseRenewed: [1, { lease: integer, ttl: integer }],
+  granted: [2, { lease: integer, token: integer, ttl: integer }],
+  released: [3, { token: integer }],
+  locked: [4, { holder }],
+  free: [5, {}],
+  held: [6, { holder }],
+  grantEnded: [7, { token: integer, how: ending }],
+  leaseUnknown: [8, { lease: integer }],
+  leaseEnded: [9, { lease: integer }],
+  leaseOfAnother: [10, { owner: text }],
+  notHeld: [11, {}],
+  grantExpired: [12, {}],
+  staleToken: [13, { holder }],
+  heldByAnotherLease: [14, { holder }],
+  heldByAnotherOwner: [15, { holder }],
+  forgotten: [16, {}],
+  queued: [17, { position: integer, blocker }],
+  busy: [18, { blocker }],
+  waitTimedOut: [19, {}],
+  requestCancelled: [20, {}],
+  deadlock: [21, { cycle: list(waitEdge) }],
+  limitDiffers: [22, { lock: text, limit: integer }],
+  queueFull: [23, { limit: integer }],
+  quota: [24, { quota: oneOf<Quota>("quota", { leases: 0, locks: 1, waiting: 2, watches: 3 }), limit: integer }],
+  rateLimited: [25, { limit: integer }],
+  forbidden: [26, { lock: text }],
+  cancelled: [27, { token: nullable(integer) }],
+  leaseClosed: [28, { locks: integer }],
+  proclaimed: [29, { token: integer }],
+  yieldAsked: [30, { tokens: list(integer) }],
+  forced: [31, { tokens: list(integer) }],
+  lockView: [32, { lock: lockView }],
+  lockList: [33, { locks: list(lockView), next: nullable(text) }],
+  waiterList: [34, { waiters: list(waiterView), total: integer }],
+  leaseList: [35, { leases: list(leaseView), next: nullable(integer) }],
+  waitGraph: [36, { waits: list(waitEdge), isWhole: flag }],
+  memberList: [37, { members: list(memberView) }],
+  memberRejected: [
+    38,
+    {
+      problem: oneOf<MemberProblem>("problem", {
+        otherRegion: 0,
+        lostData: 1,
+        addressInUse: 2,
+        tooMany: 3,
+        lastVoter: 4,
+        quorumLost: 5,
+      }),
+    },
+  ],
+} satisfies Kinds<StoredOutcome>;
 
-// Local queries and their outcomes come last, so that all other kinds keep their numbers. Add new kinds before them.
-export const outcome = union<Outcome>("outcome", { ...outcomes, ...localOutcomes });
+export const outcome = union<StoredOutcome>("outcome", outcomes) as Codec<Outcome>;
 
-const refusal = oneOf<Refusal>(
-  "refusal",
-  "no-leader",
-  "unknown-outcome",
-  "overloaded",
-  "waiting-full",
-  "disk-full",
-  "log-full",
-  "lock-table-full",
-  "no-quorum",
-  "stopping",
-  "not-upgraded",
-);
+const refusal = oneOf<Refusal>("refusal", {
+  "no-leader": 0,
+  "unknown-outcome": 1,
+  overloaded: 2,
+  "waiting-full": 3,
+  "disk-full": 4,
+  "log-full": 5,
+  "lock-table-full": 6,
+  "no-quorum": 7,
+  stopping: 8,
+  "not-upgraded": 9,
+});
 
-export const result = union<Result>("result", { ...outcomes, refused: { refusal }, ...localOutcomes });
+export const result = union<Result>("result", { ...outcomes, refused: [39, { refusal }], ...localOutcomes });

@@ -39,20 +39,23 @@ import {
 } from "./schema.ts";
 
 const openCommand = union<Command>("command", {
-  noop: { counter: optional(integer) },
-  elapsed: { span: integer },
-  write: {
-    requestId: text,
-    committedAtArrival: integer,
-    attempt: integer,
-    forwarded: optional(
-      record<{ readonly gateway: string; readonly attempt: number }>({ gateway: text, attempt: integer }),
-    ),
-    write,
-  },
-  expire: { lease: integer, renewals: integer, term: integer },
-  alarm: { alarm: text, term: integer },
-  countdown: { alarm: text, left: integer },
+  noop: [0, { counter: optional(integer) }],
+  elapsed: [1, { span: integer }],
+  write: [
+    2,
+    {
+      requestId: text,
+      committedAtArrival: integer,
+      attempt: integer,
+      forwarded: optional(
+        record<{ readonly gateway: string; readonly attempt: number }>({ gateway: text, attempt: integer }),
+      ),
+      write,
+    },
+  ],
+  expire: [3, { lease: integer, renewals: integer, term: integer }],
+  alarm: [4, { alarm: text, term: integer }],
+  countdown: [5, { alarm: text, left: integer }],
 });
 
 /**
@@ -61,6 +64,7 @@ const openCommand = union<Command>("command", {
  * between, the value is a string of bytes. The types do not show this, because no actor reads a sealed value.
  */
 const sealable = <Value extends object>(open: Codec<Value>): Codec<Value> => ({
+  shape: open.shape,
   write: (writer, value) => (typeof value === "string" ? writer.copyMeasured(value) : writer.measured(open, value)),
   read: (reader) => {
     if (reader.isSealed) return reader.measured() as unknown as Value;
@@ -88,6 +92,7 @@ export const membership = record<Membership>({
 const plainEntry = record<Entry>({ index: integer, term: integer, command, membership: optional(membership) });
 
 export const entry: Codec<Entry> = {
+  shape: plainEntry.shape,
   write: (writer, value) => plainEntry.write(writer, value),
   read: (reader) => {
     const start = reader.at;
@@ -124,31 +129,37 @@ const digest = record<StateDigest>({ index: integer, digest: text });
 const candidate = { term: integer, lastIndex: integer, lastTerm: integer };
 
 export const raftMessage = union<RaftMessage>("message", {
-  preVoteRequest: candidate,
-  preVoteResponse: { term: integer, granted: flag },
-  voteRequest: { ...candidate, transfer: flag },
-  voteResponse: { term: integer, granted: flag },
-  appendRequest: {
-    term: integer,
-    previousIndex: integer,
-    previousTerm: integer,
-    entries: list(entry),
-    commitIndex: integer,
-    round: integer,
-    digest: nullable(digest),
-  },
-  appendResponse: {
-    term: integer,
-    round: integer,
-    canLead: flag,
-    matchIndex: nullable(integer),
-    conflictTerm: integer,
-    conflictIndex: integer,
-  },
-  flushed: { term: integer, index: integer },
-  snapshotRequest: { term: integer, chunk },
-  snapshotResponse: { term: integer, position, next: integer, installed: flag },
-  timeoutNow: { term: integer, lastIndex: integer },
+  preVoteRequest: [0, candidate],
+  preVoteResponse: [1, { term: integer, granted: flag }],
+  voteRequest: [2, { ...candidate, transfer: flag }],
+  voteResponse: [3, { term: integer, granted: flag }],
+  appendRequest: [
+    4,
+    {
+      term: integer,
+      previousIndex: integer,
+      previousTerm: integer,
+      entries: list(entry),
+      commitIndex: integer,
+      round: integer,
+      digest: nullable(digest),
+    },
+  ],
+  appendResponse: [
+    5,
+    {
+      term: integer,
+      round: integer,
+      canLead: flag,
+      matchIndex: nullable(integer),
+      conflictTerm: integer,
+      conflictIndex: integer,
+    },
+  ],
+  flushed: [6, { term: integer, index: integer }],
+  snapshotRequest: [7, { term: integer, chunk }],
+  snapshotResponse: [8, { term: integer, position, next: integer, installed: flag }],
+  timeoutNow: [9, { term: integer, lastIndex: integer }],
 });
 
 const sliceRecords = record<SliceRecords>({

@@ -1,15 +1,25 @@
 // The binary encoding of everything that threads and nodes exchange and store. Each type has one row that lists its
 // fields; the compiler checks that none is missing. Fields are written in the order of the row, without names or
-// numbers. So a change of a row that is stored or sent to other nodes changes the format, and needs a new version.
+// numbers. A kind is written as the number that its row states. What is stored or sent to other nodes never changes: a
+// new kind takes an unused number, and is used from a new level on.
 
 import { Reader, Writer } from "./bytes.ts";
 import { MalformedError, UnknownKindError } from "./errors.ts";
 
 /** Writes and reads the values of one type. */
 export interface Codec<Value, Result = Value> {
+  readonly shape: Shape;
   readonly write: (writer: Writer, value: Value) => void;
   readonly read: (reader: Reader) => Result;
 }
+
+/** What the values of a codec consist of. The test of the formats finds every row through it. */
+export type Shape =
+  | { readonly type: "integer" | "real" | "text" | "flag" | "blob" }
+  | { readonly type: "constant"; readonly value: unknown }
+  | { readonly type: "nullable" | "optional" | "added" | "list"; readonly of: Shape }
+  | { readonly type: "record"; readonly fields: Readonly<Record<string, Shape>> }
+  | { readonly type: "choice"; readonly kinds: Readonly<Record<string, Shape>> };
 
 /** The codec of a field that may be absent. */
 export interface OptionalCodec<Value, Result = Value> extends Codec<Value, Result> {
@@ -23,31 +33,39 @@ type ScalarCodec<Base> = Codec<Base, never>;
 type FieldCodec<Value> = undefined extends Value ? OptionalCodec<Exclude<Value, undefined>> : Codec<Value>;
 type Fields<Value> = { readonly [Name in keyof Value]-?: FieldCodec<Value[Name]> };
 
-const scalar = <Base>(write: (writer: Writer, value: Base) => void, read: (reader: Reader) => Base) =>
-  ({ write, read }) as ScalarCodec<Base>;
+const scalar = <Base>(
+  type: "integer" | "real" | "text",
+  write: (writer: Writer, value: Base) => void,
+  read: (reader: Reader) => Base,
+) => ({ shape: { type }, write, read }) as ScalarCodec<Base>;
 
 /** A count, an index, or a whole number of milliseconds. */
 export const integer = scalar<number>(
+  "integer",
   (writer, value) => writer.integer(value),
   (reader) => reader.integer(),
 );
 /** A span or a moment in milliseconds, which may have a fraction. */
 export const real = scalar<number>(
+  "real",
   (writer, value) => writer.real(value),
   (reader) => reader.real(),
 );
 export const text = scalar<string>(
+  "text",
   (writer, value) => writer.text(value),
   (reader) => reader.text(),
 );
 /** A text that many values have in common, such as an owner. */
-export const commonText = scalar<string>(text.write, (reader) => reader.commonText());
+export const commonText = scalar<string>("text", text.write, (reader) => reader.commonText());
 export const flag: Codec<boolean> = {
+  shape: { type: "flag" },
   write: (writer, value) => writer.byte(value ? 1 : 0),
   read: (reader) => reader.byte() !== 0,
 };
 
 export const blob: Codec<Uint8Array> = {
+  shape: { type: "blob" },
   write: (writer, value) => {
     writer.integer(value.length);
     writer.copy(value);
@@ -61,18 +79,14 @@ export const blob: Codec<Uint8Array> = {
 };
 
 /** A value that is always the same, and takes no bytes. */
-export const constant = <Value>(value: Value): Codec<Value> => ({ write: () => undefined, read: () => value });
-
-/** One of a few constants. */
-export function oneOf<Value extends string>(what: string, ...values: readonly Value[]): Codec<Value> {
-  const numbers = new Map(values.map((value, number) => [value, number]));
-  return {
-    write: (writer, value) => writer.byte(numbers.get(value) as number),
-    read: (reader) => values[reader.byte()] ?? unknownKind(what),
-  };
-}
+export const constant = <Value>(value: Value): Codec<Value> => ({
+  shape: { type: "constant", value },
+  write: () => undefined,
+  read: () => value,
+});
 
 export const nullable = <Value, Result>(codec: Codec<Value, Result>): Codec<Value | null, Result | null> => ({
+  shape: { type: "nullable", of: codec.shape },
   write: (writer, value) => {
     writer.byte(value === null ? 0 : 1);
     if (value !== null) codec.write(writer, value);
@@ -82,6 +96,7 @@ export const nullable = <Value, Result>(codec: Codec<Value, Result>): Codec<Valu
 
 export const optional = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec<Value, Result> => ({
   ...codec,
+  shape: { type: "optional", of: codec.shape },
   isOptional: true,
 });
 
@@ -92,11 +107,13 @@ export const optional = <Value, Result>(codec: Codec<Value, Result>): OptionalCo
  */
 export const added = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec<Value, Result> => ({
   ...optional(codec),
+  shape: { type: "added", of: codec.shape },
   isAdded: true,
 });
 const addedMark = 0xff;
 
 export const list = <Value, Result>(codec: Codec<Value, Result>): Codec<readonly Value[], readonly Result[]> => ({
+  shape: { type: "list", of: codec.shape },
   write: (writer, values) => {
     writer.integer(values.length);
     for (const value of values) codec.write(writer, value);
@@ -113,6 +130,7 @@ export const list = <Value, Result>(codec: Codec<Value, Result>): Codec<readonly
 
 /** Values that fill the rest of the bytes. */
 export const sequence = <Value>(codec: Codec<Value>): Codec<readonly Value[]> => ({
+  shape: { type: "list", of: codec.shape },
   write: (writer, values) => {
     for (const value of values) codec.write(writer, value);
   },
@@ -133,6 +151,7 @@ export function record<Value extends object>(fields: Fields<Value>): Codec<Value
     return codec;
   };
   const codec: Codec<Value> = {
+    shape: { type: "record", fields: mapValues(fields as Record<string, Codec<never, unknown>>, ({ shape }) => shape) },
     write: (writer, value) => compiled().write(writer, value),
     read: (reader) => compiled().read(reader),
   };
@@ -140,7 +159,7 @@ export function record<Value extends object>(fields: Fields<Value>): Codec<Value
 }
 
 /** Generates the functions of a record, because a loop over the names of the fields would take twice the time. */
-function compile<Value extends object>(fields: Fields<Value>): Codec<Value> {
+function compile<Value extends object>(fields: Fields<Value>): Omit<Codec<Value>, "shape"> {
   const codecs = Object.values(fields) as Partial<OptionalCodec<unknown>>[];
   const lines = Object.keys(fields).map((name, at) => {
     const [write, read] = [`codec${at}.write(writer, value.${name});`, `codec${at}.read(reader)`];
@@ -165,54 +184,80 @@ function compile<Value extends object>(fields: Fields<Value>): Codec<Value> {
     const write = (writer, value) => { ${all("write")} };
     const read = (reader) => { ${all("read")} const value = { ${all("required", ", ")} }; ${all("optional")} return value; };
     return { write, read };`;
-  return new Function("codecs", body)(codecs) as Codec<Value>;
+  return new Function("codecs", body)(codecs);
 }
 
-type Kinds<Value extends { readonly type: string }> = {
-  readonly [Type in Value["type"]]: Fields<Omit<Extract<Value, { readonly type: Type }>, "type">>;
-};
+/** A kind's number on the wire, and what follows it. */
+type Numbered<Rest> = readonly [number: number, rest: Rest];
 
-/** One of several kinds of objects, which `type` distinguishes. */
-export function union<Value extends { readonly type: string }>(what: string, kinds: Kinds<Value>): Codec<Value> {
-  const types = Object.keys(kinds);
-  const codecs = types.map((type) =>
-    record<object>({ type: constant(type), ...(kinds as Record<string, object>)[type] }),
-  );
-  const numbers = new Map(types.map((type, number) => [type, number]));
+/** The kinds of a type. Each is written as its number, followed by its own encoding. */
+function choice<Value>(
+  what: string,
+  kinds: Readonly<Record<string, Numbered<Codec<unknown>>>>,
+  kindOf: (value: Value) => string,
+): Codec<Value> {
+  const codecs: Codec<unknown>[] = [];
+  const numbers = new Map<string, number>();
+  for (const [kind, [number, codec]] of Object.entries(kinds)) {
+    if (!Number.isInteger(number) || number < 0 || number >= addedMark || codecs[number] !== undefined)
+      throw new Error(`invalid number of ${what} "${kind}": ${number} (expected an unused one below ${addedMark})`);
+    codecs[number] = codec;
+    numbers.set(kind, number);
+  }
   return {
+    shape: { type: "choice", kinds: mapValues(kinds, ([, { shape }]) => shape) },
     write: (writer, value) => {
-      const number = numbers.get(value.type) as number;
+      const number = numbers.get(kindOf(value)) as number;
       writer.byte(number);
-      (codecs[number] as Codec<object>).write(writer, value);
+      (codecs[number] as Codec<unknown>).write(writer, value);
     },
     read: (reader) => (codecs[reader.byte()] ?? unknownKind(what)).read(reader) as Value,
   };
 }
 
+/** One of a few constants, each with its number. */
+export const oneOf = <Value extends string>(what: string, numbers: Readonly<Record<Value, number>>): Codec<Value> =>
+  choice<Value>(
+    what,
+    mapValues(numbers, (number, value) => [number, constant<unknown>(value)] as const),
+    (value) => value,
+  );
+
+/** For each `type` of a union, its other fields. */
+export type KindFields<Value extends { readonly type: string }> = {
+  readonly [Type in Value["type"]]: Fields<Omit<Extract<Value, { readonly type: Type }>, "type">>;
+};
+export type Kinds<Value extends { readonly type: string }> = {
+  readonly [Type in Value["type"]]: Numbered<KindFields<Value>[Type]>;
+};
+
+/** One of several kinds of objects, which `type` distinguishes. */
+export function union<Value extends { readonly type: string }>(what: string, kinds: Kinds<Value>): Codec<Value> {
+  const records = mapValues(
+    kinds as Record<string, Numbered<object>>,
+    ([number, fields], type) =>
+      [number, record<object>({ type: constant(type), ...fields }) as Codec<unknown>] as const,
+  );
+  return choice<Value>(what, records, (value) => value.type);
+}
+
 /** One of several kinds of objects that have a single field each, with different names. */
 export function either<Value extends object>(what: string, fields: EitherFields<Value>): Codec<Value> {
+  const records = mapValues(
+    fields as Record<string, Numbered<Codec<unknown>>>,
+    ([number, codec], name) => [number, record<object>({ [name]: codec }) as Codec<unknown>] as const,
+  );
   const names = Object.keys(fields);
-  const codecs = names.map((name) => (fields as Record<string, Codec<unknown>>)[name] as Codec<unknown>);
-  return {
-    write: (writer, value) => {
-      const number = names.findIndex((name) => name in value);
-      writer.byte(number);
-      (codecs[number] as Codec<unknown>).write(writer, value[names[number] as keyof Value]);
-    },
-    read: (reader) => {
-      const number = reader.byte();
-      const codec = codecs[number] ?? unknownKind(what);
-      return { [names[number] as string]: codec.read(reader) } as Value;
-    },
-  };
+  return choice<Value>(what, records, (value) => names.find((name) => name in value) as string);
 }
 
 type KeysOf<Value> = Value extends object ? keyof Value : never;
 type FieldOf<Value, Name> = Value extends { readonly [Key in Name & string]: infer Field } ? Field : never;
-type EitherFields<Value> = { readonly [Name in KeysOf<Value>]: Codec<FieldOf<Value, Name>> };
+type EitherFields<Value> = { readonly [Name in KeysOf<Value>]: Numbered<Codec<FieldOf<Value, Name>>> };
 
 /** Rejects values that `check` throws an error for, when they are read. */
 export const checked = <Value>(codec: Codec<Value>, check: (value: Value) => void): Codec<Value> => ({
+  shape: codec.shape,
   write: (writer, value) => codec.write(writer, value),
   read: (reader) => {
     const value = codec.read(reader);
@@ -220,6 +265,13 @@ export const checked = <Value>(codec: Codec<Value>, check: (value: Value) => voi
     return value;
   },
 });
+
+function mapValues<From, To>(
+  object: Readonly<Record<string, From>>,
+  map: (value: From, key: string) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value, key)]));
+}
 
 function unknownKind(what: string): never {
   throw new UnknownKindError(`unknown kind of ${what}`);

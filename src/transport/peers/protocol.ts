@@ -73,7 +73,7 @@ export interface Hello {
 
 const knownHost = record<KnownHost>({ host: text, regionId: nullable(text), nodeId: nullable(text) });
 
-const plainHello = record<Omit<Hello, "isTracing">>({
+const helloFields = {
   version: integer,
   nodeId: text,
   toNodeId: nullable(text),
@@ -93,10 +93,12 @@ const plainHello = record<Omit<Hello, "isTracing">>({
   software: text,
   level: integer,
   hosts: list(knownHost),
-});
+};
+const plainHello = record<Omit<Hello, "isTracing">>(helloFields);
 
 /** Later versions may add fields at the end. */
-const helloCodec: Codec<Hello> = {
+export const helloCodec: Codec<Hello> = {
+  shape: record<Hello>({ ...helloFields, isTracing: flag }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
     flag.write(writer, hello.isTracing);
@@ -122,10 +124,13 @@ export type RejectionCode = "configurationDiffers" | "noHandshake" | "malformed"
 
 // Later versions must be able to read a rejection, so only new codes may be added.
 const rejection = {
-  code: oneOf<RejectionCode>("rejection", "configurationDiffers", "noHandshake", "malformed", "replaced"),
+  code: oneOf<RejectionCode>("rejection", { configurationDiffers: 0, noHandshake: 1, malformed: 2, replaced: 3 }),
   reason: text,
 };
-const answerCodec = union<Answer>("response to the handshake", { hello: { hello: helloCodec }, rejection });
+export const answerCodec = union<Answer>("response to the handshake", {
+  hello: [0, { hello: helloCodec }],
+  rejection: [1, rejection],
+});
 
 function encodeMessage<Value>(codec: Codec<Value>, value: Value, isFirst: boolean): Uint8Array {
   const writer = new Writer();
@@ -147,14 +152,14 @@ export type PeerItem =
   | Rejection
   | { readonly type: "tracedRequest"; readonly request: ForwardedRequest; readonly trace: string };
 
-const peerItem = checked(
+export const peerItem = checked(
   union<PeerItem>("message", {
-    raft: { message: raftMessage },
-    request: { request: forwardedRequest },
-    result: { result: attemptResult },
-    region: { message: regionMessage },
-    rejection,
-    tracedRequest: { request: forwardedRequest, trace: text },
+    raft: [0, { message: raftMessage }],
+    request: [1, { request: forwardedRequest }],
+    result: [2, { result: attemptResult }],
+    region: [3, { message: regionMessage }],
+    rejection: [4, rejection],
+    tracedRequest: [5, { request: forwardedRequest, trace: text }],
   }),
   (item) => {
     if (item.type === "raft" && item.message.type === "appendRequest") checkEntries(item.message);

@@ -43,7 +43,7 @@ export interface LogBatch {
   readonly last: LogIndex;
 }
 
-const logBatch = record<LogBatch>({
+export const logBatch = record<LogBatch>({
   number: integer,
   hardState,
   isRestart: flag,

@@ -57,7 +57,7 @@ interface Part {
 }
 type Shape = { readonly type: "none" } | { readonly type: "parts"; readonly parts: readonly Part[] };
 const part = record<Part>({ name: text, note: optional(text), next: nullable(integer) });
-const shape = union<Shape>("shape", { none: {}, parts: { parts: list(part) } });
+const shape = union<Shape>("shape", { none: [0, {}], parts: [1, { parts: list(part) }] });
 
 test("a missing field differs from an empty one, and null from 0", () => {
   const parts = [
@@ -69,7 +69,7 @@ test("a missing field differs from an empty one, and null from 0", () => {
 });
 
 test("an object with one of several fields is unchanged", () => {
-  const under = either<{ lease: number } | { ttl: number }>("under", { lease: integer, ttl: integer });
+  const under = either<{ lease: number } | { ttl: number }>("under", { lease: [0, integer], ttl: [1, integer] });
   for (const value of [{ lease: 0 }, { ttl: 7 }]) assert.equal(copyOf(under, value), value);
   assert.throws(() => decode(under, new Uint8Array([2, 0]), "value"), isUnknown);
 });
@@ -83,7 +83,17 @@ const isMalformed = (error: Error): boolean => error instanceof MalformedError &
 
 test("an unknown kind is an error that names the type", () => {
   assert.throws(() => decode(shape, new Uint8Array([2]), "value"), /unknown kind of shape/);
-  assert.throws(() => decode(oneOf("mode", "a", "b"), new Uint8Array([2]), "value"), /unknown kind of mode/);
+  assert.throws(() => decode(oneOf("mode", { a: 0, b: 1 }), new Uint8Array([2]), "value"), /unknown kind of mode/);
+});
+
+test("a kind is written as the number of its row, wherever the row stands", () => {
+  assert.equal([...encode(oneOf("mode", { a: 7, b: 0 }), "a")], [7]);
+  const reordered = union<Shape>("shape", { parts: [1, { parts: list(part) }], none: [0, {}] });
+  assert.equal(encode(reordered, { type: "none" }), encode(shape, { type: "none" }));
+});
+
+test("a number that is taken, or that does not fit beside the mark of added fields, is rejected", () => {
+  for (const b of [0, 255, -1, 0.5]) assert.throws(() => oneOf("mode", { a: 0, b }), /invalid number of mode "b"/);
 });
 
 test("bytes that end too early, or too late, are malformed", () => {

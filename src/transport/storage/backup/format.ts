@@ -26,7 +26,12 @@ export interface BackupHeader {
   readonly savedAt: WallTime;
 }
 
-const headerCodec = record<BackupHeader>({ id: text, clusterId: text, restoreId: nullable(text), savedAt: integer });
+export const headerCodec = record<BackupHeader>({
+  id: text,
+  clusterId: text,
+  restoreId: nullable(text),
+  savedAt: integer,
+});
 
 /** Encodes one backup: first `begin`, then each slice, as `pack` returns it. */
 export function newBackupEncoder() {
