@@ -40,7 +40,7 @@ test("the tick comes when the next deadline is due", () => {
   assert.is(replica.state.timing?.tickAt, 1_200);
 });
 
-test("a new leader gives every lease its full span when it has applied the first entry of its term (defect 2)", () => {
+test("a new leader gives every lease its full span when it has applied the first entry of its term", () => {
   const replica = node();
   receive(replica, changed(opened(1), termBegun(1)));
   replica.now = 10_000;
@@ -210,7 +210,7 @@ test("a result without a holder is not changed", () => {
   assert.equal(receive(leader(), message), [results(["r1", endedResult(1)])]);
 });
 
-test("deadlines use the monotonic clock that the host provides, whatever its start value (defect 11)", () => {
+test("deadlines use the monotonic clock that the host provides, whatever its start value", () => {
   const replica = node();
   replica.now = 7_777_777;
   receive(replica, leading(1));

@@ -29,7 +29,7 @@ import {
 
 const test = suite("actors/lease: renewals");
 
-test("a renewal gets a response only after a confirmation round (defect 3)", () => {
+test("a renewal gets a response only after a confirmation round", () => {
   const replica = leader(1);
   assert.equal(receive(replica, renew(1)), [confirm(1)]);
   assert.equal(receive(replica, confirmed(1)), [results(["r1", renewedResult(1)])]);
@@ -55,7 +55,7 @@ test("renewals that arrive during a round share the next one", () => {
   assert.equal(receive(replica, renew(1)), [confirm(3)]);
 });
 
-test("a deposed leader confirms no renewal, even if a late round seems to confirm it (defect 3)", () => {
+test("a deposed leader confirms no renewal, even if a late round seems to confirm it", () => {
   const replica = leader(1);
   receive(replica, renew(1));
   receive(replica, following(2));

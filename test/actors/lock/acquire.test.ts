@@ -41,7 +41,7 @@ const heldByAnna = { type: "held", holder: holderOf("anna", { lease: implicitLea
 testCases(
   test,
   {
-    "every grant has a higher token than the one before, of any lock (defect 4)": [
+    "every grant has a higher token than the one before, of any lock": [
       [openLease("anna"), "leaseOpened"],
       [acquireUnder(1, "a", "anna"), granted(1, 1)],
       [acquire("b", "bert"), grantedAlone(2)],

@@ -53,7 +53,7 @@ test("an expiry frees only the locks that the lease holds at that entry", () => 
   assert.is(state.table.locks.get("a")?.lease, 2);
 });
 
-test("an expiry of an earlier term is void, because a new leader restarts every ttl (defect 2)", () => {
+test("an expiry of an earlier term is void, because a new leader restarts every ttl", () => {
   const state = replica();
   applyWrite(state, acquire("job", "anna"));
   assert.equal(applyNext(state, expire(implicitLeaseId(1), { inTerm: 1 }), 2), []);

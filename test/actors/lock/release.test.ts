@@ -113,7 +113,7 @@ testCases(
       [release("job", { lease: 1 }), { type: "heldByAnotherLease", holder: heldByAnna }],
       [release("job", annasGrant), "released"],
     ],
-    "an old token does not release a newer grant of the same lease (defect 10)": [
+    "an old token does not release a newer grant of the same lease": [
       [openLease("anna"), "leaseOpened"],
       [acquireUnder(1, "job", "anna"), "granted"],
       [release("job", { lease: 1, token: 1 }), "released"],

@@ -30,7 +30,7 @@ const annasUnder = as("r", acquireUnder(1, "job", "anna"));
 testCases(
   test,
   {
-    "a retry of an acquire gets its grant instead of `held` (defect 9)": [
+    "a retry of an acquire gets its grant instead of `held`": [
       [annas, grantedAlone],
       [annas, grantedAlone],
       ({ table }) => assert.is(table.fencingToken, 1),
