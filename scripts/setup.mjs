@@ -72,7 +72,9 @@ async function install() {
   }
   say("installing dependencies");
   const npm = process.env.npm_execpath;
-  const options = ["ci", "--include=dev", "--no-audit", "--no-fund"];
+  // This may run as the script `prepare` of another installation, whose settings must not apply here.
+  const own = [`--prefix=${root}`, "--global=false", "--dry-run=false", "--ignore-scripts"];
+  const options = ["ci", "--include=dev", "--no-audit", "--no-fund", ...own];
   // The variable contains the path of npm, yarn or another package manager that runs this script.
   const isNpm = npm !== undefined && /npm-cli\.c?js$/.test(npm);
   const [command, args] = isNpm ? [process.execPath, [npm, ...options]] : ["npm", options];

@@ -25,7 +25,7 @@ export async function must(...args: Parameters<typeof attempt>): Promise<string>
 export async function projectWith(args: string): Promise<string> {
   const project = temporaryDirectory();
   writeFileSync(join(project, "package.json"), "{}");
-  await must(project, `npm install --ignore-scripts --no-audit --prefer-offline ${args}`);
+  await must(project, `npm install --no-audit --prefer-offline ${args}`);
   return project;
 }
 

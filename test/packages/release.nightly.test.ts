@@ -4,9 +4,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/node-process.ts";
 import { suite } from "../suite.ts";
-import { attempt, bytesUnder, checkTypes, freshClone, must, projectWith } from "./projects.ts";
+import { attempt, freshClone, must } from "./projects.ts";
 import { startRegistry } from "./registry.ts";
 
 const test = suite("packages/release");
@@ -36,28 +36,6 @@ async function release(flag: string) {
   const tags = await must(clone, "git tag --points-at HEAD");
   return { output, state: { code, pushed, packages: [...registry.packages.keys()], tags } };
 }
-
-test("the server package runs a node, and its command takes a lock", async () => {
-  const project = await projectWith(`--engine-strict "${tarballOf("lockmgr-server")}"`);
-  const bytes = bytesUnder(join(project, "node_modules", "lockmgr-server", "dist"));
-  assert.ok(bytes < 3_000_000, `${bytes} bytes`);
-  assert.match(await must(project, "npx --no -- lockmgr-server --version"), version);
-  const site = (await planSites(1, project))[0] as Site;
-  const node = await untilReady(launch(site, { program: join(project, "node_modules", ".bin", "lockmgr-server") }));
-  try {
-    const command = "npx --no -- lockmgr run job --ttl 5m -- printenv LOCK_TOKEN";
-    assert.is(await must(project, command, { LOCKMGR_ENDPOINTS: site.grpc }), "1");
-    assert.match(await (await fetch(`${site.http}/openapi.json`)).text(), version);
-    assert.match(await (await fetch(`${site.http}/console/main.js`)).text(), "Release by force");
-  } finally {
-    await kill(node);
-  }
-});
-
-test("the types of the client work with TypeScript 5.4", async () => {
-  const project = await projectWith(`"${tarballOf("lockmgr")}" typescript@5.4.5 @types/node@20.14.15`);
-  await checkTypes(project, project);
-});
 
 test("a dry run builds the image, and publishes nothing", async () => {
   const { output, state } = await release("--dry-run");

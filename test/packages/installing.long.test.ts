@@ -1,0 +1,111 @@
+// Every way to install lockmgr gives a node that serves, a command that takes a lock, and a client that a program can
+// import. Each is tried in an empty project outside the checkout. The tests download dependencies.
+
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as assert from "uvu/assert";
+import { until } from "../cluster/cluster.ts";
+import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../cluster/node-process.ts";
+import { root } from "../interop/run.ts";
+import { patienceMs } from "../patience.ts";
+import { suite } from "../suite.ts";
+import { bytesUnder, checkTypes, freshClone, must, projectWith } from "./projects.ts";
+
+const test = suite("packages/installing");
+
+const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+let address: string;
+
+test.before(async () => {
+  address = `git+${pathToFileURL(await freshClone())}`;
+});
+
+/** Starts a node with a shell command, as a user does, and checks that it serves all its files. */
+async function withNode(project: string, command: string, env: object, use: (site: Site) => Promise<void>) {
+  const site = (await planSites(1, temporaryDirectory()))[0] as Site;
+  const child = spawnChild(["sh", "-c", command], {
+    cwd: project,
+    env: { ...process.env, ...site.env, ...env },
+    // npx starts the node through a shell, which passes no signal on.
+    detached: true,
+  });
+  const end = (): void => void (child.stdout?.closed || process.kill(-(child.pid as number), "SIGKILL"));
+  process.once("exit", end);
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream?.on("data", (text) => (output += text));
+  const closed = new Promise((resolve) => child.once("close", resolve));
+  try {
+    await until(`\`${command}\` serves`, () => {
+      assert.is(child.exitCode, null, `${command}\n${output}`);
+      return isReady(site.httpPort, false);
+    });
+    assert.match(await (await fetch(`${site.http}/openapi.json`)).text(), version);
+    assert.match(await (await fetch(`${site.http}/console/main.js`)).text(), "Release by force");
+    await use(site);
+  } finally {
+    process.off("exit", end);
+    end();
+    await closed;
+  }
+}
+
+/** Takes a lock with the command, and returns its token. */
+const tokenOfCommand = (project: string, command: string, site: Site, env = {}): Promise<string> =>
+  must(project, `${command} run job --ttl 5m -- printenv LOCK_TOKEN`, { LOCKMGR_ENDPOINTS: site.grpc, ...env });
+
+/** Takes a lock with `import`, then with `require`, and returns their tokens. */
+function tokensOfProgram(project: string, site: Site): Promise<string> {
+  const program = `
+    import { createRequire } from "node:module";
+    import * as imported from "lockmgr";
+    import "lockmgr/guards";
+    for (const { connect } of [imported, createRequire(import.meta.url)("lockmgr")]) {
+      const client = await connect("${site.grpc}", { ttlMs: 300_000, connectTimeoutMs: ${patienceMs} });
+      await client.withLock("job", ({ token }) => console.log(token));
+      await client.close();
+    }`;
+  writeFileSync(join(project, "program.mjs"), program);
+  return must(project, "node program.mjs");
+}
+
+async function checkProject(project: string): Promise<void> {
+  await withNode(project, "npx --no -- lockmgr-server", {}, async (site) => {
+    assert.is(await tokenOfCommand(project, "npx --no -- lockmgr", site), "1");
+    assert.is(await tokensOfProgram(project, site), "2\n3");
+  });
+  await checkTypes(project, project);
+}
+
+/** The oldest compiler that the types support. */
+const compiler = "typescript@5.4.5 @types/node@20.14.15";
+
+test("from the packed packages", async () => {
+  const folder = temporaryDirectory();
+  for (const name of ["lockmgr", "lockmgr-server"]) {
+    await must(join(root, "packages", name), `npm pack --pack-destination "${folder}"`);
+  }
+  const project = await projectWith(`--ignore-scripts --engine-strict "${folder}"/*.tgz ${compiler}`);
+  const bytes = bytesUnder(join(project, "node_modules", "lockmgr-server", "dist"));
+  assert.ok(bytes < 3_000_000, `${bytes} bytes`);
+  await checkProject(project);
+});
+
+test("with `npm install` from a git address", async () => {
+  await checkProject(await projectWith(`"${address}" ${compiler}`));
+});
+
+test("with `npx` from a git address", async () => {
+  const project = temporaryDirectory();
+  // npx installs into the cache of npm. This one shares only the downloads with that of the user.
+  const env = { npm_config_cache: join(project, "cache"), npm_config_prefer_offline: "true" };
+  mkdirSync(env.npm_config_cache);
+  await must(project, 'mkdir -p "$(npm config get cache)/_cacache" && ln -s "$(npm config get cache)/_cacache" cache/');
+  const command = `npx --yes "${address}"`;
+  assert.is(await must(project, `${command} --version`, env), version);
+  await withNode(project, `${command} serve`, env, async (site) => {
+    assert.is(await tokenOfCommand(project, command, site, env), "1");
+  });
+});
+
+test.run();
