@@ -1,39 +1,38 @@
-// Runs the test files, two at a time, each in a process of its own. Leaves no process behind.
+// Runs the test files. Pure tests share one process per core. Every other file gets a process of its own, and since
+// these mostly wait, they run beside the pure ones. Leaves no process behind.
 //
-//   npm test              every file except the long ones, whose names end in `.long.test.ts`
-//   npm test -- PART…     the files whose path contains one of the words, long ones included
-//   npm run test:all      every file
+//   npm test                 the quick files, `NAME.test.ts`
+//   npm run test:long        the files `NAME.long.test.ts`
+//   npm test -- --nightly    the files `NAME.nightly.test.ts`
+//   npm test -- PART…        the files whose path contains one of the words, of every tier unless flags name some
 //
 // Prints a line for each file that ends, the whole output of a file that failed, and at the end the slowest files and
 // how many tests passed and failed.
 
-import { join } from "node:path";
-import { killGroup, spawnGroup } from "./processes.mjs";
-import { filesUnder, root, setUp } from "./setup.mjs";
+import { availableParallelism } from "node:os";
+import { parseArgs } from "node:util";
+import { filesUnder, setUp } from "./setup.mjs";
+import { newSharedProcess, runAlone } from "./test-processes.mjs";
 
-const filesAtOnce = 2;
-/**
- * Ends a file that hangs. On a machine that is ten times slower, a file that starts real nodes takes a quarter of an
- * hour.
- */
-const fileMsMax = 30 * 60_000;
+const cores = Math.min(availableParallelism(), 8);
 const slowestShown = 5;
+const tiers = ["quick", "long", "nightly"];
+const tierOf = (path) => /\.(long|nightly)\.test\.ts$/.exec(path)?.[1] ?? "quick";
+/** Tests without sockets, threads or child processes. */
+const isPure = (path) =>
+  /^test\/(actors|console|explorer|paper|sim(?!\/contracts)|traces|transport\/(codec|config))\//.test(path);
+/** These start first, because a slow file that starts last runs alone at the end. */
+const isSlow = (path) => /^test\/(cluster|docs|explorer|packages|released|sim)\//.test(path);
 
+const { values: flags, positionals: parts } = parseArguments();
 await setUp();
 
-const args = process.argv.slice(2);
-const parts = args.filter((arg) => !arg.startsWith("-"));
-const isLong = (path) => path.endsWith(".long.test.ts");
-/** These start first, because a slow file that starts last runs alone at the end. */
-const isSlow = (path) => isLong(path) || /^test\/(cluster|explorer|sim)\//.test(path);
-
+const named = tiers.filter((tier) => flags[tier] || flags.all);
+const selected = named.length > 0 ? named : parts.length > 0 ? tiers : ["quick"];
 // Lists the sources, because `dist` still contains the compiled form of tests that were deleted.
 const files = filesUnder("test")
-  .filter((path) => path.endsWith(".test.ts"))
-  .filter((path) => {
-    if (parts.length > 0) return parts.some((part) => path.includes(part));
-    return args.includes("--all") || !isLong(path);
-  })
+  .filter((path) => path.endsWith(".test.ts") && selected.includes(tierOf(path)))
+  .filter((path) => parts.length === 0 || parts.some((part) => path.includes(part)))
   .sort((one, other) => isSlow(other) - isSlow(one) || one.localeCompare(other));
 
 const startedAt = performance.now();
@@ -41,17 +40,35 @@ const secondsSince = (start) => ((performance.now() - start) / 1_000).toFixed(1)
 /** When each file that runs now was started. */
 const running = new Map();
 const durations = [];
-const queue = [...files];
+const pureQueue = files.filter(isPure);
+const otherQueue = files.filter((path) => !isPure(path));
 let passed = 0;
 let failed = 0;
 
 if (process.stdout.isTTY) setInterval(showRunning, 1_000);
-await Promise.all(Array.from({ length: filesAtOnce }, work));
+await Promise.all(Array.from({ length: cores }, () => [workOnPure(), work(otherQueue, runAlone)]).flat());
 if (files.length === 0) console.log(`no test file matches ${parts.join(" ")}`);
 summarize();
 process.exit(failed > 0 || files.length === 0 ? 1 : 0);
 
-async function work() {
+function parseArguments() {
+  const options = Object.fromEntries([...tiers, "all"].map((flag) => [flag, { type: "boolean" }]));
+  try {
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    console.error(`${error.message}\nusage: npm test -- [--quick] [--long] [--nightly] [--all] [PART…]`);
+    process.exit(64);
+  }
+}
+
+async function workOnPure() {
+  const shared = newSharedProcess();
+  await work(pureQueue, shared.run);
+  shared.end();
+  await work(otherQueue, runAlone);
+}
+
+async function work(queue, runFile) {
   for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
     const start = performance.now();
     running.set(file, start);
@@ -104,32 +121,4 @@ function summarize() {
   }
   print(`${files.length} files in ${secondsSince(startedAt)} s`);
   print(`${passed} passed, ${failed} failed`);
-}
-
-/** Runs one file in a process group of its own, and ends what the file has left running. */
-function runFile(file) {
-  return new Promise((resolve) => {
-    const compiled = join(root, "dist", file.replace(/\.ts$/, ".js"));
-    const child = spawnGroup(process.execPath, ["--enable-source-maps", compiled], {
-      cwd: root,
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    let output = "";
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding("utf8").on("data", (chunk) => {
-        output += chunk;
-      });
-    }
-    const limit = setTimeout(() => {
-      output += `\nnot finished after ${fileMsMax / 60_000} minutes\n`;
-      killGroup(child);
-    }, fileMsMax);
-    child.on("error", (error) => {
-      output += error.message;
-    });
-    child.on("close", (code, signal) => {
-      clearTimeout(limit);
-      resolve({ code: code ?? signal, output });
-    });
-  });
 }

@@ -19,19 +19,16 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/setup-node@v6
         with:
-          node-version: 20
-      # The test of a full disk mounts a small one in a user namespace, which Ubuntu does not allow by default.
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+          # The tests of compatibility build the releases from the history.
+          fetch-depth: 0
+      - uses: ./.github/actions/tools
       - run: .ci/run
-        env:
-          CI_SECONDS_MAX: 5100
 
   test:
     name: tests (Node.js ${{ matrix.node }})
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
@@ -41,4 +38,5 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
+          cache: npm
       - run: npm test

@@ -12,7 +12,9 @@ export const tracked = execFileSync("git", ["ls-files"], { cwd: root, encoding: 
 const { scripts } = JSON.parse(read("package.json"));
 /** Everything that may define a flag or read an environment variable. */
 const sources = tracked
-  .filter((path) => /^(src|scripts|bench|examples|test)\/.*\.(ts|mjs)$/.test(path) && !path.startsWith("test/docs/"))
+  .filter(
+    (path) => /^(src|scripts|tools|bench|examples|test)\/.*\.(ts|mjs)$/.test(path) && !path.startsWith("test/docs/"),
+  )
   .map(read)
   .join("\n");
 

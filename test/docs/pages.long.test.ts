@@ -1,9 +1,9 @@
-// Every page of the documentation: its examples do what it says, and what it refers to exists.
+// Every page of the documentation: its examples do what it says.
 // `PAGES=HTTP npm test -- test/docs` runs only the pages whose path contains the word.
 
 import * as assert from "uvu/assert";
 import { suite } from "../suite.ts";
-import { brokenReferences, tracked } from "./references.ts";
+import { tracked } from "./references.ts";
 import { runPage } from "./run-page.ts";
 
 const test = suite("docs/pages");
@@ -21,17 +21,6 @@ test("an example whose output differs from the page fails, and so does one that 
   assert.match(await failure("```sh\nfalse\n```"), /exit codes: 1/);
 });
 
-test("a reference that leads nowhere is found", () => {
-  const page =
-    "[a](HTTP.md#locks) [b](HTTP.md#nothing) `page.ts`\n```console\n$ npm run nothing -- --seeds 1 --unheard-of\n$ NOTHING=1 GRPC_PORT=1 npm start\n```";
-  assert.equal(brokenReferences("docs/page.md", page), [
-    "link HTTP.md#nothing",
-    "npm script nothing",
-    "flag --unheard-of",
-    "environment variable NOTHING",
-  ]);
-});
-
 /** Two pages run at a time, because their commands mostly wait. */
 const runs: Promise<Error | null>[] = [];
 for (const [place, page] of pages.entries()) {
@@ -42,7 +31,6 @@ for (const [place, page] of pages.entries()) {
       (error: Error) => error,
     );
   runs.push(run);
-  test(`what ${page} refers to exists`, () => assert.equal(brokenReferences(page), []));
   test(`the examples of ${page} do what it says`, async () => {
     const error = await run;
     if (error !== null) throw error;

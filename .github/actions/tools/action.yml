@@ -1,0 +1,24 @@
+name: Tools
+description: Installs what .ci/run needs, and restores its caches.
+
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 20
+        cache: npm
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - uses: actions/cache@v4
+      with:
+        path: |
+          ~/.cache/lockmgr
+          ~/.cache/go-build
+          ~/go/pkg/mod
+        key: tools-${{ runner.os }}-${{ github.job }}-${{ hashFiles('tools/releases.ts', 'test/interop/**', 'test/deploy/**', 'clients/*/go.sum', 'clients/*/requirements*.txt') }}
+        restore-keys: tools-${{ runner.os }}-
+    # The test of a full disk mounts a small one in a user namespace, which Ubuntu does not allow by default.
+    - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      shell: bash

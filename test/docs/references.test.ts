@@ -1,0 +1,24 @@
+// Every page of the documentation: what it refers to exists.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { brokenReferences, tracked } from "./references.ts";
+
+const test = suite("docs/references");
+
+test("a reference that leads nowhere is found", () => {
+  const page =
+    "[a](HTTP.md#locks) [b](HTTP.md#nothing) `page.ts`\n```console\n$ npm run nothing -- --seeds 1 --unheard-of\n$ NOTHING=1 GRPC_PORT=1 npm start\n```";
+  assert.equal(brokenReferences("docs/page.md", page), [
+    "link HTTP.md#nothing",
+    "npm script nothing",
+    "flag --unheard-of",
+    "environment variable NOTHING",
+  ]);
+});
+
+for (const page of tracked.filter((path) => path.endsWith(".md"))) {
+  test(`what ${page} refers to exists`, () => assert.equal(brokenReferences(page), []));
+}
+
+test.run();
