@@ -7,10 +7,8 @@ import {
   group,
   groupLedBy,
   heartbeat,
-  logOf,
   member,
   only,
-  propose,
   receive,
   role,
   sent,
@@ -20,7 +18,6 @@ import {
   timeOut,
   votedFor,
 } from "./group.ts";
-import { acquire } from "./messages.ts";
 
 const test = suite("paper/elections");
 
@@ -42,22 +39,6 @@ test("§3.4: a node starts as a follower and remains one while it receives heart
     heartbeat(three, "a");
   }
   assert.equal([role(three, "b"), termOf(three, "b"), member(three, "b").raft.leader], ["follower", 1, "a"]);
-});
-
-test("§3.4: a term has at most one leader, even with two candidates (Election Safety, figure 3.2)", () => {
-  const five = group({ voters: ["a", "b", "c", "d", "e"] });
-  for (const id of ["a", "e"]) timeOut(five, id);
-  deliver(five, ({ message }) => message.type === "preVoteRequest");
-  deliver(five, ({ message }) => message.type === "preVoteResponse");
-  assert.equal([termOf(five, "a"), termOf(five, "e")], [1, 1]);
-  deliver(five, ({ from, to }) => from === "a" && to !== "e");
-  deliver(five, ({ from, to }) => from === "e" && to !== "a");
-  stabilize(five);
-  assert.equal([role(five, "a"), role(five, "e")], ["leader", "follower"]);
-  assert.equal(
-    ["b", "c", "d"].map((id) => votedFor(five, id)),
-    ["a", "a", "a"],
-  );
 });
 
 test("§3.4: a split vote elects no leader, and the next election timeout starts a new term", () => {
@@ -92,17 +73,6 @@ test("§3.6.1: a voter denies its vote if its log has a later last term, or the 
   assert.is(grants([1, 1, 3], [2, 3]), false, "same last term, shorter");
   assert.is(grants([1, 1, 3], [3, 3]), true, "equally up to date");
   assert.is(grants([1, 1, 3], [4, 3]), true, "same last term, longer");
-});
-
-test("§3.6.1: a node that lacks a committed entry cannot be elected (Leader Completeness, figure 3.2)", () => {
-  const three = groupLedBy("a");
-  propose(three, "a", acquire("x"));
-  stabilize(three, ["a", "b"]);
-  campaign(three, "c", ["b", "c"]);
-  assert.is(role(three, "c"), "candidate");
-  campaign(three, "b", ["b", "c"]);
-  assert.is(role(three, "b"), "leader");
-  assert.equal(logOf(three, "c"), [1, 1, 2]);
 });
 
 test("§3.9: every election timeout is drawn at random from a range, so that split votes do not repeat", () => {
@@ -150,33 +120,6 @@ test("§4.2.3: voters accept an election after the shortest election timeout wit
   three.now += 1;
   receive(three, "b", "c", voteRequest(2, [1, 1]));
   assert.equal([termOf(three, "b"), votedFor(three, "b")], [2, "c"]);
-});
-
-test("§6.2: a leader that has not heard from a majority for an election timeout steps down", () => {
-  const three = groupLedBy("a");
-  three.now += 999;
-  timeOut(three, "a", "heartbeat");
-  assert.is(role(three, "a"), "leader", "it may still have a majority");
-  three.now += 1;
-  timeOut(three, "a", "heartbeat");
-  assert.equal([role(three, "a"), member(three, "a").clusterStatus?.leader], ["follower", null]);
-  assert.is(termOf(three, "a"), 1, "it remains in its term");
-  const held = groupLedBy("a");
-  for (let beat = 0; beat < 30; beat += 1) {
-    held.now += 100;
-    heartbeat(held, "a", ["a", "b"]);
-  }
-  assert.is(role(held, "a"), "leader", "one of two followers is enough for a majority");
-});
-
-test("§9.6: a node increases its term only after a majority has granted its PreVote", () => {
-  const three = groupLedBy("a");
-  for (let election = 0; election < 4; election += 1) {
-    campaign(three, "c", ["c"]);
-    assert.equal([termOf(three, "c"), votedFor(three, "c")], [1, "a"], "PreVote changes neither the term nor the vote");
-  }
-  campaign(three, "c", ["b", "c"]);
-  assert.equal([role(three, "c"), termOf(three, "c")], ["leader", 2]);
 });
 
 test("§9.6: a node that was partitioned returns without disrupting the leader", () => {

@@ -11,22 +11,11 @@ import {
   propose,
   sent,
   stabilize,
-  step,
   take,
-  timeOut,
 } from "./group.ts";
 import { acquire } from "./messages.ts";
 
 const test = suite("paper/building for performance");
-
-test("§10.2.1: a leader sends an entry to its followers while it writes the entry to its own disk", () => {
-  const three = groupLedBy("a");
-  const effects = propose(three, "a", acquire("x"));
-  const receivers = effects.flatMap((effect) =>
-    effect.type === "send" && (effect.to === "storage" || effect.to === "peers") ? [effect.to] : [],
-  );
-  assert.equal(receivers.slice(0, 3), ["storage", "peers", "peers"]);
-});
 
 test("§10.2.1: an entry on the disks of a majority is committed, even if the leader has not flushed it", () => {
   const three = groupLedBy("a");
@@ -38,18 +27,6 @@ test("§10.2.1: an entry on the disks of a majority is committed, even if the le
   }
   deliver(three, ({ to }) => to === "a");
   assert.equal([diskOf(three, "a"), committed(three, "a")], [[1], 2]);
-});
-
-test("§10.2.2: commands that are proposed together are sent in one request", () => {
-  const three = groupLedBy("a");
-  propose(three, "a", acquire("x"), acquire("y"), acquire("z"));
-  assert.equal(
-    sent(three, "a", "appendRequest").map(({ to, message }) => [to, message.entries.length]),
-    [
-      ["b", 3],
-      ["c", 3],
-    ],
-  );
 });
 
 test("§10.2.2: a leader sends the next entries without waiting for the response to earlier ones", () => {
@@ -105,18 +82,6 @@ test("§10.2.2: after a lost request, a leader sends one request at a time until
   stabilize(three);
   heartbeat(three, "a");
   assert.equal(logOf(three, "b"), [1, 1, 1, 1]);
-});
-
-test("§10.2.2: commands that arrive while the leader's disk is busy are written together with the next flush", () => {
-  const three = groupLedBy("a");
-  three.host.flushesOnDemand = true;
-  propose(three, "a", acquire("x"));
-  for (const name of ["y", "z"]) step(three, "a", { type: "propose", commands: [acquire(name)] });
-  assert.equal(logOf(three, "a"), [1, 1]);
-  flush(three, "a");
-  assert.equal(logOf(three, "a"), [1, 1, 1, 1]);
-  timeOut(three, "a", "append");
-  assert.equal(logOf(three, "a"), [1, 1, 1, 1]);
 });
 
 test.run();

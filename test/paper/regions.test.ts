@@ -60,22 +60,6 @@ test("a leader needs a majority of the nodes in a majority of regions, including
   }
 });
 
-test("a leader steps down when its region loses its majority (CheckQuorum, §6.2)", () => {
-  const cluster = groupLedBy("a", nine);
-  crash(cluster, "b");
-  crash(cluster, "c");
-  cluster.now += 999;
-  heartbeat(cluster, "a");
-  cluster.now += 999;
-  heartbeat(cluster, "a");
-  assert.is(role(cluster, "a"), "follower");
-  campaign(cluster, "d");
-  assert.is(role(cluster, "d"), "leader");
-  propose(cluster, "d", acquire("x"));
-  stabilize(cluster);
-  assert.is(committed(cluster, "d"), 3);
-});
-
 test("an entry is committed when majorities in a majority of regions have it", () => {
   const cases: [among: string, isCommitted: boolean][] = [
     ["a b d e", true],

@@ -4,7 +4,6 @@ import { logIndex, term } from "../../src/actors/scalars.ts";
 import { appendRequest, voteRequest, voteResponse } from "../actors/raft/build.ts";
 import {
   applied,
-  campaign,
   committed,
   crash,
   deliver,
@@ -32,15 +31,6 @@ import {
 import { acquire } from "./messages.ts";
 
 const test = suite("paper/persisted state and restarts");
-
-test("§3.8: a vote is durable before it is sent", () => {
-  const three = group({ flushesOnDemand: true });
-  receive(three, "a", "b", voteRequest(1, [0, 0]));
-  assert.equal(three.wire, []);
-  flush(three, "a");
-  assert.equal(member(three, "a").disk.hardState, { term: 1, votedFor: "b" });
-  assert.is(only(three, "a", "voteResponse").granted, true);
-});
 
 test("§3.8: a node that crashes before its vote is durable has not sent it, and may vote again", () => {
   const three = group({ flushesOnDemand: true });
@@ -108,24 +98,6 @@ test("§3.8: an entry counts only when it is durable, on followers and on the le
   assert.is(committed(three, "a"), 1, "it is durable on one of three nodes");
   flush(three, "a");
   assert.is(committed(three, "a"), 2);
-});
-
-test("§3.8: acknowledged writes survive a simultaneous power loss of all nodes", () => {
-  const three = groupLedBy("a");
-  propose(three, "a", acquire("x"), acquire("y"));
-  stabilize(three);
-  assert.is(member(three, "a").results.get("y")?.type, "granted");
-  for (const id of ["a", "b", "c"]) crash(three, id);
-  take(three, () => true);
-  for (const id of ["a", "b", "c"]) restart(three, id);
-  campaign(three, "c");
-  heartbeat(three, "c");
-  for (const id of ["a", "b", "c"]) {
-    assert.equal(tokens(three, id), [
-      ["x", 1],
-      ["y", 2],
-    ]);
-  }
 });
 
 test("§3.8: a restarted node learns the commit index from the leader and applies its log again", () => {

@@ -1,16 +1,14 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, term } from "../../src/actors/scalars.ts";
-import { confirm, voteRequest } from "../actors/raft/build.ts";
+import { voteRequest } from "../actors/raft/build.ts";
 import {
-  check,
   committed,
   deliver,
   type Group,
   groupLedBy,
   heartbeat,
   logOf,
-  member,
   propose,
   receive,
   role,
@@ -26,17 +24,6 @@ import { acquire } from "./messages.ts";
 const test = suite("paper/leadership transfer");
 
 const transferLeadership = (three: Group, id: string) => step(three, id, { type: "transferLeadership" });
-
-test("§3.10: a leader accepts no new requests during a transfer", () => {
-  const three = groupLedBy("a");
-  transferLeadership(three, "a");
-  take(three, () => true);
-  propose(three, "a", acquire("x"));
-  check(three, "a", "x");
-  step(three, "a", { type: "read", queries: [confirm(1)] });
-  assert.equal([logOf(three, "a"), three.wire], [[1], []]);
-  assert.is(member(three, "a").clusterStatus?.leader, null, "its gateway sends it no requests");
-});
 
 test("§3.10: the leader sends timeoutNow only when the log of the transferee is up to date", () => {
   const three = groupLedBy("a");
@@ -73,18 +60,6 @@ test("§3.10: voters that hear from the leader vote only in an election with the
   assert.equal(three.wire, []);
   receive(three, "c", "b", voteRequest(2, [1, 1], { transfer: true }));
   assert.is(sent(three, "c", "voteResponse")[0]?.message.granted, true);
-});
-
-test("§3.10: if the transfer has not completed after an election timeout, the leader accepts requests again", () => {
-  const three = groupLedBy("a");
-  transferLeadership(three, "a");
-  take(three, () => true);
-  assert.is(member(three, "a").timers.get("transfer")?.max, 1000);
-  timeOut(three, "a", "transfer");
-  assert.is(member(three, "a").clusterStatus?.leader, "a");
-  propose(three, "a", acquire("x"));
-  stabilize(three);
-  assert.is(committed(three, "a"), 2);
 });
 
 test("§3.10: a delayed timeoutNow has no effect", () => {

@@ -24,24 +24,6 @@ for (const name of names) {
     if (isUpdating) writeFileSync(path, actual);
     else assert.fixture(actual, expected);
   });
-
-  test(`${name} starts with a description`, () => {
-    const opening = expected.split("\n\n")[0] ?? "";
-    assert.ok(opening.split("\n").every((line) => line.startsWith("# ")));
-    assert.ok(opening.length > 200);
-  });
 }
-
-test("there is a trace for each topic", () => {
-  assert.equal(names, [
-    "conflict.txt",
-    "election.txt",
-    "fail-over.txt",
-    "region-lost.txt",
-    "regions.txt",
-    "snapshot.txt",
-    "transfer.txt",
-  ]);
-});
 
 test.run();

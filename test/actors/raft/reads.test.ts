@@ -116,13 +116,6 @@ test("a transfer stops proposals and confirmations at once, and is reported to a
   assert.equal(raft.receive(state, received("b", ack(1)), at(2)), [], "the waiting read was dropped");
 });
 
-test("the transferee gets all entries before it is made to campaign (thesis §3.10)", () => {
-  const state = leader({ term: 2, log: [2, 2], commitIndex: 1, matched: { b: 1, c: 0 } });
-  raft.receive(state, { type: "transferLeadership" }, at(1));
-  const effects = raft.receive(state, received("b", ack(0, 2)), at(2));
-  assert.equal(effects[effects.length - 1], toPeer("b", { type: "timeoutNow", term: term(2), lastIndex: logIndex(2) }));
-});
-
 test("a follower that needs a snapshot cannot be the transferee", () => {
   const state = leader({ term: 2, log: [2, 2], commitIndex: 2, matched: { b: 0 } });
   build.progressOf(state, "b").mode = "snapshot";

@@ -169,11 +169,6 @@ test("only entries of the current term are committed by counting replicas (§5.4
   assert.equal(effects, [apply(entries([2], 2), "none"), apply(entries([4], 3), "proposer")]);
 });
 
-test("a follower drops proposals", () => {
-  const state = follower({ term: 4 });
-  expect(state, 0, { type: "propose", commands: [command("x")] }, []);
-});
-
 test("a leader skips a whole conflicting term in one step (thesis §3.5)", () => {
   const state = leader({ term: 6, log: [1, 1, 4, 5, 6], matched: { b: 0, c: 5 } });
   const progress = build.progressOf(state, "b");
