@@ -310,3 +310,9 @@ export const configurations: readonly Configuration[] = Object.entries(byName).m
   prelude: [],
   ...configuration,
 }));
+
+export function configurationNamed(name: string): Configuration {
+  const found = configurations.find((configuration) => configuration.name === name);
+  if (found === undefined) throw new Error(`no configuration ${name}`);
+  return found;
+}

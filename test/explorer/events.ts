@@ -3,10 +3,10 @@
 import type { MemberChange } from "../../src/actors/members.ts";
 import type { ActorName, RaftMessage } from "../../src/actors/messages.ts";
 import { type NodeId, requestId } from "../../src/actors/scalars.ts";
+import { says } from "../sim/raft-rules.ts";
 import { isPossible, nextStep } from "./clients.ts";
 import { raftOf } from "./node.ts";
 import { itemOf } from "./plain.ts";
-import { says } from "./rules.ts";
 import {
   historyOf,
   makeCall,

@@ -3,6 +3,7 @@
 // made different promises.
 
 import type { NodeId } from "../../src/actors/scalars.ts";
+import type { Content } from "../sim/raft-rules.ts";
 
 /** A lock as its client sees it. */
 export interface Hold {
@@ -42,7 +43,7 @@ export interface History {
   readonly leaders: Readonly<Record<number, NodeId>>;
   /** As `voter/term`. */
   readonly votes: Readonly<Record<string, NodeId>>;
-  readonly committed: readonly { readonly term: number; readonly says: string }[];
+  readonly committed: readonly Content[];
   /** When a replica first saw a lease end. */
   readonly ended: Readonly<Record<number, number>>;
   /** The token of each request that was granted, by request id. */

@@ -1,80 +1,68 @@
-// Runs the explorer from the command line: `npm run explore`. `--config` selects a configuration, and `--replay`
-// follows one trace. The exit code is 1 if a rule is broken.
+// `npm run explore`: searches configurations for a broken rule, or follows one trace.
 
-import { parseArgs } from "node:util";
+import { InvalidArgumentError, Option } from "commander";
+import { atLeast, command } from "../sim/command-line.ts";
 import { configurations } from "./configurations.ts";
-import { mutations } from "./mutations.ts";
 import { type Configuration, prepare } from "./preparation.ts";
 import { explore, type Found, retrace } from "./search.ts";
 import type { Bounds } from "./world.ts";
 
-const boundNames = ["crashes", "losses", "repeats", "timeouts", "beats", "terms", "transfers", "changes"] as const;
+const boundTexts: Readonly<Record<keyof Bounds, string>> = {
+  crashes: "crashes",
+  losses: "lost messages",
+  repeats: "repeated messages",
+  timeouts: "timers of elections and leases",
+  beats: "heartbeats, rounds and retries",
+  terms: "terms",
+  transfers: "leadership transfers",
+  changes: "changes of the members",
+};
 
-const { values } = parseArgs({
-  options: {
-    config: { type: "string" },
-    mutation: { type: "string" },
-    replay: { type: "string" },
-    depth: { type: "string", default: "1000" },
-    "max-states": { type: "string", default: "500000" },
-    crashes: { type: "string" },
-    losses: { type: "string" },
-    repeats: { type: "string" },
-    timeouts: { type: "string" },
-    beats: { type: "string" },
-    terms: { type: "string" },
-    transfers: { type: "string" },
-    changes: { type: "string" },
-    json: { type: "boolean", default: false },
-    quiet: { type: "boolean", default: false },
-    list: { type: "boolean", default: false },
-    help: { type: "boolean", default: false },
-  },
-});
-
-const usage = `npm run explore -- [--config NAME] [--mutation NAME] [--replay CODE] [--depth N] [--max-states N]
-    [--crashes N] [--losses N] [--repeats N] [--timeouts N] [--beats N] [--terms N] [--transfers N] [--changes N]
-    [--json] [--quiet] [--list]`;
-
-const mutation = mutations.find(({ name }) => name === values.mutation);
-const chosen = values.config ?? mutation?.config;
-const wanted = configurations.filter(({ name }) => chosen === undefined || name === chosen);
-const given: Partial<Record<keyof Bounds, number>> = {};
-for (const name of boundNames) if (values[name] !== undefined) given[name] = Number(values[name]);
-
-function refuse(problem: string): void {
-  console.error(`${problem}\n${usage}`);
-  process.exitCode = 64;
+interface Options extends Partial<Bounds> {
+  readonly config?: string;
+  readonly replay?: readonly number[];
+  readonly depth: number;
+  readonly maxStates: number;
+  readonly json?: true;
+  readonly quiet?: true;
+  readonly list?: true;
 }
 
-function list(): void {
-  for (const { name, about, bounds } of configurations) console.log(`${name}: ${about} ${JSON.stringify(bounds)}`);
-  for (const { name, bug, config } of mutations) console.log(`--mutation ${name}: ${bug} (in ${config})`);
+function pathOf(text: string): number[] {
+  if (!/^\d+(\.\d+)*$/.test(text)) throw new InvalidArgumentError("Expected numbers with dots, such as 0.2.1.");
+  return text.split(".").map(Number);
 }
 
-function run(configuration: Configuration): void {
-  const bounds = { ...(mutation?.bounds ?? {}), ...given };
-  const actors = mutation === undefined ? configuration.actors : mutation.tamper(configuration.actors);
-  const { system, first } = prepare(configuration, { actors, bounds });
-  if (values.replay !== undefined) {
-    for (const line of retrace(system, first, values.replay.split(".").map(Number))) console.log(line);
-    return;
-  }
-  const limits = { depth: Number(values.depth), states: Number(values["max-states"]) };
+const names = configurations.map(({ name }) => name);
+const program = command("explore", "Tries every order of events, and exits with code 1 if a rule is broken.")
+  .option("--list", "list the configurations and their bounds")
+  .addOption(new Option("--config <name>", "search only this configuration").choices(names))
+  .option("--replay <path>", "with --config: follow the trace that a search has printed", pathOf)
+  .option("--depth <count>", "end a search after so many events", atLeast(1), 1000)
+  .option("--max-states <count>", "end a search after so many states", atLeast(1), 500_000)
+  .option("--json", "print one line of JSON for each configuration")
+  .option("--quiet", "print no progress");
+for (const [name, text] of Object.entries(boundTexts)) {
+  program.option(`--${name} <count>`, `the bound for ${text}`, atLeast(0));
+}
+const { config, replay, depth, maxStates, json, quiet, list, ...given } = program.parse().opts<Options>();
+if (replay !== undefined && config === undefined) program.error("error: --replay needs --config");
+
+/** Returns whether every rule holds. */
+function search(configuration: Configuration): boolean {
+  const { system, first } = prepare(configuration, given);
   const progress = (found: Found): void => {
-    if (!values.quiet)
-      process.stderr.write(`  depth ${found.depth}: ${found.states} states, ${rate(found)} transitions/s\n`);
+    if (!quiet) process.stderr.write(`  depth ${found.depth}: ${found.states} states, ${rate(found)} transitions/s\n`);
   };
-  const found = explore(system, first, limits, progress);
-  const { counterexample, ...counts } = found;
-  if (values.json)
-    console.log(JSON.stringify({ config: configuration.name, bounds: system.bounds, ...counts, counterexample }));
+  const found = explore(system, first, { depth, states: maxStates }, progress);
+  const { counterexample } = found;
+  if (json) console.log(JSON.stringify({ config: configuration.name, bounds: system.bounds, ...found }));
   else console.log(`${configuration.name} ${JSON.stringify(system.bounds)}: ${summary(found)}`);
-  if (counterexample === null) return;
-  process.exitCode = 1;
-  if (values.json) return;
-  for (const line of retrace(system, first, counterexample.path)) console.log(line);
-  console.log(`replay: ${replayCommand(configuration, counterexample.path)}`);
+  if (counterexample !== null && !json) {
+    for (const line of retrace(system, first, counterexample.path)) console.log(line);
+    console.log(`replay: ${replayCommand(configuration, counterexample.path)}`);
+  }
+  return counterexample === null;
 }
 
 const rate = ({ transitions, seconds }: Found): number => Math.round(transitions / Math.max(seconds, 0.001));
@@ -86,14 +74,17 @@ const summary = (found: Found): string =>
 
 function replayCommand({ name }: Configuration, path: readonly number[]): string {
   const options = Object.entries(given).map(([bound, value]) => ` --${bound} ${value}`);
-  const tampered = values.mutation === undefined ? "" : ` --mutation ${values.mutation}`;
-  return `npm run explore -- --config ${name}${tampered}${options.join("")} --replay ${path.join(".")}`;
+  return `npm run explore -- --config ${name}${options.join("")} --replay ${path.join(".")}`;
 }
 
-if (values.help) console.log(usage);
-else if (values.list) list();
-else if (wanted.length === 0)
-  refuse(`no configuration ${chosen}; there are ${configurations.map(({ name }) => name).join(", ")}`);
-else if (values.mutation !== undefined && mutation === undefined)
-  refuse(`no mutation ${values.mutation}; --list shows all`);
-else for (const configuration of wanted) run(configuration);
+const wanted = configurations.filter(({ name }) => config === undefined || name === config);
+if (list) {
+  for (const { name, about, bounds } of wanted) console.log(`${name}: ${about} ${JSON.stringify(bounds)}`);
+} else if (replay !== undefined) {
+  const { system, first } = prepare(wanted[0] as Configuration, given);
+  for (const line of retrace(system, first, replay)) console.log(line);
+} else {
+  const failed = wanted.filter((configuration) => !search(configuration)).length;
+  if (!json) console.log(`${wanted.length - failed} passed, ${failed} failed`);
+  process.exitCode = failed > 0 ? 1 : 0;
+}

@@ -73,17 +73,14 @@ function placeOf({ founders, joining }: Pick<Host, "founders" | "joining">, id: 
 type Place = Pick<Config["cluster"], "regionId" | "voters" | "regions">;
 
 /** The system to explore, and the state in which the exploration begins. */
-export function prepare(
-  configuration: Configuration,
-  { actors, bounds }: { actors?: Actors; bounds?: Partial<Bounds> } = {},
-): { system: System; first: World } {
+export function prepare(configuration: Configuration, bounds: Partial<Bounds> = {}): { system: System; first: World } {
   const { scripts, slowChannels = [], appendEntriesMax = 64, regions = [3] } = configuration;
   const { joining = new Map(), changes = [] } = configuration;
   const founders = electorateOf(regions);
   const system = createSystem({
     ids: [...founders.values(), ...joining.values()].flat(),
     host: {
-      actors: actors ?? configuration.actors,
+      actors: configuration.actors,
       configOf: (id, starts) => ({
         cluster: {
           clusterId: "explored",

@@ -1,104 +1,36 @@
-// The rules of Raft, checked in every state against messages and disks. Each function takes a fact and the history, and
-// returns the new history.
+// Checks every state of the explorer: by the rules that it shares with the simulator (test/sim/raft-rules.ts), and by
+// those that need whole logs and tables. Each function takes a fact and the history, and returns the new history.
 
 import type { LeaseState } from "../../src/actors/lease/state.ts";
 import { countAhead } from "../../src/actors/lock/queue-table.ts";
 import type { LockState } from "../../src/actors/lock/state.ts";
-import type { Membership } from "../../src/actors/members.ts";
-import type { Command, Entry, LockToLease, RaftMessage, RaftToLock, RequestResult } from "../../src/actors/messages.ts";
+import type { Entry, LockToLease, RaftToLock, RequestResult } from "../../src/actors/messages.ts";
 import type { NodeId } from "../../src/actors/scalars.ts";
-import { isQuorum, quorumsMeet, votersOf } from "../sim/electorate.ts";
+import { isQuorum, votersOf } from "../sim/electorate.ts";
 import { check } from "../sim/observer.ts";
+import {
+  checkApplied,
+  checkDeparture,
+  checkOneLeader,
+  checkOneVote,
+  checkQuorumsMeet,
+  isSameEntry,
+  says,
+} from "../sim/raft-rules.ts";
 import type { History } from "./history.ts";
 import { type Fact, type NodeState, raftOf } from "./node.ts";
 
-/** A text that differs for different entries. */
-export const says = ({ command, membership }: Pick<Entry, "command" | "membership">): string =>
-  membership === undefined ? commandText(command) : `${commandText(command)}, members ${membersText(membership)}`;
-
-const membersText = ({ members }: Membership): string =>
-  members.map(({ node, isVoter }) => (isVoter ? node : `(${node})`)).join(" ");
-
-function commandText(command: Command): string {
-  switch (command.type) {
-    case "noop":
-      return "noop";
-    case "elapsed":
-      return `elapsed ${command.span}`;
-    case "write":
-      return `${command.write.type} ${command.requestId}`;
-    case "expire":
-      return `expire ${command.lease}/${command.renewals} of term ${command.term}`;
-    case "countdown":
-      return `countdown ${command.alarm} ${command.left}`;
-    case "alarm":
-      return `alarm ${command.alarm} of term ${command.term}`;
-  }
-}
-
-type Sent = Extract<Fact, { type: "sent" }>;
-
-/**
- * Everything that a node promises in a message must be on its disk when the message leaves, and must not contradict
- * earlier promises.
- */
-export function checkPromise(history: History, from: NodeId, sent: Sent): History {
-  if (sent.cargo.type !== "raft") return history;
-  const { message } = sent.cargo;
-  switch (message.type) {
-    case "voteRequest":
-      return checkVote(history, from, { term: message.term, candidate: from, sent });
-    case "voteResponse":
-      return message.granted ? checkVote(history, from, { term: message.term, candidate: sent.to, sent }) : history;
-    case "appendRequest":
-      check(sent.stored.term >= message.term, "a term is durable before an append request is sent in it", () =>
-        told(from, sent),
-      );
-      return history;
-    case "appendResponse":
-      checkAcknowledgement(from, sent, message);
-      return history;
-    case "flushed":
-      // A leader reports for its region, where other nodes may have entries that its own disk lacks.
-      if (history.leaders[message.term] === from) return history;
-      checkAcknowledgement(from, sent, { term: message.term, matchIndex: message.index });
-      return history;
-    default:
-      return history;
-  }
-}
-
-const told = (from: NodeId, { to, cargo, stored }: Sent): string =>
-  `${from}→${to} ${JSON.stringify(cargo)}, stored ${JSON.stringify(stored)}`;
-
-function checkAcknowledgement(
-  from: NodeId,
-  sent: Sent,
-  message: Pick<Extract<RaftMessage, { type: "appendResponse" }>, "term" | "matchIndex">,
-): void {
-  const { stored, lastIndex } = sent;
-  check(stored.term >= message.term, "a term is durable before a response is sent in it", () => told(from, sent));
-  // In a later term these entries may have been replaced.
-  const isDurable = message.matchIndex === null || stored.term > message.term || lastIndex >= message.matchIndex;
-  check(isDurable, "entries are durable before they are acknowledged", () => told(from, sent));
-}
-
-function checkVote(
-  history: History,
-  voter: NodeId,
-  { term, candidate, sent }: { term: number; candidate: NodeId; sent: Sent },
-): History {
-  const { stored } = sent;
-  const isStored = stored.term > term || (stored.term === term && stored.votedFor === candidate);
-  check(isStored, "a vote is durable before it is sent", () => told(voter, sent));
-  const key = `${voter}/${term}`;
-  const former = history.votes[key];
-  check(
-    former === undefined || former === candidate,
-    "a voter grants one vote per term (Raft §5.2)",
-    () => `${voter} gave its vote of term ${term} to ${former} and to ${candidate}`,
-  );
-  return former === undefined ? { ...history, votes: { ...history.votes, [key]: candidate } } : history;
+/** Checks a message that leaves a node, and notes its vote. */
+export function checkPromise(history: History, from: NodeId, sent: Extract<Fact, { type: "sent" }>): History {
+  const { to, cargo, stored, lastIndex } = sent;
+  if (cargo.type !== "raft") return history;
+  const { message } = cargo;
+  const isLeader = history.leaders[message.term] === from;
+  const vote = checkDeparture({ from, to, message, stored, lastIndex, isLeader });
+  if (vote === null) return history;
+  const former = history.votes[vote.key];
+  checkOneVote(vote, former);
+  return former === undefined ? { ...history, votes: { ...history.votes, [vote.key]: vote.candidate } } : history;
 }
 
 /** Checks a node that leads. */
@@ -106,19 +38,15 @@ export function checkLeader(history: History, node: NodeState): History {
   const { role, term, log } = raftOf(node);
   if (role.type !== "leader") return history;
   const former = history.leaders[term];
-  check(
-    former === undefined || former === node.id,
-    "a term has one leader (Raft §5.2)",
-    () => `${former} and ${node.id} both lead term ${term}`,
-  );
+  checkOneLeader(term, node.id, former);
   if (former !== undefined) return history;
   for (const [at, entry] of history.committed.entries()) {
     if (entry.term > term) break;
     const own = log.entries[at];
     check(
-      own?.term === entry.term && says(own) === entry.says,
+      own !== undefined && isSameEntry(own, entry),
       "a leader has every committed entry (Raft §5.4)",
-      () => `${node.id} leads term ${term} without entry ${at + 1}: ${entry.says} of term ${entry.term}`,
+      () => `${node.id} leads term ${term} without entry ${at + 1}: ${says(entry)} of term ${entry.term}`,
     );
   }
   return { ...history, leaders: { ...history.leaders, [term]: node.id } };
@@ -129,20 +57,7 @@ export function checkCommitted(history: History, node: NodeState, message: RaftT
   if (message.type !== "apply") return history;
   const committed = [...history.committed];
   for (const entry of message.entries) {
-    const { index, term } = entry;
-    const known = committed[index - 1];
-    const text = says(entry);
-    if (known === undefined) {
-      check(index === committed.length + 1, "entries are committed in order", () => `${node.id}: ${index}`);
-      committed.push({ term, says: text });
-    } else {
-      check(
-        known.term === term && known.says === text,
-        "every node applies the same entries (Raft §5.4.3)",
-        () =>
-          `${node.id} applies ${text} of term ${term} at ${index}, where ${known.says} of term ${known.term} is committed`,
-      );
-    }
+    if (checkApplied(node.id, entry, committed)) committed.push(entry);
   }
   return committed.length === history.committed.length ? history : { ...history, committed };
 }
@@ -166,11 +81,11 @@ export function checkDurable({ committed }: History, nodes: readonly NodeState[]
   check(
     isHeld,
     "a committed entry is durable on a quorum",
-    () => `${newest.says} at ${index} is on ${holders.map(({ id }) => id).join(" ") || "no disk"}`,
+    () => `${says(newest)} at ${index} is on ${holders.map(({ id }) => id).join(" ") || "no disk"}`,
   );
 }
 
-/** Any two quorums have a node in common: one of the members before a change, and one of the members after it. */
+/** Checks every change of the members in the log of a node. */
 export function checkMemberships(node: NodeState): void {
   const { log, config } = raftOf(node);
   const { memberships } = log;
@@ -181,12 +96,7 @@ export function checkMemberships(node: NodeState): void {
       () => `${node.id} has level ${config.node.level}, and level ${membership.level} in its log at ${index}`,
     );
     const former = memberships[at - 1]?.membership;
-    check(
-      former === undefined || quorumsMeet(votersOf(former), votersOf(membership)),
-      "quorums before and after a change of the members have a node in common",
-      () =>
-        `${node.id} at ${index}: ${former === undefined ? "" : membersText(former)}, then ${membersText(membership)}`,
-    );
+    if (former !== undefined) checkQuorumsMeet(`${node.id} at ${index}`, former, membership);
   }
 }
 
@@ -200,7 +110,7 @@ export function checkLogs(one: NodeState, other: NodeState): void {
     const x = a[at] as Entry;
     const y = b[at] as Entry;
     check(
-      x.term === y.term && says(x) === says(y),
+      isSameEntry(x, y),
       "logs that agree in an entry agree before it (Raft §5.3)",
       () => `${one.id} and ${other.id} at ${at + 1}: ${says(x)}, ${says(y)}`,
     );

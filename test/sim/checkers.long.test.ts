@@ -1,46 +1,26 @@
-// Tests of the checkers. They find deliberate bugs, each by the rule that it breaks, and clocks that exceed their
-// bounds. These are the bugs that are found quickly; `npm run mutants` runs all of them.
-
+// The checkers object to clocks that exceed their bounds, and to clients that do not allow for these bounds.
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { millis } from "../../src/actors/scalars.ts";
 import { type Conflict, conflicts } from "./conflicts.ts";
-import { mutants } from "./mutants/all.ts";
-import { hunted, mutated } from "./mutants/builder.ts";
-import { namesInTable } from "./mutants/table.ts";
-import { answerBeforeFlush, overSeeds } from "./mutations.ts";
 import { calmPlan, type Plan, planOf } from "./plan.ts";
 import { createRandom } from "./random.ts";
+import { simulate } from "./simulation.ts";
 
 const test = suite("sim/checkers");
 
-test("every mutant can be built, and changes something", () => {
-  for (const mutant of mutants) assert.is.not(mutated(mutant), mutated({ ...mutant, replace: mutant.search }));
-});
-
-test("every mutant has a unique name and a row in docs/MUTATIONS.md", () => {
-  assert.equal(
-    namesInTable(),
-    mutants.map(({ name }) => name),
-  );
-  assert.is(new Set(namesInTable()).size, mutants.length);
-});
-
-for (const mutant of mutants.filter(({ quick }) => quick === true)) {
-  test(`a checker finds that ${mutant.bug}`, async () => {
-    const { seed, message } = await hunted(mutant);
-    assert.is.not(seed, null, message);
-  });
+/** Runs seeds until a rule is broken, and returns the message. */
+function overSeeds(seedsMax: number, planOfSeed: (seed: number) => Plan): string {
+  for (let seed = 1; seed <= seedsMax; seed += 1) {
+    const { violation } = simulate(seed, { plan: planOfSeed(seed) });
+    if (violation !== null) return violation.message;
+  }
+  return "nothing was found";
 }
 
-test("a checker finds that storage releases messages before it has flushed", () => {
-  const message = overSeeds(10, planOf, { raft: answerBeforeFlush });
-  assert.match(message ?? "nothing was found", /durable before/);
-});
-
 test("a checker finds clocks that exceed their bounds", () => {
-  const message = overSeeds(40, (seed) => ({ ...calmPlan(seed), clockError: 0.08 }), {});
-  assert.match(message ?? "nothing was found", /early|one holder/);
+  const message = overSeeds(40, (seed) => ({ ...calmPlan(seed), clockError: 0.08 }));
+  assert.match(message, /early|one holder/);
 });
 
 for (const [name, assumed] of [
@@ -53,7 +33,7 @@ for (const [name, assumed] of [
       const drawn = { ...planOf(2 * seed + 1), queues: null };
       return { ...drawn, ...bounds.shape(drawn, createRandom(seed, "bounds")), assumed };
     };
-    assert.match(overSeeds(5, planOfSeed, {}) ?? "nothing was found", /early|one holder/);
+    assert.match(overSeeds(5, planOfSeed), /early|one holder/);
   });
 }
 

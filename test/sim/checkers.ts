@@ -1,12 +1,13 @@
 // The rules of Raft and of the lock table, checked after every event against messages and disks, never against the
-// state of an actor. client-view.ts checks the responses to clients.
+// state of an actor. raft-rules.ts has those that the explorer shares, and client-view.ts checks the responses
+// to clients.
 
 import type {
   ActorName,
-  Command,
   Entry,
   LockToLease,
   LockToRaft,
+  RaftMessage,
   RaftToLease,
   RaftToLock,
   RaftToStorage,
@@ -20,8 +21,7 @@ import { type Electorate, isQuorum } from "./electorate.ts";
 import type { MemberLog } from "./member-log.ts";
 import type { Cargo } from "./network.ts";
 import { check, type Witness } from "./observer.ts";
-
-type RaftSend = Extract<Cargo, { type: "raft" }>["message"];
+import { checkApplied, checkDeparture, checkOneLeader, checkOneVote, isSameEntry, says } from "./raft-rules.ts";
 
 export interface Ledger {
   readonly disks: ReadonlyMap<NodeId, Disk>;
@@ -95,7 +95,7 @@ export function checkersOf(ledger: Ledger): Witness {
     ledger.handed.delete(node);
     ledger.terms.delete(node);
   };
-  return { said, transmitted, stopped, flushed: (node) => noteFlushed(ledger, node) };
+  return { said, transmitted, stopped, flushed: (node) => requireQuorum(ledger, node) };
 }
 
 /** Watches the clients. */
@@ -112,11 +112,7 @@ export const clientCheckersOf = ({ beliefs }: Ledger): ClientWitness => ({
 function noteLeadership(ledger: Ledger, node: NodeId, message: RaftToLease): void {
   if (message.type !== "leading") return;
   const former = ledger.leaders.get(message.term);
-  check(
-    former === undefined || former === node,
-    "a term has one leader (Raft §5.2)",
-    () => `${message.term}: ${former}, ${node}`,
-  );
+  checkOneLeader(message.term, node, former);
   if (former === node) return;
   ledger.leaders.set(message.term, node);
   // The new leader was elected with this log, so its disk already has every entry that is committed now.
@@ -138,79 +134,17 @@ function noteTerm(ledger: Ledger, node: NodeId, seen: Term | undefined): void {
   ledger.terms.set(node, seen);
 }
 
-/** Everything that a node promises in a message must be on its disk when the message leaves. */
-function notePromise(ledger: Ledger, from: NodeId, to: NodeId, message: RaftSend): void {
+function notePromise(ledger: Ledger, from: NodeId, to: NodeId, message: RaftMessage): void {
   const disk = ledger.disks.get(from) as Disk;
-  const stored = disk.hardState;
-  const seen = (): string =>
-    `${from} to ${to}: ${JSON.stringify({ ...message, entries: undefined })}, stored ${JSON.stringify({ ...stored, last: lastDurable(disk) })}`;
-  switch (message.type) {
-    case "voteRequest":
-      return noteVote(ledger, from, { term: message.term, candidate: from, stored, seen });
-    case "voteResponse":
-      if (message.granted) noteVote(ledger, from, { term: message.term, candidate: to, stored, seen });
-      return;
-    case "appendRequest":
-    case "snapshotRequest":
-      check(stored.term >= message.term, "a term is durable before a request is sent in it", seen);
-      return;
-    case "appendResponse": {
-      check(stored.term >= message.term, "a term is durable before a response is sent in it", seen);
-      const reached = message.matchIndex;
-      const isDurable = reached === null || stored.term > message.term || lastDurable(disk).index >= reached;
-      check(
-        isDurable || (disk.snapshot?.position.index ?? 0) >= reached,
-        "entries are durable before they are acknowledged",
-        seen,
-      );
-      return;
-    }
-    case "snapshotResponse": {
-      const { position, installed } = message;
-      const has = (disk.snapshot?.position.index ?? 0) >= position.index || lastDurable(disk).index >= position.index;
-      check(!installed || has, "a snapshot is durable before it is acknowledged", seen);
-      return;
-    }
-    default:
-      return;
-  }
-}
-
-function noteVote(
-  ledger: Ledger,
-  voter: NodeId,
-  vote: { term: Term; candidate: NodeId; stored: { term: Term; votedFor: NodeId | null }; seen: () => string },
-): void {
-  const { candidate, stored, seen } = vote;
-  const isStored = stored.term > vote.term || (stored.term === vote.term && stored.votedFor === candidate);
-  check(isStored, "a vote is durable before it is sent", seen);
-  const key = `${voter}/${vote.term}`;
-  const former = ledger.votes.get(key);
-  check(former === undefined || former === candidate, "a voter grants one vote per term (Raft §5.2)", seen);
-  ledger.votes.set(key, candidate);
+  const lastIndex = Math.max(lastDurable(disk).index, disk.snapshot?.position.index ?? 0);
+  const isLeader = ledger.leaders.get(message.term) === from;
+  const vote = checkDeparture({ from, to, message, stored: disk.hardState, lastIndex, isLeader });
+  if (vote === null) return;
+  checkOneVote(vote, ledger.votes.get(vote.key));
+  ledger.votes.set(vote.key, vote.candidate);
 }
 
 // The log.
-
-/** A text that differs for different entries. */
-function summary(command: Command): string {
-  switch (command.type) {
-    case "noop":
-      return "noop";
-    case "elapsed":
-      return `elapsed ${command.span}`;
-    case "write":
-      return `${command.write.type} ${command.requestId} ${command.committedAtArrival}`;
-    case "expire":
-      return `expire ${command.lease} ${command.renewals} ${command.term}`;
-    case "countdown":
-      return `countdown ${command.alarm} ${command.left}`;
-    case "alarm":
-      return `alarm ${command.alarm} ${command.term}`;
-  }
-}
-
-const isSameCommand = (one: Command, other: Command): boolean => one === other || summary(one) === summary(other);
 
 /** The entry of this index and term, if any node has ever written one. */
 export const everWritten = ({ written }: Ledger, index: number, at: number): Entry | undefined =>
@@ -227,9 +161,9 @@ function noteWritten(ledger: Ledger, message: RaftToStorage): void {
       continue;
     }
     check(
-      isSameCommand(former.command, entry.command),
+      isSameEntry(former, entry),
       "entries with the same index and term are equal (Raft §5.3)",
-      () => `${entry.index}/${entry.term}: ${summary(former.command)}; ${summary(entry.command)}`,
+      () => `${entry.index}/${entry.term}: ${says(former)}; ${says(entry)}`,
     );
   }
 }
@@ -252,26 +186,13 @@ function noteHanded(ledger: Ledger, node: NodeId, message: RaftToLock): void {
 }
 
 function noteCommittedEntry(ledger: Ledger, node: NodeId, entry: Entry): void {
-  const { index, term: at, command } = entry;
-  const known = ledger.committed[index - 1 - ledger.began];
-  if (known !== undefined) {
-    check(
-      known.term === at && isSameCommand(known.command, command),
-      "every node applies the same entries (Raft §5.4.3)",
-      () => `${node} applies ${index}/${at} ${summary(command)}; ${known.term} ${summary(known.command)} is committed`,
-    );
-    return;
-  }
-  check(index === lastCommitted(ledger) + 1, "entries are committed in order", () => `${node}: ${index}`);
+  const { index, command } = entry;
+  if (!checkApplied(node, entry, ledger.committed, ledger.began)) return;
   ledger.committed.push(entry);
   ledger.committedBy = electoratesOf(ledger).filter((voters) => isHeldByQuorum(ledger, voters));
   requireQuorum(ledger, node);
   if (command.type === "write") noteCommitted(ledger.beliefs, command.requestId, index);
   ledger.onCommitted?.(entry, node);
-}
-
-function noteFlushed(ledger: Ledger, node: NodeId): void {
-  requireQuorum(ledger, node);
 }
 
 /** The voters by whose quorum the last entry may have been committed. A leader counts by the newest in its log. */

@@ -4,8 +4,9 @@
 import type { Membership } from "../../src/actors/members.ts";
 import type { ActorName, Entry, RaftToStorage, SnapshotPosition, StorageToRaft } from "../../src/actors/messages.ts";
 import type { NodeId } from "../../src/actors/scalars.ts";
-import { type Electorate, quorumsMeet, votersOf } from "./electorate.ts";
+import { type Electorate, votersOf } from "./electorate.ts";
 import { check, type Witness } from "./observer.ts";
+import { checkQuorumsMeet } from "./raft-rules.ts";
 
 interface Change {
   readonly index: number;
@@ -61,11 +62,7 @@ export function createMemberLog(upgraded: ReadonlySet<NodeId>): MemberLog {
       "the level rises only when all members are upgraded",
       () => `${node} at ${key}: ${JSON.stringify(next.membership)}; ${[...upgraded]}`,
     );
-    check(
-      quorumsMeet(last.voters, next.voters),
-      "quorums before and after a change of the members have a node in common",
-      () => `${node} at ${key}: ${JSON.stringify([...last.voters])}, then ${JSON.stringify([...next.voters])}`,
-    );
+    checkQuorumsMeet(`${node} at ${key}`, last.membership, next.membership);
   }
 
   const restart = (node: NodeId, snapshot: SnapshotPosition | null): void =>

@@ -1,9 +1,7 @@
 // The output of the simulator on the terminal: progress, failures and how to replay them, and what was covered.
 
-import type { ContractResult } from "./contracts/runner.ts";
 import { type ClusterState, clusterStates } from "./coverage.ts";
 import { milestones } from "./milestones.ts";
-import type { StoryResult } from "./mutants/story-job.ts";
 import type { Failure, Mode, Sum } from "./seed-job.ts";
 
 const hour = 3_600_000;
@@ -32,12 +30,6 @@ export function explain({ seed, kind, trace, message, cause, virtualMs }: Failur
     "",
   ].join("\n");
 }
-
-export const explainStory = ({ name, failed }: StoryResult): string =>
-  `story ${name} failed with seed ${failed?.seed}: ${failed?.message}\nreplay: npm run sim -- --story ${name}\n`;
-
-export const explainContract = ({ file, problem }: ContractResult): string =>
-  `${problem}\n\ncontract failed: ${file}\nreplay: npm test -- ${file}\n`;
 
 /** How often each fault occurred in each state. */
 function coverageTable({ struck, coverage }: Sum): string {
@@ -75,6 +67,6 @@ export function conclusion(sum: Sum, { seconds, busy, workers }: Cost): string {
     `${thousands(sum.virtualMs / 1000)} virtual seconds in ${seconds.toFixed(1)} s, ${Math.round(perCore)} per second and worker ` +
       `(${Math.round(perBusy)} per second of processor time), ${hours} virtual hours per second`,
     `${thousands(sum.events)} events, ${thousands(total(sum.results))} responses to clients`,
-    `${sum.seeds - sum.failures.length} of ${sum.seeds} seeds passed`,
+    `${sum.seeds - sum.failures.length} passed, ${sum.failures.length} failed`,
   ].join("\n");
 }

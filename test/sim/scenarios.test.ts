@@ -3,12 +3,10 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { millis, type NodeId } from "../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, requestTransfer, start, startAll, stop } from "./cluster.ts";
-import { replaceDisk } from "./disk.ts";
+import { type Cluster, crash, diskOf, requestTransfer, start, startAll } from "./cluster.ts";
 import { churn } from "./mutants/stories-raft.ts";
 import { partition, unblockAll } from "./network.ts";
 import { calmPlan } from "./plan.ts";
-import { leaderCutOff, leaderPaused } from "./scenarios.ts";
 import {
   acquire,
   acquireUnder,
@@ -76,18 +74,6 @@ for (const seed of seeds) {
     assert.ok(third.token > second.token && second.token > first.token);
   });
 
-  test(`seed ${seed}: a leader that was paused for longer than a lease acknowledges no renewal of it`, () => {
-    const { results, rival } = leaderPaused(seed);
-    assert.is(rival?.type, "granted");
-    for (const result of results) assert.is.not(result?.type, "leaseRenewed");
-  });
-
-  test(`seed ${seed}: a leader that is cut off acknowledges no renewal`, () => {
-    const { results, rival } = leaderCutOff(seed);
-    assert.is(rival?.type, "granted");
-    for (const result of results) assert.is(result, null);
-  });
-
   test(`seed ${seed}: a follower that was cut off for too long receives a snapshot`, () => {
     const cluster = begin(seed);
     const away = othersThan(cluster, leaderOf(cluster))[0] as NodeId;
@@ -116,20 +102,6 @@ for (const seed of seeds) {
     assert.is(holderOf(cluster, "job"), "alice 1");
   });
 
-  test(`seed ${seed}: a new leader gives every lease its full span`, () => {
-    const cluster = begin(seed);
-    const lease = open(cluster, alice, 3000);
-    take(cluster, alice, acquireUnder("job", "alice", lease));
-    pass(cluster, 2700);
-    crash(cluster, leaderOf(cluster));
-    awaitLeader(cluster);
-    const electedAt = cluster.timetable.now;
-    const { ended } = cluster.beliefs;
-    awaitThat(cluster, "the lease ends", 6000, () => ended.has(lease));
-    const span = (ended.get(lease) ?? 0) - electedAt;
-    assert.ok(span >= 3000, `${span} ms`);
-  });
-
   test(`seed ${seed}: a retried release does not release the grant of the next holder`, () => {
     const cluster = begin(seed);
     const node = cluster.ids[0] as NodeId;
@@ -148,19 +120,6 @@ for (const seed of seeds) {
     assert.is(holderOf(cluster, "job"), `bob ${next.token}`);
   });
 
-  test(`seed ${seed}: a node that restarts with an empty disk catches up with a leader that knew its old log`, () => {
-    const cluster = begin(seed);
-    const { ledger } = cluster;
-    churn(cluster, 5);
-    const renewed = othersThan(cluster, leaderOf(cluster))[0] as NodeId;
-    crash(cluster, renewed);
-    // Nothing that the node ever promised is needed any more.
-    churn(cluster, 1);
-    replaceDisk(diskOf(cluster, renewed));
-    start(cluster, renewed);
-    awaitThat(cluster, "the node catches up", 5000, () => ledger.handed.get(renewed) === ledger.committed.length);
-  });
-
   test(`seed ${seed}: a leadership transfer takes less than one election timeout`, () => {
     const cluster = begin(seed);
     const old = leaderOf(cluster);
@@ -171,36 +130,6 @@ for (const seed of seeds) {
     take(cluster, alice, acquire("job", "alice", 1000));
   });
 }
-
-test("a follower that receives a snapshot while it takes one can take snapshots again afterwards", () => {
-  const { node, pace } = calmPlan(1);
-  const cluster = begin(1, {
-    node: { ...node, snapshotEntries: 32, trailingEntries: 0, sliceRecords: 1 },
-    pace: { ...pace, latenessMax: 20 },
-  });
-  churn(cluster, 150);
-  const away = othersThan(cluster, leaderOf(cluster))[0] as NodeId;
-  const disk = diskOf(cluster, away);
-  awaitThat(cluster, "a snapshot is begun", 30_000, () => {
-    if (disk.taking === null) churn(cluster, 1);
-    return disk.taking !== null;
-  });
-  stop(cluster, away, ["lock"]);
-  partition(cluster.network, [away], othersThan(cluster, away));
-  churn(cluster, 200);
-  pass(cluster, 10_000);
-  const newest = (): number => disk.snapshot?.position.index ?? 0;
-  const own = newest();
-  unblockAll(cluster.network);
-  awaitThat(cluster, "the leader's snapshot is installed", 20_000, () => newest() > own);
-  const installed = newest();
-  goOn(cluster, away, ["lock"]);
-  for (let round = 0; round < 10; round += 1) {
-    churn(cluster, 20);
-    pass(cluster, 3000);
-  }
-  assert.ok(newest() > installed + 200, `${newest()} after ${installed}`);
-});
 
 test("every lock of a dead client becomes free when its lease ends", () => {
   const cluster = begin(1);

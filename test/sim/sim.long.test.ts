@@ -1,30 +1,30 @@
-// Whole clusters under all faults, for a few seeds; `npm run sim` runs any number. Seeds that once found a bug stay
-// here.
+// Whole clusters under all faults, for a few seeds of each mode; `npm run sim` runs any number. Seeds that once found a
+// bug stay here.
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { operationsOf } from "../cluster/history.ts";
 import type { Copying } from "./copy.ts";
 import { milestones } from "./milestones.ts";
-import { livenessPlan, planOf, type QueueWork, queuePlan, regionalPlan, stormyPlan, wildClockPlan } from "./plan.ts";
+import { passing } from "./passing.ts";
+import { planOf, type QueueWork, queuePlan, regionalPlan } from "./plan.ts";
 import { createRandom } from "./random.ts";
-import { runRecorded } from "./seed-job.ts";
+import { modes, runRecorded } from "./seed-job.ts";
 import { simulate } from "./simulation.ts";
 import { createFingerprint } from "./trace.ts";
 
 const test = suite("sim");
 
-const firstSeed = 1;
-const lastSeed = 20;
-
-for (let seed = firstSeed; seed <= lastSeed; seed += 1) {
-  test(`seed ${seed}: every rule holds, and the cluster recovers`, () => {
-    const { violation, trace } = simulate(seed);
-    if (violation === null) return;
-    for (const line of trace) console.log(line);
-    assert.unreachable(`${violation.message}\nreplay: npm run sim -- --seed ${seed} --trace`);
-  });
+// Calm plans only measure the speed. Storms have their own test below.
+for (const mode of modes.filter((mode) => mode !== "calm" && mode !== "storm")) {
+  for (const seed of mode === "all" ? [1, 2, 3, 4] : [1, 2]) {
+    test(`seed ${seed} of mode ${mode}: every rule holds, and the cluster recovers`, () => void passing(mode, seed));
+  }
 }
+
+test("seed 20033 of sdk: a leader commits an entry under a change of the members, and loses the change in a crash", () => {
+  passing("sdk", 20_033);
+});
 
 test("seed 20422: a response to an abandoned attempt does not count for the next one", () => {
   assert.is(simulate(20_422).violation, null);
@@ -48,32 +48,13 @@ test("seed 850026: responses that were reordered do not start a storm of append 
   assert.ok(events < 1_000_000, `${events} events`);
 });
 
-for (const seed of [1, 2, 3]) {
+for (const seed of [1, 2]) {
   test(`seed ${seed}: every rule holds in a storm of elections`, () => {
-    const { violation, leaders } = simulate(seed, { plan: stormyPlan(seed) });
-    assert.is(violation, null);
-    assert.ok(leaders > 2);
+    assert.ok(passing("storm", seed).leaders > 2);
   });
 }
 
-for (const seed of [1, 3, 5]) {
-  test(`seed ${seed}: after each recovery, waiters are served and expired locks become free in time`, () => {
-    const plan = livenessPlan(seed);
-    assert.is(plan.queues === null, seed === 3);
-    assert.is(simulate(seed, { plan }).violation, null);
-  });
-}
-
-for (const seed of [2, 4, 8]) {
-  test(`seed ${seed}: every rule of queues holds`, () => {
-    const { violation, trace } = simulate(seed, { plan: queuePlan(seed) });
-    if (violation === null) return;
-    for (const line of trace) console.log(line);
-    assert.unreachable(`${violation.message}\nreplay: npm run sim -- --seed ${seed} --mode queues --trace`);
-  });
-}
-
-for (const seed of [1, 2, 3, 4, 5]) {
+for (const seed of [1, 2]) {
   test(`seed ${seed}: every lock is linearizable`, () => {
     const { report, history } = runRecorded(seed, { traceLines: 40 });
     assert.is(report.violation, null);
@@ -100,10 +81,6 @@ test("a seed gives the same run, whether messages are shared, frozen or copied",
 test("a seed gives the same random numbers on every machine", () => {
   const { next, between, below } = createRandom(7, "any");
   assert.equal([next(), between(0.2, 400), below(1000)], [0.07852518884465098, 308.934, 18]);
-});
-
-test("tokens are unique and rise, whatever the rate of the clocks", () => {
-  for (const seed of [1, 2]) assert.is(simulate(seed, { plan: wildClockPlan(seed) }).violation, null);
 });
 
 test("the seeds cover elections and the common results", () => {

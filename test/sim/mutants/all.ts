@@ -12,17 +12,19 @@ import { raftMutants } from "./raft.ts";
 import { regionMutants } from "./regions.ts";
 import { transportMutants } from "./transport.ts";
 
-const byName: Mutants = {
-  ...raftMutants,
-  ...electionMutants,
-  ...regionMutants,
-  ...memberMutants,
-  ...leaseMutants,
-  ...lockMutants,
-  ...queueMutants,
-  ...principalMutants,
-  ...transportMutants,
-  ...keeperMutants,
-};
+const groups: readonly Mutants[] = [
+  raftMutants,
+  electionMutants,
+  regionMutants,
+  memberMutants,
+  leaseMutants,
+  lockMutants,
+  queueMutants,
+  principalMutants,
+  transportMutants,
+  keeperMutants,
+];
 
-export const mutants: readonly Mutant[] = Object.entries(byName).map(([name, mutant]) => ({ name, ...mutant }));
+export const mutants: readonly Mutant[] = groups.flatMap((group) =>
+  Object.entries(group).map(([name, mutant]) => ({ name, ...mutant })),
+);

@@ -1,26 +1,39 @@
-// Runs inside the build of a mutant: tries one seed after another until the expected rule is broken, or runs one
-// contract. Prints one line of JSON. `node …/hunt.js <hunter> <seeds> <pattern>`.
+// Runs in a process with a mutant: simulates or explores until a rule is broken, and prints the report. The argument is
+// the hunt as JSON. Another broken rule than the expected one does not count as finding the mutant.
 
-import { runContract } from "../contracts/runner.ts";
-import { type HunterName, hunterNamed } from "./hunters.ts";
-import { type Contract, isContract, type Report } from "./mutant.ts";
+import type { Exploration, Report, Simulation } from "./mutant.ts";
 
-/** The name of the test that failed; null if all passed. */
-async function brokenRule(file: Contract): Promise<string | null> {
-  const { problem } = await runContract(file);
-  if (problem === null) return null;
-  return /FAIL .*?"(.*)"/.exec(problem)?.[1] ?? problem;
+/** The explorer must find a mutant within so many states. */
+const statesMax = 30_000;
+
+async function simulated({ by, at = 1, seeds, says }: Simulation): Promise<Report> {
+  const { hunterNamed } = await import("./hunters.ts");
+  const run = hunterNamed(by);
+  const known = run(at);
+  if (known !== null && says.test(known)) return { isFound: true, message: known, seed: at };
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const message = seed === at ? known : run(seed);
+    if (message !== null) return { isFound: says.test(message), message, seed };
+  }
+  return { isFound: false, message: `every rule holds in ${seeds} seeds` };
 }
 
-const [, , by, seeds, pattern] = process.argv as [string, string, HunterName | Contract, string, string];
-const hunter = isContract(by) ? () => brokenRule(by) : hunterNamed(by);
-const says = new RegExp(pattern);
-const begun = process.hrtime.bigint();
-let found: Pick<Report, "seed" | "message"> = { seed: null, message: "nothing was found" };
-for (let seed = 1; seed <= Number(seeds) && found.seed === null; seed += 1) {
-  const message = await hunter(seed);
-  // Another broken rule does not count as finding the mutant.
-  if (message !== null) found = says.test(message) ? { seed, message } : { seed: null, message };
+async function explored({ explore: name, bounds = {}, says }: Exploration): Promise<Report> {
+  const { configurationNamed } = await import("../../explorer/configurations.ts");
+  const { prepare } = await import("../../explorer/preparation.ts");
+  const { explore, retrace } = await import("../../explorer/search.ts");
+  const { system, first } = prepare(configurationNamed(name), bounds);
+  const { counterexample, states } = explore(system, first, { depth: 1000, states: statesMax });
+  if (counterexample === null) return { isFound: false, message: `every rule holds in ${states} states` };
+  const { rule, path } = counterexample;
+  // A new system, built from scratch, must follow the same trace to the same result.
+  const again = prepare(configurationNamed(name), bounds);
+  const trace = retrace(again.system, again.first, path);
+  if (trace.at(-1) !== `     broken: ${rule}`) return { isFound: false, message: `the replay differs: ${rule}`, trace };
+  return { isFound: says.test(rule), message: rule, trace };
 }
-const seconds = Number(process.hrtime.bigint() - begun) / 1e9;
-console.log(JSON.stringify({ by, ...found, seconds } satisfies Report));
+
+const hunt = JSON.parse(process.argv[2] as string, (key, value) => (key === "says" ? new RegExp(value) : value)) as
+  | Simulation
+  | Exploration;
+console.log(`report ${JSON.stringify("explore" in hunt ? await explored(hunt) : await simulated(hunt))}`);

@@ -1,20 +1,8 @@
 // The methods that find mutants: seeds of the simulator in its different modes, and the scripted stories. All of them
 // also run on the service as it ships, and must find nothing there.
 
-import type { Watching } from "../cluster.ts";
-import {
-  livenessPlan,
-  memberPlan,
-  type Plan,
-  planOf,
-  queuePlan,
-  regionalPlan,
-  restorePlan,
-  seedAbout,
-  stormyPlan,
-} from "../plan.ts";
-import { leaderCutOff, leaderPaused } from "../scenarios.ts";
-import { sdkPlan } from "../sdk/plan.ts";
+import { planOf, seedAbout } from "../plan.ts";
+import { type Mode, planFor } from "../seed-job.ts";
 import { simulate } from "../simulation.ts";
 import * as elections from "./stories-elections.ts";
 import * as leases from "./stories-leases.ts";
@@ -28,12 +16,7 @@ import * as snapshots from "./stories-snapshots.ts";
 
 /** Runs one seed, and returns the broken rule or null. */
 type Hunter = (seed: number) => string | null;
-type Story = (seed: number, watching?: Watching) => unknown;
-
-const ofPlans =
-  (plan: (seed: number) => Plan): Hunter =>
-  (seed) =>
-    simulate(seed, { plan: plan(seed) }).violation?.message ?? null;
+type Story = (seed: number) => unknown;
 
 /** A story fails by throwing. */
 const ofStory =
@@ -51,8 +34,6 @@ const { churn: _, ...ofRaft } = raft;
 
 /** Scripted stories, by name. */
 export const stories = {
-  leaderCutOff,
-  leaderPaused,
   ...ofRaft,
   ...elections,
   ...logs,
@@ -64,39 +45,16 @@ export const stories = {
   ...members,
 } as const;
 
-export type HunterName =
-  | "seeds"
-  | "installs"
-  | "storm"
-  | "queues"
-  | "liveness"
-  | "regions"
-  | "members"
-  | "restores"
-  | "sdk"
-  | keyof typeof stories;
+/** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */
+export type HunterName = "seeds" | "installs" | Exclude<Mode, "all"> | keyof typeof stories;
+
+const isStory = (name: HunterName): name is keyof typeof stories => name in stories;
 
 export function hunterNamed(name: HunterName): Hunter {
-  switch (name) {
-    case "seeds":
-      return ofPlans(planOf);
-    case "installs":
-      return ofPlans((seed) => planOf(seedAbout("installs", seed)));
-    case "storm":
-      return ofPlans(stormyPlan);
-    case "queues":
-      return ofPlans(queuePlan);
-    case "liveness":
-      return ofPlans(livenessPlan);
-    case "regions":
-      return ofPlans(regionalPlan);
-    case "members":
-      return ofPlans(memberPlan);
-    case "restores":
-      return ofPlans(restorePlan);
-    case "sdk":
-      return ofPlans(sdkPlan);
-    default:
-      return ofStory(stories[name]);
-  }
+  if (isStory(name)) return ofStory(stories[name]);
+  return (seed) => {
+    const plan =
+      name === "seeds" ? planOf(seed) : name === "installs" ? planOf(seedAbout("installs", seed)) : planFor(name, seed);
+    return simulate(seed, { plan }).violation?.message ?? null;
+  };
 }

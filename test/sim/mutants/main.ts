@@ -1,62 +1,52 @@
-// Builds mutants and checks that the simulator finds them, as many in parallel as there are cores: `npm run mutants`
-// for all, or `npm run mutants -- NAME…` for some. Each must be found by the stated method, within its number of seeds,
-// and for the right reason. Otherwise the exit code is 1. `--stories` runs only those that scripted stories find, which
-// is fast. `--write` updates the table in docs/MUTATIONS.md.
+// `npm run mutants`: plants mutants, and checks that each of their hunts finds them for the right reason.
 
 import { availableParallelism } from "node:os";
-import { parseArgs } from "node:util";
+import { atLeast, command } from "../command-line.ts";
 import { mutants } from "./all.ts";
-import { hunted } from "./builder.ts";
-import { stories } from "./hunters.ts";
-import type { Mutant, Report } from "./mutant.ts";
-import { writeTable } from "./table.ts";
+import type { Hunt, Mutant, Report } from "./mutant.ts";
+import { hunted } from "./planting.ts";
 
-const { values, positionals } = parseArgs({
-  options: {
-    write: { type: "boolean", default: false },
-    stories: { type: "boolean", default: false },
-    jobs: { type: "string" },
-  },
-  allowPositionals: true,
-});
-const isWanted = ({ name, hunt }: Mutant): boolean =>
-  (positionals.length === 0 || positionals.includes(name)) && (!values.stories || hunt.by in stories);
-const wanted = mutants.filter(isWanted);
-const unknown = positionals.filter((name) => !mutants.some((mutant) => mutant.name === name));
-if (unknown.length > 0) {
-  console.error(`no such mutant: ${unknown.join(", ")}`);
-  process.exit(1);
+const program = command("mutants", "Plants deliberate bugs, and exits with code 1 unless every one is found.")
+  .argument("[name...]", "the mutants to plant (default: all)")
+  .option("--list", "list the mutants and what finds them")
+  .option("--trace", "print whole messages, and the traces of the explorer")
+  .option("--jobs <count>", "how many mutants run at the same time", atLeast(1), availableParallelism())
+  .parse();
+const { list, trace, jobs } = program.opts<{ list?: true; trace?: true; jobs: number }>();
+const names = program.args;
+const unknown = names.filter((name) => !mutants.some((mutant) => mutant.name === name));
+if (unknown.length > 0) program.error(`error: no such mutant: ${unknown.join(", ")} (--list shows all)`);
+const wanted = mutants.filter(({ name }) => names.length === 0 || names.includes(name));
+
+const nameOf = (hunt: Hunt): string =>
+  "test" in hunt ? hunt.test : "explore" in hunt ? `explorer ${hunt.explore}` : `simulator ${hunt.by}`;
+
+function print({ name }: Mutant, hunt: Hunt, report: Report): void {
+  const { isFound, message, seed } = report;
+  const by = seed === undefined ? nameOf(hunt) : `${nameOf(hunt)}, seed ${seed}`;
+  const text = isFound && !trace ? message.replace(/\s+/g, " ").slice(0, 90) : message;
+  console.log(`${isFound ? "found " : "MISSED"}  ${name.padEnd(31)}  ${by.padEnd(40)}  ${text}`);
+  if (isFound && "by" in hunt && seed !== (hunt.at ?? 1))
+    console.log(`        to save time, set "at: ${seed}" in this hunt`);
+  if (trace) for (const line of report.trace ?? []) console.log(line);
 }
 
-const results = new Map<Mutant, Report>();
-const queue = [...wanted];
-const isFound = (mutant: Mutant): boolean => (results.get(mutant)?.seed ?? null) !== null;
-
-async function work(): Promise<void> {
-  for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
-    const report = await hunted(mutant);
-    results.set(mutant, report);
-    print(mutant, report);
-  }
+async function huntAll(): Promise<void> {
+  const queue = [...wanted];
+  const missed = new Set<Mutant>();
+  const work = async (): Promise<void> => {
+    for (let mutant = queue.shift(); mutant !== undefined; mutant = queue.shift()) {
+      for (const hunt of mutant.hunts) {
+        const report = await hunted(mutant, hunt).catch(({ message }: Error) => ({ isFound: false, message }));
+        if (!report.isFound) missed.add(mutant);
+        print(mutant, hunt, report);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(jobs, wanted.length) }, work));
+  console.log(`${wanted.length - missed.size} passed, ${missed.size} failed`);
+  process.exitCode = missed.size > 0 ? 1 : 0;
 }
 
-function print(mutant: Mutant, report: Report): void {
-  const { name, hunt } = mutant;
-  const { seed, message, seconds } = report;
-  const result = isFound(mutant) ? "found" : "MISSED";
-  const when = seed === null ? `${hunt.seeds} seeds` : `seed ${seed} of ${hunt.seeds}`;
-  const cells = [
-    result.padEnd(6),
-    name.padEnd(26),
-    hunt.by.split("/").at(-1)?.padEnd(17),
-    when.padEnd(15),
-    `${seconds.toFixed(1)} s`,
-  ];
-  console.log(`${cells.join("  ")}  ${message.slice(0, 90)}`);
-}
-
-await Promise.all(Array.from({ length: Number(values.jobs ?? availableParallelism()) }, work));
-const missed = wanted.filter((mutant) => !isFound(mutant));
-console.log(`${wanted.length - missed.length} of ${wanted.length} mutants found`);
-if (values.write) writeTable(wanted.map((mutant) => [mutant, results.get(mutant) as Report]));
-process.exitCode = missed.length > 0 ? 1 : 0;
+if (list) for (const { name, bug, hunts } of wanted) console.log(`${name}: ${bug} (${hunts.map(nameOf).join(", ")})`);
+else await huntAll();

@@ -1,12 +1,37 @@
 // A mutant is the service with one deliberate bug: a single change in the text of one source file. This is only its
-// definition. builder.ts builds it, and hunters.ts has the methods that find it. The sources do not know of mutants.
+// definition, with the searches that must find it. The sources do not know of mutants.
 
+import type { Bounds } from "../../explorer/world.ts";
 import type { HunterName } from "./hunters.ts";
 
-/** A test file that compares a real part with its model. It has one seed. */
-export type Contract = `test/${string}.test.ts`;
+/** Seeds of a mode of the simulator, or of a story. */
+export interface Simulation {
+  readonly by: HunterName;
+  /** The seed that is known to find the mutant, 1 by default. It is tried first. */
+  readonly at?: number;
+  /** If a change of the service has spoilt that seed, one of the seeds from 1 to this must find the mutant. */
+  readonly seeds: number;
+  /** The rule that must be reported as broken. */
+  readonly says: RegExp;
+}
 
-export const isContract = (by: string): by is Contract => by.startsWith("test/");
+/** A test file, for a part that the simulator replaces by a model. */
+export interface Contract {
+  readonly test: `test/${string}.test.ts`;
+  /** The name of a test that must fail. */
+  readonly says: RegExp;
+}
+
+/** A search of the explorer. */
+export interface Exploration {
+  readonly explore: string;
+  /** Changes to the bounds of that configuration. */
+  readonly bounds?: Partial<Bounds>;
+  /** The rule that must be reported as broken. */
+  readonly says: RegExp;
+}
+
+export type Hunt = Simulation | Contract | Exploration;
 
 export interface Mutant {
   /** Short, for the command line. */
@@ -19,21 +44,20 @@ export interface Mutant {
   readonly search: string;
   /** By default the text is deleted. */
   readonly replace?: string;
-  /** The method that finds it, the most seeds that this may take, and the rule that must be reported as broken. */
-  readonly hunt: { readonly by: HunterName | Contract; readonly seeds: number; readonly says: RegExp };
-  /** Whether it is found so fast that `npm run test:all` includes it. */
-  readonly quick?: true;
+  /** Each of them must find the mutant. */
+  readonly hunts: readonly [Hunt, ...Hunt[]];
 }
 
 /** Mutants by name. */
 export type Mutants = Readonly<Record<string, Omit<Mutant, "name">>>;
 
-/** The result of a search. */
+/** The result of a hunt. */
 export interface Report {
-  readonly by: string;
-  /** The seed that found it; null if none did. */
-  readonly seed: number | null;
-  /** The rule that was reported as broken. */
+  readonly isFound: boolean;
+  /** The rule that was reported as broken, or why there is none. */
   readonly message: string;
-  readonly seconds: number;
+  /** The seed that broke it. */
+  readonly seed?: number;
+  /** The events that lead to it, if the explorer has searched. */
+  readonly trace?: readonly string[];
 }

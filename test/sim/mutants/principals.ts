@@ -8,20 +8,20 @@ export const principalMutants: Mutants = {
     file: "actors/lock/apply.ts",
     search: "return lease !== undefined && mayUse(by, lease) ? null",
     replace: "return lease !== undefined ? null",
-    hunt: { by: "queues", seeds: 12, says: /the outcomes of an entry match the model/ },
+    hunts: [{ by: "queues", at: 8, seeds: 12, says: /the outcomes of an entry match the model/ }],
   },
   "foreign-grant-released": {
     bug: "a principal releases the lock of another one with its fencing token",
     file: "actors/lock/apply.ts",
     search: " || !mayUse(by, leaseOf(table, lock));",
     replace: ";",
-    hunt: { by: "seeds", seeds: 12, says: /no grant is lost/ },
+    hunts: [{ by: "seeds", at: 9, seeds: 12, says: /no grant is lost/ }],
   },
   "quota-exceeded": {
     bug: "a principal gets one lock more than its quota allows",
     file: "actors/lock/quotas.ts",
     search: "+ more > limit",
     replace: "+ more > limit + 1",
-    hunt: { by: "queues", seeds: 12, says: /the outcomes of an entry match the model/ },
+    hunts: [{ by: "queues", at: 8, seeds: 12, says: /the outcomes of an entry match the model/ }],
   },
 };

@@ -3,7 +3,7 @@
 
 import type { RaftMessage } from "../../../src/actors/messages.ts";
 import type { NodeId } from "../../../src/actors/scalars.ts";
-import { crash, diskOf, goOn, nodeOf, startAll, stop, type Watching } from "../cluster.ts";
+import { crash, diskOf, goOn, nodeOf, startAll, stop } from "../cluster.ts";
 import { type Cargo, partition } from "../network.ts";
 import { post } from "../node.ts";
 import { check } from "../observer.ts";
@@ -15,8 +15,8 @@ const alice = client("alice");
  * Leaders crash one after another. Whatever requests and responses follow, a vote that is on disk stays until the term
  * ends.
  */
-export function voteStays(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function voteStays(seed: number): void {
+  const cluster = begin(seed);
   const votes = new Map<string, NodeId>();
   for (let round = 0; round < 6; round += 1) {
     const dead = leaderOf(cluster);
@@ -44,12 +44,12 @@ export function voteStays(seed: number, watching: Watching = {}): void {
  * A leader is cut off, but older responses of its followers continue to arrive. They confirm nothing about the present
  * (thesis §6.4).
  */
-export function oldAnswers(seed: number, watching: Watching = {}): void {
+export function oldAnswers(seed: number): void {
   const results = new Map<NodeId, RaftMessage>();
   const transmitted = (from: NodeId, _to: NodeId, cargo: Cargo): void => {
     if (cargo.type === "raft" && cargo.message.type === "appendResponse") results.set(from, cargo.message);
   };
-  const cluster = begin(seed, {}, { ...watching, witnesses: [...(watching.witnesses ?? []), { transmitted }] });
+  const cluster = begin(seed, {}, { witnesses: [{ transmitted }] });
   const old = leaderOf(cluster);
   const lease = open(cluster, alice, 1000);
   take(cluster, alice, acquireUnder("job", "alice", lease));
@@ -70,8 +70,8 @@ export function oldAnswers(seed: number, watching: Watching = {}): void {
  * A leader is paused while another one is elected and opens a lease. The former leader does not know the lease, and
  * must not report it as unknown.
  */
-export function unknownToTheOld(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function unknownToTheOld(seed: number): void {
+  const cluster = begin(seed);
   const old = leaderOf(cluster);
   stop(cluster, old);
   awaitLeader(cluster);

@@ -2,7 +2,8 @@
 // service as it ships, and fail on the mutants that refer to them.
 
 import { logIndex, type NodeId, type RequestId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, nodeOf, start, stop, type Watching } from "../cluster.ts";
+import { type Cluster, crash, diskOf, goOn, nodeOf, start, stop } from "../cluster.ts";
+import { partition } from "../network.ts";
 import { post, setClock } from "../node.ts";
 import { check } from "../observer.ts";
 import { calmPlan } from "../plan.ts";
@@ -10,6 +11,7 @@ import { remembering } from "../plan-shape.ts";
 import { checkRetention } from "../retention-rule.ts";
 import {
   acquire,
+  acquireUnder,
   awaitLeader,
   awaitThat,
   begin,
@@ -28,20 +30,22 @@ import {
 import { churn } from "./stories-raft.ts";
 
 const alice = client("alice");
+const holder = client("holder");
+const rival = client("rival");
 const looker = client("looker");
 
 /** All clocks have the highest allowed error: those of the servers are fast, that of the client is slow. */
-export function clocksAtTheBound(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, { clockError: 0 }, watching);
+export function clocksAtTheBound(seed: number): void {
+  const cluster = begin(seed, { clockError: 0 });
   for (const id of cluster.ids) setClock(nodeOf(cluster, id), { rate: 1.0099 });
   const lease = open(cluster, { name: "slow", clockRate: 0.9901 }, 60_000);
   awaitThat(cluster, "the lease ends", 65_000, () => cluster.beliefs.ended.has(lease));
 }
 
 /** The lease actor of a leader is blocked for longer than a ttl. A renewal that arrived in time waits for it. */
-export function leaseThreadStalls(seed: number, watching: Watching = {}): void {
+export function leaseThreadStalls(seed: number): void {
   const { manners } = calmPlan(seed);
-  const cluster = begin(seed, {}, watching);
+  const cluster = begin(seed);
   const leader = leaderOf(cluster);
   const lease = open(cluster, alice, 3000);
   stop(cluster, leader, ["lease"]);
@@ -98,8 +102,8 @@ function checkFree(cluster: Cluster, rule: string): void {
 }
 
 /** A request arrives again after its grant has ended. */
-export function grantIsOver(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function grantIsOver(seed: number): void {
+  const cluster = begin(seed);
   const { sent, committedAtArrival } = takeAndRelease(cluster);
   churn(cluster, 10);
   comeAgain(cluster, sent, committedAtArrival);
@@ -107,9 +111,9 @@ export function grantIsOver(seed: number, watching: Watching = {}): void {
 }
 
 /** A request arrives again after its result was dropped. */
-export function veryLateRepeat(seed: number, watching: Watching = {}): void {
+export function veryLateRepeat(seed: number): void {
   const { cluster: whole } = calmPlan(seed);
-  const cluster = begin(seed, { cluster: { ...whole, retention: remembering(3, 3) } }, watching);
+  const cluster = begin(seed, { cluster: { ...whole, retention: remembering(3, 3) } });
   const { sent, committedAtArrival } = takeAndRelease(cluster);
   churnFor(cluster, 6);
   comeAgain(cluster, sent, committedAtArrival);
@@ -117,9 +121,9 @@ export function veryLateRepeat(seed: number, watching: Watching = {}): void {
 }
 
 /** A client whose grant has expired retries its request shortly before the result is dropped, while leaders change. */
-export function lateRepeat(seed: number, watching: Watching = {}): void {
+export function lateRepeat(seed: number): void {
   const { cluster: whole } = calmPlan(seed);
-  const cluster = begin(seed, { cluster: { ...whole, retention: remembering(20, 3) } }, watching);
+  const cluster = begin(seed, { cluster: { ...whole, retention: remembering(20, 3) } });
   const sent = send(cluster, alice, { operation: acquire("job", "alice", 1000) });
   check(responseTo(cluster, sent)?.type === "granted", "a free lock is granted", () => "");
   for (let at = 0; at < 3; at += 1) {
@@ -136,11 +140,11 @@ export function lateRepeat(seed: number, watching: Watching = {}): void {
 }
 
 /** Results are dropped when their retention ends. */
-export function muchIsForgotten(seed: number, watching: Watching = {}): void {
+export function muchIsForgotten(seed: number): void {
   const { cluster: whole, node } = calmPlan(seed);
   const retention = remembering(3, 2);
   const plan = { cluster: { ...whole, retention }, node: { ...node, snapshotEntries: 8 } };
-  const cluster = begin(seed, plan, watching);
+  const cluster = begin(seed, plan);
   churnFor(cluster, 8);
   for (const id of cluster.ids) {
     const slices = diskOf(cluster, id).snapshot?.slices ?? [];
@@ -150,8 +154,8 @@ export function muchIsForgotten(seed: number, watching: Watching = {}): void {
 }
 
 /** A client retries the release of an expired grant while it holds the lock again. */
-export function staleRelease(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function staleRelease(seed: number): void {
+  const cluster = begin(seed);
   const first = take(cluster, alice, acquire("job", "alice", 1000));
   pass(cluster, 1500);
   const second = take(cluster, alice, acquire("job", "alice", 60_000));
@@ -160,4 +164,55 @@ export function staleRelease(seed: number, watching: Watching = {}): void {
   const seen = request(cluster, looker, { type: "check", lock: "job" });
   const isHeld = seen?.type === "locked" && seen.holder.token === second.token;
   check(isHeld, "a stale token releases nothing", () => JSON.stringify(seen));
+}
+
+/** A leader is paused for longer than a lease. Renewals reach it during the pause; then it continues. */
+export function leaderPaused(seed: number): void {
+  const cluster = begin(seed);
+  const old = leaderOf(cluster);
+  const lease = open(cluster, holder, 2000);
+  take(cluster, holder, acquireUnder("job", "holder", lease));
+  stop(cluster, old);
+  awaitLeader(cluster);
+  pass(cluster, 4000);
+  const renewals = [1, 2, 3].map(() =>
+    send(cluster, holder, { operation: { type: "renewLease", lease }, isNamed: false, at: old }),
+  );
+  const next = leaderOf(cluster);
+  const rivalLease = open(cluster, rival, 5000);
+  const result = request(cluster, rival, acquireUnder("job", "rival", rivalLease), next);
+  goOn(cluster, old);
+  for (const renewal of renewals) {
+    const response = responseTo(cluster, renewal);
+    check(response?.type !== "leaseRenewed", "a deposed leader acknowledges no renewal", () =>
+      JSON.stringify(response),
+    );
+  }
+  check(result?.type === "granted", "the next leader grants the lock of an expired lease", () =>
+    JSON.stringify(result),
+  );
+}
+
+/** A leader is cut off from its group, while clients continue to send it requests. */
+export function leaderCutOff(seed: number): void {
+  const cluster = begin(seed);
+  const old = leaderOf(cluster);
+  const lease = open(cluster, holder, 1000);
+  take(cluster, holder, acquireUnder("job", "holder", lease));
+  partition(cluster.network, [old], othersThan(cluster, old));
+  const renewals = [];
+  for (let at = 0; at < 30; at += 1) {
+    pass(cluster, 200);
+    renewals.push(send(cluster, holder, { operation: { type: "renewLease", lease }, isNamed: false, at: old }));
+  }
+  const next = leaderOf(cluster);
+  const rivalLease = open(cluster, rival, 5000);
+  const result = request(cluster, rival, acquireUnder("job", "rival", rivalLease), next);
+  for (const renewal of renewals) {
+    const response = responseTo(cluster, renewal);
+    check(response === null, "a leader that is cut off answers no renewal", () => JSON.stringify(response));
+  }
+  check(result?.type === "granted", "the next leader grants the lock of an expired lease", () =>
+    JSON.stringify(result),
+  );
 }

@@ -3,18 +3,7 @@
 
 import type { RaftMessage } from "../../../src/actors/messages.ts";
 import type { NodeId, Term } from "../../../src/actors/scalars.ts";
-import {
-  type Cluster,
-  crash,
-  diskOf,
-  goOn,
-  nodeOf,
-  requestTransfer,
-  start,
-  startAll,
-  stop,
-  type Watching,
-} from "../cluster.ts";
+import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, startAll, stop } from "../cluster.ts";
 import { holds } from "../disk-contents.ts";
 import { block, type Cargo, partition, unblockAll } from "../network.ts";
 import { post } from "../node.ts";
@@ -38,9 +27,9 @@ interface Disagreement {
 }
 
 /** Five nodes, two of which have written different entries at the same index. */
-function disagree(seed: number, watching: Watching): Disagreement {
+function disagree(seed: number): Disagreement {
   const { node } = calmPlan(seed);
-  const cluster = begin(seed, { regions: [5], node: { ...node, appendEntriesMax: 1 } }, watching);
+  const cluster = begin(seed, { regions: [5], node: { ...node, appendEntriesMax: 1 } });
   const { network, ledger } = cluster;
   const first = leaderOf(cluster);
   const [second, ...rest] = othersThan(cluster, first) as [NodeId, ...NodeId[]];
@@ -69,8 +58,8 @@ function awaitAll(cluster: Cluster): void {
  * Raft §5.4.2, Figure 8: an entry of an older term reaches a majority, and its leader crashes before an entry of its
  * own term does. The node with an entry of a term in between is elected, and must be able to replace the first entry.
  */
-export function figureEight(seed: number, watching: Watching = {}): void {
-  const { cluster, first, second, between, entry } = disagree(seed, watching);
+export function figureEight(seed: number): void {
+  const { cluster, first, second, between, entry } = disagree(seed);
   const { network } = cluster;
   start(cluster, first);
   awaitThat(cluster, "a majority holds the entry", 20_000, () => holdersOf(cluster, entry).length === 3);
@@ -86,8 +75,8 @@ export function figureEight(seed: number, watching: Watching = {}): void {
 }
 
 /** The log of a follower conflicts with that of its leader, and the entries of the follower are newer (thesis §3.5). */
-export function newerConflict(seed: number, watching: Watching = {}): void {
-  const { cluster, first, between, entry } = disagree(seed, watching);
+export function newerConflict(seed: number): void {
+  const { cluster, first, between, entry } = disagree(seed);
   start(cluster, first);
   awaitThat(cluster, "four nodes hold the entry", 20_000, () => holdersOf(cluster, entry).length === 4);
   start(cluster, between);
@@ -98,7 +87,7 @@ export function newerConflict(seed: number, watching: Watching = {}): void {
  * A follower receives a snapshot because it was cut off. While its disk replaces the log, an older append request
  * arrives. Its entries must not be appended to a log that is about to be replaced (Raft §7).
  */
-export function lateEntries(seed: number, watching: Watching = {}): void {
+export function lateEntries(seed: number): void {
   const late: RaftMessage[] = [];
   let away: NodeId | null = null;
   const transmitted = (_from: NodeId, to: NodeId, cargo: Cargo): void => {
@@ -107,7 +96,7 @@ export function lateEntries(seed: number, watching: Watching = {}): void {
   };
   const { node } = calmPlan(seed);
   const plan = { node: { ...node, snapshotEntries: 32, trailingEntries: 0, sliceRecords: 1000 } };
-  const cluster = begin(seed, plan, { ...watching, witnesses: [...(watching.witnesses ?? []), { transmitted }] });
+  const cluster = begin(seed, plan, { witnesses: [{ transmitted }] });
   const { network } = cluster;
   const leader = leaderOf(cluster);
   away = othersThan(cluster, leader)[0] as NodeId;
@@ -130,8 +119,8 @@ export function lateEntries(seed: number, watching: Watching = {}): void {
  * A leader that is cut off continues to write, so its log becomes the longest. What the others commit in the meantime
  * must survive a crash of their leader (Raft §5.4.1).
  */
-export function longerLog(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function longerLog(seed: number): void {
+  const cluster = begin(seed);
   const { network } = cluster;
   const old = leaderOf(cluster);
   partition(network, [old], othersThan(cluster, old));
@@ -154,7 +143,7 @@ export function longerLog(seed: number, watching: Watching = {}): void {
  * A leader gives up a transfer. Its transferee has campaigned at once, but the requests arrive only after more entries
  * were committed (Raft §5.4.1).
  */
-export function lateCampaign(seed: number, watching: Watching = {}): void {
+export function lateCampaign(seed: number): void {
   const transferees: NodeId[] = [];
   const voters = new Set<NodeId>();
   const transmitted = (_from: NodeId, to: NodeId, cargo: Cargo): void => {
@@ -162,7 +151,7 @@ export function lateCampaign(seed: number, watching: Watching = {}): void {
     if (cargo.message.type === "timeoutNow") transferees.push(to);
     if (cargo.message.type === "voteRequest" && cargo.message.transfer) voters.add(to);
   };
-  const cluster = begin(seed, {}, { ...watching, witnesses: [...(watching.witnesses ?? []), { transmitted }] });
+  const cluster = begin(seed, {}, { witnesses: [{ transmitted }] });
   const { network } = cluster;
   const leader = leaderOf(cluster);
   requestTransfer(cluster, leader);
@@ -181,10 +170,10 @@ export function lateCampaign(seed: number, watching: Watching = {}): void {
 }
 
 /** The lock actor of a follower is blocked. Earlier entries and a later snapshot wait for it together. */
-export function entriesMeetSnapshot(seed: number, watching: Watching = {}): void {
+export function entriesMeetSnapshot(seed: number): void {
   const { node } = calmPlan(seed);
   const plan = { node: { ...node, snapshotEntries: 32, trailingEntries: 0, sliceRecords: 1000 } };
-  const cluster = begin(seed, plan, watching);
+  const cluster = begin(seed, plan);
   const { network } = cluster;
   const away = othersThan(cluster, leaderOf(cluster))[0] as NodeId;
   stop(cluster, away, ["lock"]);

@@ -1,7 +1,6 @@
 // Scripted stories about nodes that join and leave. They pass on the service as it ships.
 
 import type { NodeId } from "../../../src/actors/scalars.ts";
-import type { Watching } from "../cluster.ts";
 import { partition, unblockAll } from "../network.ts";
 import { check } from "../observer.ts";
 import { acquire, begin, client, leaderOf, othersThan, pass, request, take } from "../script.ts";
@@ -12,8 +11,8 @@ const operator = client("operator");
  * The leader and a follower that is cut off are removed, and both continue to run. They campaign with the members that
  * they know, but no other node follows them or changes its term.
  */
-export function removedNodes(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, { regions: [5], members: { joining: [0], everyMs: 0 } }, watching);
+export function removedNodes(seed: number): void {
+  const cluster = begin(seed, { regions: [5], members: { joining: [0], everyMs: 0 } });
   const { network, ledger, crowd } = cluster;
   const leader = leaderOf(cluster);
   const [away] = othersThan(cluster, leader) as [NodeId];

@@ -3,7 +3,7 @@
 
 import type { AcquireAll, Operation } from "../../../src/actors/operations.ts";
 import { type LeaseId, millis, type NodeId, wallTime } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, start, type Watching } from "../cluster.ts";
+import { type Cluster, crash, diskOf, start } from "../cluster.ts";
 import { check } from "../observer.ts";
 import { calmPlan, type QueueWork } from "../plan.ts";
 import {
@@ -74,8 +74,8 @@ const answeredWithin = (cluster: Cluster, what: string, sent: ReturnType<typeof 
  * Two requests wait, each at a follower, when the leader crashes. The next leader serves them in order, and both
  * clients get their responses without a retry.
  */
-export function leaderDiesOverWaiters(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, patient(seed), watching);
+export function leaderDiesOverWaiters(seed: number): void {
+  const cluster = begin(seed, patient(seed));
   const leader = leaderOf(cluster);
   const [here, there] = othersThan(cluster, leader) as [NodeId, NodeId];
   const lease = open(cluster, holder, 60_000);
@@ -97,10 +97,10 @@ export function leaderDiesOverWaiters(seed: number, watching: Watching = {}): vo
 }
 
 /** A node restarts from a snapshot with a waiter and a lock-delay. Both must still time out. */
-export function alarmsRestored(seed: number, watching: Watching = {}): void {
+export function alarmsRestored(seed: number): void {
   const { node } = calmPlan(seed);
   const changes = { regions: [1], node: { ...node, snapshotEntries: 32, trailingEntries: 0, sliceRecords: 1000 } };
-  const cluster = begin(seed, { ...patient(seed), ...changes }, watching);
+  const cluster = begin(seed, { ...patient(seed), ...changes });
   const [id] = cluster.ids as [NodeId];
   const lease = open(cluster, holder, 60_000);
   take(cluster, holder, acquireJob(holder, lease, { delay: 5000 }));

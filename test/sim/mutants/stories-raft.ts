@@ -2,7 +2,7 @@
 // as it ships, and fail on the mutants that refer to them.
 
 import type { NodeId } from "../../../src/actors/scalars.ts";
-import { behaviours, type Cluster, diskOf, goOn, requestTransfer, stop, type Watching } from "../cluster.ts";
+import { behaviours, type Cluster, diskOf, goOn, requestTransfer, stop } from "../cluster.ts";
 import { block, partition, unblockAll } from "../network.ts";
 import type { Hosting } from "../node.ts";
 import { check, Violation } from "../observer.ts";
@@ -43,8 +43,8 @@ const checkNoElection = (cluster: Cluster, before: number): void =>
  * A follower receives nothing from its leader while all nodes receive its messages; then the link recovers (thesis
  * §9.6).
  */
-export function deafFollower(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function deafFollower(seed: number): void {
+  const cluster = begin(seed);
   const leader = leaderOf(cluster);
   const before = cluster.ledger.leaders.size;
   block(cluster.network, leader, othersThan(cluster, leader)[0] as NodeId);
@@ -58,8 +58,8 @@ export function deafFollower(seed: number, watching: Watching = {}): void {
  * All nodes receive the messages of a leader, but the leader receives none. It must step down, or no node can serve
  * (thesis §6.2).
  */
-export function deafLeader(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function deafLeader(seed: number): void {
+  const cluster = begin(seed);
   const leader = leaderOf(cluster);
   for (const other of othersThan(cluster, leader)) block(cluster.network, other, leader);
   awaitLeader(cluster);
@@ -69,8 +69,8 @@ export function deafLeader(seed: number, watching: Watching = {}): void {
  * A leader gives up a transfer and continues to lead. Then the transferee receives the request to start an election
  * (thesis §3.10).
  */
-export function transferGivenUp(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function transferGivenUp(seed: number): void {
+  const cluster = begin(seed);
   const leader = leaderOf(cluster);
   const before = cluster.ledger.leaders.size;
   const { weather } = cluster.network;
@@ -88,12 +88,12 @@ export function transferGivenUp(seed: number, watching: Watching = {}): void {
  * The gateway of a leader is paused while its node loses the leadership and wins it again, without knowing yet what is
  * committed. The requests of clients must not be answered from the old lock table (thesis §6.4).
  */
-export function readAtOnce(seed: number, watching: Watching = {}): void {
+export function readAtOnce(seed: number): void {
   let isReadSent = false;
   const said = (_node: NodeId, from: string, to: string, message: unknown): void => {
     isReadSent ||= from === "gateway" && to === "raft" && (message as { type: string }).type === "read";
   };
-  const cluster = begin(seed, {}, { ...watching, witnesses: [...(watching.witnesses ?? []), { said }] });
+  const cluster = begin(seed, {}, { witnesses: [{ said }] });
   const again = leaderOf(cluster);
   stop(cluster, again, ["clients", "gateway"]);
   requestTransfer(cluster, again);
@@ -120,10 +120,10 @@ export function readAtOnce(seed: number, watching: Watching = {}): void {
  * A lease actor learns late that its node no longer leads, and proposes an expiry in the meantime. This proposal is
  * delayed until the node leads again, two terms later. The lease was renewed in between.
  */
-export function expiryOverdue(seed: number, watching: Watching = {}): void {
+export function expiryOverdue(seed: number): void {
   const gate: Gate = { node: null, isTold: false, expiries: 0 };
-  const raft = lateMessages(watching.behaviours?.raft ?? behaviours.raft, gate);
-  const cluster = begin(seed, {}, { ...watching, behaviours: { ...watching.behaviours, raft } });
+  const raft = lateMessages(behaviours.raft, gate);
+  const cluster = begin(seed, {}, { behaviours: { raft } });
   const again = leaderOf(cluster);
   const id = open(cluster, alice, 2000);
   pass(cluster, 500);
@@ -149,8 +149,8 @@ export function expiryOverdue(seed: number, watching: Watching = {}): void {
 }
 
 /** A replica receives a digest that differs from its own. It must stop. */
-export function digestDiffers(seed: number, watching: Watching = {}): void {
-  const honest = watching.behaviours?.raft ?? behaviours.raft;
+export function digestDiffers(seed: number): void {
+  const honest = behaviours.raft;
   const raft: Hosting = (config) => {
     const actor = honest(config);
     const isWrong = config.node.nodeId === "n2";
@@ -160,7 +160,7 @@ export function digestDiffers(seed: number, watching: Watching = {}): void {
     };
     return { receive: (message, now) => actor.receive(tamper(message), now) };
   };
-  const cluster = begin(seed, {}, { ...watching, behaviours: { ...watching.behaviours, raft } });
+  const cluster = begin(seed, {}, { behaviours: { raft } });
   let stopped = "no node stopped";
   try {
     churn(cluster, 30);

@@ -3,7 +3,7 @@
 
 import type { ActorName, GatewayToClients } from "../../../src/actors/messages.ts";
 import { millis, type NodeId, type RegionId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, start, startAll, type Watching } from "../cluster.ts";
+import { type Cluster, crash, diskOf, start, startAll } from "../cluster.ts";
 import { holds } from "../disk-contents.ts";
 import { isMajority, regionOf } from "../electorate.ts";
 import { partition, unblockAll } from "../network.ts";
@@ -38,8 +38,8 @@ const regionOfLeader = (cluster: Cluster): RegionId => regionOf(cluster.electora
 const nodesOf = ({ electorate }: Cluster, region: RegionId): readonly NodeId[] => electorate.get(region) ?? [];
 
 /** At every node, a lock is granted and released within one round trip between regions each. */
-export function oneRoundTrip(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, apart([3, 3, 3]), watching);
+export function oneRoundTrip(seed: number): void {
+  const cluster = begin(seed, apart([3, 3, 3]));
   const { timetable, ids } = cluster;
   for (const id of ids) {
     const begun = timetable.now;
@@ -60,8 +60,8 @@ export function oneRoundTrip(seed: number, watching: Watching = {}): void {
 /**
  * The region of the leader loses its majority. The other regions are a quorum, and one of their nodes becomes leader.
  */
-export function halvedRegion(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, apart([3, 3, 3]), watching);
+export function halvedRegion(seed: number): void {
+  const cluster = begin(seed, apart([3, 3, 3]));
   const region = regionOfLeader(cluster);
   const lost = nodesOf(cluster, region).filter((id) => id !== leaderOf(cluster));
   for (const id of lost) crash(cluster, id);
@@ -71,9 +71,9 @@ export function halvedRegion(seed: number, watching: Watching = {}): void {
 }
 
 /** The leadership moves to the preferred region once that has been healthy for a while, and stays there. */
-export function leaderGoesHome(seed: number, watching: Watching = {}): void {
+export function leaderGoesHome(seed: number): void {
   const home = "b" as RegionId;
-  const cluster = begin(seed, { ...apart([1, 1, 1], { leaderRegions: [home] }), missing: 1 }, watching);
+  const cluster = begin(seed, { ...apart([1, 1, 1], { leaderRegions: [home] }), missing: 1 });
   check(regionOfLeader(cluster) !== home, "a region that never started does not lead", () => leaderOf(cluster));
   take(cluster, alice, acquire("job", "alice", 60_000));
   cluster.missing.clear();
@@ -88,7 +88,7 @@ export function leaderGoesHome(seed: number, watching: Watching = {}): void {
  * Two of three regions are lost. Every request is refused in time, and nothing is granted. Then the service recovers by
  * itself.
  */
-export function regionsLost(seed: number, watching: Watching = {}): void {
+export function regionsLost(seed: number): void {
   const refusals: string[] = [];
   const said = (_node: NodeId, from: ActorName, to: ActorName, message: unknown): void => {
     if (from !== "gateway" || to !== "clients") return;
@@ -96,8 +96,7 @@ export function regionsLost(seed: number, watching: Watching = {}): void {
     if (told.type === "responded" && told.result.type === "refused") refusals.push(told.result.refusal);
   };
   const leaderWaitMs = millis(2000);
-  const witnesses = [...(watching.witnesses ?? []), { said }];
-  const cluster = begin(seed, apart([1, 3, 1], { leaderWaitMs }), { ...watching, witnesses });
+  const cluster = begin(seed, apart([1, 3, 1], { leaderWaitMs }), { witnesses: [{ said }] });
   const { electorate, crowd, ledger } = cluster;
   const [left, ...lost] = [...electorate.values()] as [readonly NodeId[], ...(readonly NodeId[])[]];
   for (const id of lost.flat()) crash(cluster, id);
@@ -120,8 +119,8 @@ export function regionsLost(seed: number, watching: Watching = {}): void {
  * Raft §5.4.2, Figure 8, across regions: an entry of an older term reaches a second region, whose node knows that both
  * regions hold it. This does not commit the entry: the third region has an entry of a later term, and may replace it.
  */
-export function figureEightAbroad(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, apart([1, 1, 1], { appendEntriesMax: 1 }), watching);
+export function figureEightAbroad(seed: number): void {
+  const cluster = begin(seed, apart([1, 1, 1], { appendEntriesMax: 1 }));
   const { network, ledger, ids } = cluster;
   const cutAndCrash = (id: NodeId): void => {
     partition(network, [id], othersThan(cluster, id));

@@ -2,7 +2,7 @@
 // They pass on the service as it ships, and fail on the mutants that refer to them.
 
 import { millis, type NodeId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, requestTransfer, start, type Watching } from "../cluster.ts";
+import { type Cluster, crash, diskOf, requestTransfer, start } from "../cluster.ts";
 import { slowDown } from "../network.ts";
 import { check } from "../observer.ts";
 import { calmPlan } from "../plan.ts";
@@ -44,8 +44,8 @@ function loseAnswer(cluster: Cluster, operation: Parameters<typeof request>[2], 
  * before the retry is applied.
  */
 function repeatNearTheEnd(operation: Parameters<typeof request>[2]) {
-  return (seed: number, watching: Watching = {}): void => {
-    const cluster = begin(seed, {}, watching);
+  return (seed: number): void => {
+    const cluster = begin(seed);
     setBudget(cluster, 700);
     const sent = loseAnswer(cluster, operation, othersThan(cluster, leaderOf(cluster))[0] as NodeId);
     pass(cluster, 20);
@@ -68,9 +68,9 @@ export const openingRepeated = repeatNearTheEnd({ type: "openLease", owner: "ali
  * The response to a forwarded request takes long to return to the node that forwarded it. In the meantime a retry
  * arrives there from a client that has lost its connection. Its grant must not be older than the retry.
  */
-export function joinedLate(seed: number, watching: Watching = {}): void {
+export function joinedLate(seed: number): void {
   const { node } = calmPlan(seed);
-  const cluster = begin(seed, { node: { ...node, retryMs: millis(10_000) } }, watching);
+  const cluster = begin(seed, { node: { ...node, retryMs: millis(10_000) } });
   const leader = leaderOf(cluster);
   const [far] = othersThan(cluster, leader) as [NodeId];
   slowDown(cluster.network, leader, far, 1500);
@@ -92,12 +92,12 @@ export function joinedLate(seed: number, watching: Watching = {}): void {
 }
 
 /** A renewal arrives while the expiry of its lease is being written. If it is acknowledged, the lease must not end. */
-export function renewalMeetsExpiry(seed: number, watching: Watching = {}): void {
+export function renewalMeetsExpiry(seed: number): void {
   let isProposed = false;
   const said = (_node: NodeId, from: string, to: string, message: unknown): void => {
     isProposed ||= from === "lease" && to === "raft" && (message as { type: string }).type === "propose";
   };
-  const cluster = begin(seed, {}, { ...watching, witnesses: [...(watching.witnesses ?? []), { said }] });
+  const cluster = begin(seed, {}, { witnesses: [{ said }] });
   const leader = leaderOf(cluster);
   const lease = open(cluster, alice, 1000);
   for (const id of cluster.ids) Object.assign(diskOf(cluster, id).pace, { flushMin: 200, flushMax: 201 });
@@ -110,8 +110,8 @@ export function renewalMeetsExpiry(seed: number, watching: Watching = {}): void 
 }
 
 /** A lease is renewed, and then the leadership is transferred. The next leader does not know of the renewal. */
-export function fullSpan(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function fullSpan(seed: number): void {
+  const cluster = begin(seed);
   const lease = open(cluster, alice, 3000);
   pass(cluster, 2000);
   request(cluster, alice, { type: "renewLease", lease });
@@ -121,13 +121,13 @@ export function fullSpan(seed: number, watching: Watching = {}): void {
 }
 
 /** Every node restarts from a snapshot of a table with records of every kind. */
-export function everythingRestored(seed: number, watching: Watching = {}): void {
+export function everythingRestored(seed: number): void {
   const { cluster: whole, node } = calmPlan(seed);
   const plan = {
     cluster: { ...whole, digestEntries: 1 },
     node: { ...node, snapshotEntries: 16, trailingEntries: 0 },
   };
-  const cluster = begin(seed, plan, watching);
+  const cluster = begin(seed, plan);
   setBudget(cluster, 300);
   const sent = loseAnswer(
     cluster,

@@ -3,7 +3,7 @@
 
 import type { Entry, LockToStorage } from "../../../src/actors/messages.ts";
 import { logIndex, type NodeId, type Term, term } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, stop, type Watching } from "../cluster.ts";
+import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, stop } from "../cluster.ts";
 import { replaceDisk } from "../disk.ts";
 import { lastDurable } from "../disk-contents.ts";
 import { type Cargo, partition, unblockAll } from "../network.ts";
@@ -31,14 +31,13 @@ function awaitAll(cluster: Cluster): void {
  * after it, as a leader with a longer log sends it. The follower skips what the snapshot contains, and appends the rest
  * completely (Raft §5.3, §7).
  */
-export function entriesSpanSnapshot(seed: number, watching: Watching = {}): void {
+export function entriesSpanSnapshot(seed: number): void {
   const sent = new Map<number, Entry>();
   const transmitted = (_from: NodeId, _to: NodeId, cargo: Cargo): void => {
     if (cargo.type !== "raft" || cargo.message.type !== "appendRequest") return;
     for (const entry of cargo.message.entries) sent.set(entry.index, entry);
   };
-  const witnesses = [...(watching.witnesses ?? []), { transmitted }];
-  const cluster = begin(seed, smallLogs(seed), { ...watching, witnesses });
+  const cluster = begin(seed, smallLogs(seed), { witnesses: [{ transmitted }] });
   const { network, ledger } = cluster;
   const leader = leaderOf(cluster);
   const away = othersThan(cluster, leader)[0] as NodeId;
@@ -80,8 +79,8 @@ export function entriesSpanSnapshot(seed: number, watching: Watching = {}): void
  * A leader that was cut off has written more entries than the snapshot of its successors covers, and all of them
  * conflict. The snapshot must replace the log, however long it is (Raft §7).
  */
-export function longTailMeetsSnapshot(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, smallLogs(seed), watching);
+export function longTailMeetsSnapshot(seed: number): void {
+  const cluster = begin(seed, smallLogs(seed));
   const { network } = cluster;
   const old = leaderOf(cluster);
   partition(network, [old], othersThan(cluster, old));
@@ -102,14 +101,13 @@ export function longTailMeetsSnapshot(seed: number, watching: Watching = {}): vo
  * A follower takes a snapshot when that of its leader is installed, which ends its own. It must be able to take
  * snapshots again afterwards, or its log grows without limit.
  */
-export function snapshotMeetsOwn(seed: number, watching: Watching = {}): void {
+export function snapshotMeetsOwn(seed: number): void {
   const taking = new Set<NodeId>();
   const said = (node: NodeId, from: string, to: string, message: unknown): void => {
     if (from === "lock" && to === "storage" && !(message as LockToStorage).slice.last) taking.add(node);
   };
   const { node } = smallLogs(seed);
-  const witnesses = [...(watching.witnesses ?? []), { said }];
-  const cluster = begin(seed, { node: { ...node, sliceRecords: 2 } }, { ...watching, witnesses });
+  const cluster = begin(seed, { node: { ...node, sliceRecords: 2 } }, { witnesses: [{ said }] });
   const { network } = cluster;
   const away = othersThan(cluster, leaderOf(cluster))[0] as NodeId;
   const disk = diskOf(cluster, away);
@@ -134,15 +132,14 @@ export function snapshotMeetsOwn(seed: number, watching: Watching = {}): void {
  * A follower has acknowledged an entry that is not yet on the slow disk of its leader, and loses its disk. Once the
  * leader knows this, it must not commit the entry until the follower has it again.
  */
-export function diskLost(seed: number, watching: Watching = {}): void {
+export function diskLost(seed: number): void {
   let isHeard = false;
   const transmitted = (from: NodeId, _to: NodeId, cargo: Cargo): void => {
     const message = cargo.type === "raft" ? cargo.message : null;
     isHeard ||= from === near && message?.type === "appendResponse" && message.matchIndex === null;
   };
   let near: NodeId | null = null;
-  const witnesses = [...(watching.witnesses ?? []), { transmitted }];
-  const cluster = begin(seed, {}, { ...watching, witnesses });
+  const cluster = begin(seed, {}, { witnesses: [{ transmitted }] });
   const leader = leaderOf(cluster);
   const [loser, far] = othersThan(cluster, leader) as [NodeId, NodeId];
   const disk = diskOf(cluster, loser);
@@ -168,8 +165,8 @@ export function diskLost(seed: number, watching: Watching = {}): void {
  * A response of a follower from an earlier term arrives late. The entry that it acknowledges has been replaced, and the
  * leader must not count the response for the new entry.
  */
-export function lateResponse(seed: number, watching: Watching = {}): void {
-  const cluster = begin(seed, {}, watching);
+export function lateResponse(seed: number): void {
+  const cluster = begin(seed);
   const { network, ledger } = cluster;
   requestTransfer(cluster, leaderOf(cluster));
   const leader = awaitLeader(cluster);
