@@ -1,0 +1,79 @@
+// A cluster of the real release 9e4d005c is upgraded to this build, one node at a time, while clients work.
+
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { buildRelease } from "../../../tools/releases.ts";
+import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../cluster/cluster.ts";
+import { recordFault, recordPhase } from "../../cluster/history.ts";
+import { checkHistory, startHistory } from "../../cluster/history-check.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/node-process.ts";
+import { checkAll, startWorkload, successesAfter } from "../../cluster/workload.ts";
+import { suite } from "../../suite.ts";
+import { assertHas } from "./fixtures.ts";
+
+const test = suite("released/data/upgrade");
+
+test("old and new nodes work together under either leader, and a node can return until the last is upgraded", async () => {
+  const released = { program: join(await buildRelease("9e4d005c"), "dist", "src", "main.js") };
+  const sites = await planSites(3, temporaryDirectory());
+  const started = await startSites(sites, released);
+  const nodes = [...started.nodes];
+  const cluster = { ...started, nodes };
+  const locks = Array.from({ length: 4 }, (_, n) => `lock-${n}`);
+  const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+  const workload = startWorkload({ history, locks, sites, clients: 4, withinMs: 3_000, attemptsMax: 1_000 });
+
+  const untilServed = async (step: string): Promise<void> => {
+    recordFault(history, step, "one");
+    await until(`clients are served after: ${step}`, () => successesAfter(history, step) >= 100);
+  };
+  const stop = async (node: number): Promise<void> => {
+    at(nodes, node).signal("SIGTERM");
+    assert.is((await at(nodes, node).ended).code, 0);
+  };
+  const restart = async (node: number, version: "old" | "new"): Promise<void> => {
+    await stop(node);
+    nodes[node] = launch(at(sites, node), version === "old" ? released : {});
+    await untilReady(at(nodes, node));
+    await untilServed(`${at(sites, node).nodeId} is ${version}`);
+  };
+  const post = async (node: number, path: string, body: object) => {
+    const response = await fetch(`${at(sites, node).http}${path}`, { method: "POST", body: JSON.stringify(body) });
+    return { status: response.status, body: await response.json() };
+  };
+
+  try {
+    await withLogsOnFailure(cluster, async () => {
+      recordPhase(history, "faults");
+      const request = { owner: "steady", ttl_ms: 300_000, request_id: "steady" };
+      const steady = await post(0, "/v1/locks/steady:acquire", request);
+      assert.is(steady.status, 200);
+      await untilServed("the start");
+
+      const last = await leaderOf(cluster);
+      const [first = 0, second = 0] = others(cluster, last);
+      await restart(first, "new");
+      await restart(second, "new");
+      // The old leader passes its role to a new node, and follows it.
+      await restart(last, "old");
+      // The old version reads what the new one has written to its disk.
+      await restart(first, "old");
+      await restart(first, "new");
+      await restart(last, "new");
+
+      recordPhase(history, "heal");
+      await workload.stop();
+      recordPhase(history, "final");
+      await checkAll(history, sites, locks);
+      checkHistory(history);
+      const { token, lease_id } = (steady.body as { granted: { token: number; lease_id: number } }).granted;
+      const retried = await post(last, "/v1/locks/steady:acquire", request);
+      assertHas(retried, { status: 200, body: { granted: { token, lease_id } } }, "the grant from before the upgrade");
+    });
+  } finally {
+    await workload.stop();
+    await Promise.all(nodes.map(kill));
+  }
+});
+
+test.run();
