@@ -33,6 +33,7 @@ export type {
   Wanted,
   WatchFilter,
   WatchOptions,
+  WatchWish,
   YieldOptions,
 } from "./options.ts";
 export type {

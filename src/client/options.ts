@@ -164,6 +164,9 @@ export type WatchFilter =
   | { readonly prefix?: never; readonly lock: string; readonly leaseId?: never }
   | { readonly prefix?: never; readonly lock?: never; readonly leaseId: number };
 
+/** @deprecated Use `WatchFilter`, which is the same type. */
+export type WatchWish = WatchFilter;
+
 /** Options of `watch` and `observe`. */
 export interface WatchOptions {
   /**
