@@ -6,7 +6,7 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import { methodNamed } from "../transport/api/descriptors.ts";
 import { idempotencyKeyBytesMax, ttlSecondsMax } from "../transport/api/field-checks.ts";
 import type { JsonSchema } from "../transport/api/http/openapi.ts";
-import { type FieldLimits, id, name, number } from "../transport/api/v1/limits.ts";
+import { type FieldLimits, fixedLimits, id, type Limit, name, number } from "../transport/api/v1/limits.ts";
 import type { Settings } from "../transport/config/settings.ts";
 import { commentOf } from "./comments.ts";
 import { addComponent, isAlwaysPresent, json, requestObject } from "./schemas.ts";
@@ -22,11 +22,20 @@ const table: readonly (readonly [route: string, method: string, summary: string,
   ],
   ["POST /v1/lock/release", "ReleaseLock", "Releases a lock", { lock_name: "invoices/2026", lease_id: 7 }],
   ["GET /v1/status", "GetStatus", "Returns the status of the node and its cluster"],
+  [
+    "POST /v1/cluster/peers",
+    "AddPeer",
+    "Adds a member to the region of this node",
+    { node_id: "node-4", raft_address: "10.0.0.4:9091" },
+  ],
+  ["DELETE /v1/cluster/peers/{nodeId}", "RemovePeer", "Removes a member"],
 ];
 
 const limits = (settings: Settings): FieldLimits => ({
   ownerId: name,
   lockName: name,
+  nodeId: fixedLimits.AddMemberRequest.nodeId as Limit,
+  raftAddress: fixedLimits.AddMemberRequest.address as Limit,
   leaseId: id,
   ttlSeconds: number(1, ttlSecondsMax(settings)),
 });
@@ -39,6 +48,15 @@ const idempotencyKey: JsonSchema = {
   in: "header",
   description: "Identifies the request. A retry with the same key and body gets the response of the first attempt.",
   schema: { type: "string", maxLength: idempotencyKeyBytesMax },
+};
+
+const nodeIdInPath: JsonSchema = {
+  name: "nodeId",
+  in: "path",
+  required: true,
+  description: "The name of the member.",
+  schema: { type: "string", minLength: 1 },
+  example: "node-4",
 };
 
 /** The operations of the older interface, by route. `refusals` are the meanings of the statuses. */
@@ -69,6 +87,7 @@ export function leasedOperations(
       operationId: `leased${method}`,
       tags: ["leased"],
       summary,
+      ...(route.endsWith("{nodeId}") && { parameters: [nodeIdInPath] }),
       ...(example === undefined
         ? {}
         : { parameters: [idempotencyKey], requestBody: { required: true, content: json(body, example) } }),

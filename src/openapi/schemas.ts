@@ -1,6 +1,7 @@
 // Messages as schemas of OpenAPI 3.1, made from their descriptors, the comments in the .proto files, and the limits by
-// which requests are checked: a request is valid by its schema exactly if no field of it is refused. One difference
-// remains, because JSON Schema counts characters and the limits of texts are in bytes.
+// which requests are checked: a request is valid by its schema exactly if no field of it is refused. Two differences
+// remain. JSON Schema counts characters, and the limits of texts are in bytes. A node also accepts a 32-bit number as a
+// string, which the schema leaves out so that generated clients have a plain integer.
 
 import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";

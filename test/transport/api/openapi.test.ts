@@ -60,8 +60,8 @@ function registered(): string[] {
   const app = newHttpServer(settings(), context);
   const found = new Set<string>();
   app.addHook("onRoute", ({ method, url, onRequest }) => {
-    // Skips the routes for wrong methods, and calls that this server does not support.
-    if (onRequest !== undefined || url.startsWith("/v1/cluster/")) return;
+    // Skips the routes for wrong methods.
+    if (onRequest !== undefined) return;
     for (const verb of [method].flat()) if (verb !== "HEAD") found.add(`${verb} ${url}`);
   });
   const metrics = newMetrics();

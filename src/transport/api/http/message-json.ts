@@ -128,15 +128,12 @@ function readNumber(value: unknown, type: ScalarType, path: string): number | bi
   const range = limits[type];
   // No request has a field of another type.
   if (range === undefined) return typeof value === "number" ? value : decodeError(`${path} must be a number`);
-  // Protobuf's own JSON writes 64-bit numbers as strings.
-  const is64Bit = type === ScalarType.INT64 || type === ScalarType.UINT64;
-  const number = typeof value === "string" && !is64Bit ? null : wholeNumber(value);
-  if (number === null) {
-    return decodeError(`${path} must be an integer${is64Bit ? ", or a string of digits" : ""}`);
-  }
+  // As in protobuf's own JSON, every integer may be a string.
+  const number = wholeNumber(value);
+  if (number === null) return decodeError(`${path} must be an integer, or a string of digits`);
   const error = numberError(number, range);
   if (error !== null) return decodeError(`invalid ${path}: ${error}`);
-  return is64Bit ? number : Number(number);
+  return type === ScalarType.INT64 || type === ScalarType.UINT64 ? number : Number(number);
 }
 
 const quoted = (text: string): string => JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}…` : text);
