@@ -71,7 +71,7 @@ const forNodes = {
 const mayBeOpen = (port: Variable, { OPEN_ACCESS, ACCESS_FILE, TLS_CERT, PEER_TLS_CERT }: Values): boolean =>
   OPEN_ACCESS === "true" || (port === "REGION_PORT" ? TLS_CERT || PEER_TLS_CERT : ACCESS_FILE) !== "";
 
-/** What strangers can do because other machines can reach a port that is not protected. Empty: nothing. */
+/** The warnings of a node that starts: those of its settings, and what strangers can do at an unprotected port. */
 export function accessWarnings(settings: Settings): readonly string[] {
   const { grpcAddress, httpAddress, regionAddress, accessFile, tls, peerTls } = settings;
   const isForClients = !(isLoopback(grpcAddress.host) && isLoopback(httpAddress.host));
@@ -80,6 +80,7 @@ export function accessWarnings(settings: Settings): readonly string[] {
     ...(peerTls === null && !isLoopback(regionAddress.host) ? [forNodes.danger] : []),
   ];
   return [
+    ...(settings.warnings ?? []),
     ...(dangers.length === 0
       ? []
       : [`OPEN_ACCESS=true: everyone who can reach this node may ${dangers.join(", and ")}`]),

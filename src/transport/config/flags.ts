@@ -1,7 +1,7 @@
 // Parses the command line into flags. It knows which flags exist and which take a value, but not what the values mean.
 
 import { parseArgs } from "node:util";
-import { addressFlags, flagOf, otherFlags, variables } from "./table.ts";
+import { addressFlags, flagOf, otherFlags, retiredVariables, variables } from "./table.ts";
 
 export interface Flags {
   /** By name, without dashes. Flags without a value have "". */
@@ -10,7 +10,7 @@ export interface Flags {
 }
 
 const bare = Object.entries(otherFlags).flatMap(([flag, { takes }]) => (takes === null ? [flag] : []));
-const valued = [...variables.map(flagOf), ...Object.keys(addressFlags), "join"];
+const valued = [...[...variables, ...retiredVariables].map(flagOf), ...Object.keys(addressFlags), "join"];
 const known = new Set([...valued, ...bare]);
 
 const options = Object.fromEntries([

@@ -10,7 +10,17 @@ import { readFlags } from "./flags.ts";
 import { readOtlpProtocol } from "./otlp.ts";
 import { regionsOf, relations } from "./relations.ts";
 import type { Settings, TlsFiles } from "./settings.ts";
-import { type Draft, flagOf, helpText, table, type Values, type Variable, variables } from "./table.ts";
+import {
+  type Draft,
+  flagOf,
+  helpText,
+  retired,
+  retiredVariables,
+  table,
+  type Values,
+  type Variable,
+  variables,
+} from "./table.ts";
 
 /** The settings, everything that is wrong with them, or the output of `--help` or `--version`. */
 export type SettingsResult =
@@ -66,7 +76,30 @@ export function readSettings(
     );
   const otlpProtocol = readOtlpProtocol(env, problems);
   if (problems.length > 0) return { problems };
-  return { settings: freeze({ ...settingsOf(draft.values, addresses, own), otlpProtocol }) };
+  const warnings = warningsOf(given, env, draft);
+  const settings = { ...settingsOf(draft.values, addresses, own), otlpProtocol };
+  return { settings: freeze(warnings.length === 0 ? settings : { ...settings, warnings }) };
+}
+
+/** One connection may use half of the bytes for unfinished requests, and the largest request must fit in. */
+const inflightBytesOf = (values: Values): number => Math.max(values.INFLIGHT_BYTES_MAX, 2 * values.REQUEST_BYTES_MAX);
+
+function warningsOf(
+  given: ReadonlyMap<string, string>,
+  env: Readonly<Record<string, string | undefined>>,
+  { values, nameOf }: Draft,
+): readonly string[] {
+  const warnings = retiredVariables.flatMap((variable) => {
+    const flag = flagOf(variable);
+    const name = given.get(flag)?.trim() ? `--${flag}` : env[variable]?.trim() ? variable : null;
+    return name === null ? [] : [`${name} has no effect: ${retired[variable]}`];
+  });
+  const inflightBytes = inflightBytesOf(values);
+  if (inflightBytes > values.INFLIGHT_BYTES_MAX)
+    warnings.push(
+      `${nameOf("INFLIGHT_BYTES_MAX")}: ${values.INFLIGHT_BYTES_MAX} is raised to 2 × REQUEST_BYTES_MAX = ${inflightBytes}`,
+    );
+  return warnings;
 }
 
 /** A flag takes precedence over its variable. An empty text counts as not set. */
@@ -137,7 +170,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
         sliceRecords: 2_000,
         lockTableBytesMax: values.LOCK_TABLE_BYTES_MAX,
         inflightMax: values.INFLIGHT_MAX,
-        inflightBytesMax: values.INFLIGHT_BYTES_MAX,
+        inflightBytesMax: inflightBytesOf(values),
         waitingBytesMax: values.WAITING_BYTES_MAX,
         retryMs: millis(500),
         leaderWaitMs: millis(values.QUORUM_TIMEOUT_MS),

@@ -39,10 +39,9 @@ export const relations: readonly {
       `${v.LOCK_MIN_TIMEOUT_MS} is too short; it must be above CLOCK_ALLOWANCE_MS / (1 − CLOCK_RATE_ERROR_MAX) = ${Math.ceil(v.CLOCK_ALLOWANCE_MS / (1 - v.CLOCK_RATE_ERROR_MAX))}`,
   },
   {
-    // One connection may use half of the bytes for unfinished requests, and the largest request must fit in.
     of: ["INFLIGHT_BYTES_MAX", "REQUEST_BYTES_MAX"],
-    holds: (v) => v.INFLIGHT_BYTES_MAX >= 2 * v.REQUEST_BYTES_MAX,
-    description: (v) => `${v.INFLIGHT_BYTES_MAX} is below 2 × REQUEST_BYTES_MAX = ${2 * v.REQUEST_BYTES_MAX}`,
+    holds: (v) => v.INFLIGHT_BYTES_MAX >= v.REQUEST_BYTES_MAX,
+    description: (v) => `${v.INFLIGHT_BYTES_MAX} is below REQUEST_BYTES_MAX = ${v.REQUEST_BYTES_MAX}`,
   },
   {
     of: ["TLS_KEY", "TLS_CERT"],

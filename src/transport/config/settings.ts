@@ -80,4 +80,6 @@ export interface Settings {
   /** The number of threads that serve gRPC. 1 if all actors share a thread. */
   readonly ioThreads: number;
   readonly version: string;
+  /** For the log: settings that were accepted, but do not apply as given. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }

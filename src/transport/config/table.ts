@@ -211,7 +211,15 @@ export interface Draft {
   readonly nameOf: (variable: Variable) => string;
 }
 
-export const flagOf = (variable: Variable): string => variable.toLowerCase().replaceAll("_", "-");
+/** Settings of a release that have no effect any more, with the reason. A node accepts them, and logs a warning. */
+export const retired = {
+  REQUESTS_REMEMBERED: "a request can be retried for 10 minutes, whatever the load",
+} as const;
+
+export const retiredVariables = Object.keys(retired) as (keyof typeof retired)[];
+
+export const flagOf = (variable: Variable | keyof typeof retired): string =>
+  variable.toLowerCase().replaceAll("_", "-");
 
 /** Flags of the earlier system. Each sets host and port, where a variable sets only the port. */
 export const addressFlags = {
@@ -241,6 +249,9 @@ export function helpText(): string {
     const { defaultValue, description } = table[variable];
     return `  ${`--${flagOf(variable)}`.padEnd(31)}${variable.padEnd(29)}${description}${defaultValue === "" ? "" : ` (${defaultValue})`}`;
   });
+  const withoutEffect = retiredVariables.map(
+    (variable) => `  ${`--${flagOf(variable)}`.padEnd(31)}${variable.padEnd(29)}has no effect: ${retired[variable]}`,
+  );
   const others = [...Object.entries(addressFlags), ...Object.entries(otherFlags)].map(
     ([flag, { description }]) => `  ${`--${flag}`.padEnd(60)}${description}`,
   );
@@ -252,6 +263,7 @@ export function helpText(): string {
     "Every setting is a flag or an environment variable. Flags take precedence. Defaults are in parentheses.",
     "",
     ...lines,
+    ...withoutEffect,
     "",
     ...others,
   ].join("\n");

@@ -4,9 +4,9 @@ import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/scalars.ts";
 import { type OwnProcess, readSettings, type SettingsResult } from "../../../src/transport/config/parse.ts";
 import type { Settings } from "../../../src/transport/config/settings.ts";
-import type { Variable } from "../../../src/transport/config/table.ts";
+import type { retired, Variable } from "../../../src/transport/config/table.ts";
 
-export type Environment = Partial<Record<Variable, string>>;
+export type Environment = Partial<Record<Variable | keyof typeof retired, string>>;
 
 const process: OwnProcess = {
   version: "1.2.3",

@@ -55,7 +55,27 @@ test("rules between settings are checked, and values at their limits are accepte
   one({ LEASE_MAX_TTL_MS: "999" }, "LOCK_MIN_TIMEOUT_MS: 1000 is above LEASE_MAX_TTL_MS");
   one({ LOCK_MIN_TIMEOUT_MS: "50" }, "LOCK_MIN_TIMEOUT_MS: 50 is too short; it must be above CLOCK_ALLOWANCE_MS");
   settingsOf([], { LOCK_MIN_TIMEOUT_MS: "51" });
-  one({ INFLIGHT_BYTES_MAX: "131071" }, "INFLIGHT_BYTES_MAX: 131071 is below 2 × REQUEST_BYTES_MAX");
+  one({ INFLIGHT_BYTES_MAX: "65535" }, "INFLIGHT_BYTES_MAX: 65535 is below REQUEST_BYTES_MAX = 65536");
+});
+
+test("INFLIGHT_BYTES_MAX is raised to the size of two requests, with a warning", () => {
+  const read = (text: string) => {
+    const { config, warnings = [] } = settingsOf([], { INFLIGHT_BYTES_MAX: text });
+    return [config.node.inflightBytesMax, ...warnings];
+  };
+  assert.equal(read("65536"), [131_072, "INFLIGHT_BYTES_MAX: 65536 is raised to 2 × REQUEST_BYTES_MAX = 131072"]);
+  assert.equal(read("131072"), [131_072]);
+});
+
+test("a retired setting changes nothing, and causes a warning under the name that the user wrote", () => {
+  const warning = "has no effect: a request can be retried for 10 minutes, whatever the load";
+  const plain = settingsOf([]);
+  assert.equal(settingsOf(["--requests-remembered", "200000"]), {
+    ...plain,
+    warnings: [`--requests-remembered ${warning}`],
+  });
+  assert.equal(settingsOf([], { REQUESTS_REMEMBERED: "200000" }).warnings, [`REQUESTS_REMEMBERED ${warning}`]);
+  assert.equal(settingsOf([], { REQUESTS_REMEMBERED: " " }), plain);
 });
 
 test("several I/O threads are rejected where threads cannot share a port", () => {
