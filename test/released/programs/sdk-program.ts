@@ -1,0 +1,86 @@
+// A program that uses every method of the SDK, and prints their results as JSON. It gets the folder of a build, whose
+// package it loads, and the endpoint of a new node.
+
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import type * as Sdk from "lockmgr";
+
+const [build = "", endpoint = ""] = process.argv.slice(2);
+const { connect, LockError }: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");
+
+const failure = (promise: Promise<unknown>): Promise<unknown> =>
+  promise.then(
+    () => "no error",
+    (error) => ({
+      isLockError: error instanceof LockError,
+      name: error.name,
+      code: error.code,
+      details: error.details,
+    }),
+  );
+const viewOf = ({ name, names, token, leaseId, state, lossReason, remainingMs, signal }: Sdk.Lock) => {
+  return { name, names, token, leaseId, state, lossReason, remainingMs, isAborted: signal.aborted };
+};
+
+async function firstOf<Element>(elements: AsyncIterable<Element>): Promise<Element | undefined> {
+  for await (const element of elements) return element;
+  return undefined;
+}
+
+const ttlMs = 300_000;
+const one = await connect(endpoint, { owner: "one", ttlMs, metadata: { role: "test" } });
+const two = await connect([endpoint], { owner: "two", ttlMs, metadata: "text", requestTimeoutMs: ttlMs });
+const results: Record<string, unknown> = {};
+
+const a = await one.acquire("a", { metadata: { step: 1 }, priority: 2, context: "first", lockDelayMs: 600_000 });
+results.acquire = viewOf(a);
+results.tryAcquire = await two.tryAcquire("a");
+results.timeout = await failure(two.acquire("a", { waitMs: 1 }));
+results.invalid = await failure(two.acquire(""));
+const many = await two.acquireMany(["b", { name: "pool", limit: 4, permits: 2 }], { context: "second" });
+results.acquireMany = viewOf(many);
+results.withLock = await one.withLock("c", { mode: "shared" }, ({ token }) => token);
+
+let waiting: Promise<unknown> = Promise.resolve();
+results.queued = await new Promise((onQueued) => {
+  waiting = failure(two.acquire("a", { onQueued, context: "second" }));
+});
+results.deadlock = await failure(one.acquire("b", { context: "first" }));
+const waiters = await one.waiters("a");
+results.waiters = waiters;
+results.waitGraph = await one.waitGraph();
+await one.cancelWait(waiters[0]?.request ?? "");
+results.cancelWait = await waiting;
+results.cancel = await one.cancel({ requestId: "unused", owner: "one" });
+results.cancelWithName = await one.cancel({ requestId: "other", leaseId: one.leaseId, name: "a" });
+
+await a.proclaim("step 2");
+results.check = await two.check("a");
+results.verify = [await two.verify("a", a.token), await two.verify("a", 99)];
+results.list = await two.list({ owner: "two" });
+results.leases = await two.leases({ owner: "one" });
+results.watch = await firstOf(two.watch({ lock: "a" }));
+
+const leadership = await one.elect("e", { value: "here" });
+await leadership.proclaim("there");
+results.observe = await firstOf(two.observe("e"));
+results.resign = [leadership.token, leadership.value, await leadership.resign()];
+
+const asked = new Promise((resolve) => a.on("yield", resolve));
+results.askYield = [await two.askYield("a", { reason: "please", graceMs: 600_000 }), await asked];
+const lost = new Promise((resolve) => a.signal.addEventListener("abort", resolve));
+results.forceRelease = await two.forceRelease("a", { reason: "gone" });
+await lost;
+results.lost = [viewOf(a), await failure(Promise.reject(a.signal.reason)), await a.release()];
+results.delayed = await failure(two.acquireDetached("a", { ttlMs }));
+
+const grant = await one.acquireDetached("d", { ttlMs });
+results.acquireDetached = grant;
+results.staleToken = await failure(two.releaseGrant({ ...grant, name: "d", token: 99 }));
+results.releaseGrant = await two.releaseGrant(grant);
+results.release = await many.release();
+results.revokeLease = await two.revokeLease((await one.acquireDetached("d", { ttlMs })).leaseId);
+
+await Promise.all([one.close(), two.close()]);
+results.closed = [one.closed.aborted, await failure(one.check("a"))];
+console.log(JSON.stringify(results));

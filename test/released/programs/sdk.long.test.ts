@@ -1,0 +1,108 @@
+// The SDK: its exports with `import` and `require`, its types, and the results of a program that uses every method.
+// That program also runs with the released SDK against today's node.
+
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import * as assert from "uvu/assert";
+import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { suite } from "../../suite.ts";
+import { b606a57, differences, missing, released, runNode, today, withNode } from "./builds.ts";
+
+const test = suite("released/programs/sdk");
+
+const releases = { "9e4d005c": released, b606a57 };
+
+/** The entries of the package, and the file in which each release declares their names. */
+const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts" };
+
+/** A project that has today's package as `lockmgr`, and that of a release as `released`. */
+function newProject(release: string): string {
+  const project = temporaryDirectory();
+  mkdirSync(join(project, "node_modules"));
+  const links = { lockmgr: today, released: release, "@types": join(today, "node_modules/@types") };
+  for (const [name, target] of Object.entries(links)) symlinkSync(target, join(project, "node_modules", name));
+  return project;
+}
+
+/** Checks of all names that an entry of the release exports. They compile only if today's types are compatible. */
+function typeChecks(release: string, entry: keyof typeof entries): string {
+  const declarations = readFileSync(join(release, "dist/src/client", entries[entry]), "utf8");
+  const types = [...declarations.matchAll(/^export (type )?\{(.*?)\}/gms)].flatMap(([, areTypes, list = ""]) =>
+    list.split(",").flatMap((name) => (areTypes || /^\s*type /.test(name) ? (/(\w+)\s*$/.exec(name)?.[1] ?? []) : [])),
+  );
+  assert.ok(types.length > 10, declarations);
+  const helpers = JSON.stringify(fileURLToPath(new URL("./sdk-types.js", import.meta.url)));
+  return [
+    `import type { Lost, Narrowed, None } from ${helpers} with { "resolution-mode": "import" };`,
+    `import * as Old from "released${entry}";`,
+    `import * as New from "lockmgr${entry}";`,
+    ...[["typeof Old", "typeof New"], ...types.map((name) => [`Old.${name}`, `New.${name}`])].map(
+      ([old, now], index) =>
+        `export type Check${index} = [None<Lost<${old}, ${now}>>, None<Narrowed<${old}, ${now}>>];`,
+    ),
+    // Results may gain fields, but no other values. Error codes were added after b606a57.
+    release === released ? "export const values: typeof Old = New;" : "",
+  ].join("\n");
+}
+
+for (const [name, release] of Object.entries(releases)) {
+  test(`import and require give everything that ${name} exported`, async () => {
+    const program = join(newProject(release), "exports.cjs");
+    writeFileSync(
+      program,
+      `const list = (how, module) => Object.keys(module).map((name) => console.log(how, name, typeof module[name]));
+      for (const entry of ${JSON.stringify(Object.keys(entries))}) {
+        list("require" + entry, require(process.argv[2] + entry));
+        import(process.argv[2] + entry).then((module) => list("import" + entry, module));
+      }
+      require(process.argv[2] + "/package.json");`,
+    );
+    const exportsOf = async (specifier: string): Promise<string[]> => {
+      const { code, stdout, stderr } = await runNode([program, specifier]);
+      assert.is(code, 0, stderr);
+      return stdout.trim().split("\n");
+    };
+    assert.equal(missing(await exportsOf("released"), await exportsOf("lockmgr")), []);
+  });
+
+  test(`what compiled against ${name} still compiles, as an ES module and as CommonJS`, async () => {
+    const project = newProject(release);
+    for (const extension of ["mts", "cts"]) {
+      writeFileSync(join(project, `sdk.${extension}`), typeChecks(release, ""));
+      writeFileSync(join(project, `guards.${extension}`), typeChecks(release, "/guards"));
+    }
+    const compilerOptions = {
+      module: "nodenext",
+      lib: ["ES2023"],
+      types: ["node"],
+      strict: true,
+      exactOptionalPropertyTypes: true,
+      noEmit: true,
+    };
+    writeFileSync(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+    const { code, stdout, stderr } = await runNode([join(today, "node_modules/typescript/bin/tsc"), "-p", project]);
+    assert.is(code, 0, stdout + stderr);
+  });
+}
+
+const program = fileURLToPath(new URL("./sdk-program.js", import.meta.url));
+
+const resultsOf = (build: string, nodeBuild: string): Promise<unknown> =>
+  withNode(nodeBuild, async ({ site }) => {
+    const { code, stdout, stderr } = await runNode([program, build, site.grpc]);
+    assert.is(code, 0, stderr);
+    return JSON.parse(stdout);
+  });
+
+const expected = await resultsOf(released, released);
+
+test("a program for 9e4d005c gets the same results and errors", async () => {
+  assert.equal(differences(expected, await resultsOf(today, today)), []);
+});
+
+test("the SDK of 9e4d005c works with today's node", async () => {
+  assert.equal(differences(expected, await resultsOf(released, today)), []);
+});
+
+test.run();

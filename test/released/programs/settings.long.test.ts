@@ -1,0 +1,144 @@
+// The settings of the releases: their names, flags and defaults, and the values that they accepted. The tables and the
+// parsers of the releases say what to expect.
+
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as assert from "uvu/assert";
+import { suite } from "../../suite.ts";
+import { b606a57, missing, released, runNode, serverOf, today, withNode } from "./builds.ts";
+
+const test = suite("released/programs/settings");
+
+type Environment = Record<string, string>;
+
+interface Parser {
+  readonly table: Readonly<Record<string, { readonly kind: { readonly accepts: string } }>>;
+  readonly readSettings: (argv: readonly string[], env: Environment, own: object) => object;
+}
+
+async function parserOf(build: string, ...modules: readonly string[]): Promise<Parser> {
+  const urls = modules.map((module) => pathToFileURL(join(build, "dist/src/transport", module)).href);
+  return Object.assign({}, ...(await Promise.all(urls.map((url) => import(url)))));
+}
+
+const parsers = {
+  "9e4d005c": await parserOf(released, "config/table.js", "config/parse.js"),
+  b606a57: await parserOf(b606a57, "settings-table.js", "read-settings.js"),
+};
+
+const flagOf = (variable: string): string => `--${variable.toLowerCase().replaceAll("_", "-")}`;
+
+/** The flags of `--help`: each alone, with its variable, and with its default. */
+async function listed(build: string): Promise<string[]> {
+  const { stdout } = await runNode([serverOf(build), "--help"]);
+  return [...stdout.matchAll(/^ +(--[\w-]+) +([A-Z_]+ )?.*?(?:\((\S+)\))?$/gm)].flatMap(
+    ([, flag = "", variable, value = ""]) => [flag, ...(variable ? [`${flag} ${variable}`, `${flag}=${value}`] : [])],
+  );
+}
+
+test("every flag, variable and default of 9e4d005c stays", async () => {
+  assert.equal(missing(await listed(released), await listed(today)), []);
+});
+
+test("every flag and variable of b606a57 stays, and only the documented defaults differ", async () => {
+  assert.equal(missing(await listed(b606a57), await listed(today)), [
+    "--listen-host=0.0.0.0",
+    "--inflight-bytes-max=67108864",
+    "--streams-per-connection-max=4096",
+    "--snapshot-entries=65536",
+    "--requests-remembered=131072",
+  ]);
+});
+
+/**
+ * The names under which a node reports problems. A node reports all problems at once, so an unknown flag makes it check
+ * its settings and exit, without opening a port or a file.
+ */
+async function problemsOf(build: string, argv: readonly string[], env: Environment): Promise<string[]> {
+  const { code, stderr } = await runNode([serverOf(build), ...argv, "--no-such-flag"], env);
+  assert.is(code, 64, stderr);
+  const problems = stderr.trimEnd().split("\n");
+  return problems.filter((line) => !line.startsWith("--no-such-flag:"));
+}
+
+test("every variable of 9e4d005c that can be invalid is still read", async () => {
+  const env = Object.fromEntries(Object.keys(parsers["9e4d005c"].table).map((variable) => [variable, "?"]));
+  const names = async (build: string) => (await problemsOf(build, [], env)).map((line) => line.replace(/:.*/, ""));
+  assert.equal(missing(await names(released), await names(today)), []);
+});
+
+/** Ways to write a value, by the description of its kind. The limits and the words in that description are added. */
+const spellings: readonly (readonly [accepts: RegExp, ...values: string[]])[] = [
+  [/whole number/, " +2000 ", "02000"],
+  [/^a number from/, ".05"],
+  [/bytes/, "16Mi", "1 gib", "65536"],
+  [/percentage/, "12.5 %", "90%"],
+  [/A-Z a-z/, "A.b_c-9", "x".repeat(64)],
+  [/path/, "a folder/ü.pem"],
+  [/host name/, "localhost", "[::1]", "0.0.0.0", "my_host.test."],
+  [/origins/, "https://a.test/, http://b.test:8080,"],
+  [/nodeId:/, "n2:a.test:1, n3:[::1]:65535,"],
+  [/regionId:/, "west:b.test:1, west:[::1]:2,"],
+  [/^host:port|list of host:port/, "c.test:65535", "[::1]:1"],
+  [/list of regions/, "default,"],
+];
+
+function candidates(accepts: string): string[] {
+  const limits = /from ([\d.]+) to ([\d.]+)/.exec(accepts)?.slice(1) ?? [];
+  const words = /^one of (.*)/.exec(accepts)?.[1]?.split(", ") ?? [];
+  return [...limits, ...words, ...spellings.flatMap(([kind, ...values]) => (kind.test(accepts) ? values : []))];
+}
+
+/** Few environments that the release accepts, and that together have every candidate that it accepts in one of them. */
+function acceptedEnvironments({ table, readSettings }: Parser): Environment[] {
+  const own = { heapBytes: 2 ** 30, cores: 1, canSharePort: false, startedAt: 0, restoreIdIn: () => null };
+  const environments: Environment[] = [];
+  for (const [variable, { kind }] of Object.entries(table)) {
+    // A certificate and its key need each other.
+    const pair = /^(.*TLS)_(CERT|KEY)$/.exec(variable)?.[1];
+    const taken = candidates(kind.accepts).filter((value) => {
+      const added = pair ? { [`${pair}_CERT`]: value, [`${pair}_KEY`]: value } : { [variable]: value };
+      // Open ports need OPEN_ACCESS, which b606a57 ignores.
+      const fitting = [...environments, { OPEN_ACCESS: "true" }].find(
+        (env) => (env[variable] ?? value) === value && "settings" in readSettings([], { ...env, ...added }, own),
+      );
+      if (fitting === undefined) return false;
+      if (!environments.includes(fitting)) environments.push(fitting);
+      Object.assign(fitting, added);
+      return true;
+    });
+    assert.ok(taken.length > 0, `no value of ${variable} was tried`);
+  }
+  return environments;
+}
+
+for (const [name, parser] of Object.entries(parsers)) {
+  test(`the limits, words and spellings of values that ${name} accepted are accepted`, async () => {
+    for (const [index, env] of acceptedEnvironments(parser).entries()) {
+      // Flags and variables take turns.
+      const argv = Object.entries(env).flatMap(([variable, value]) => [flagOf(variable), value]);
+      assert.equal(await (index % 2 === 0 ? problemsOf(today, argv, {}) : problemsOf(today, [], env)), []);
+    }
+  });
+}
+
+test("flags with one dash, with an address and without a value are accepted", async () => {
+  const argv = [
+    "-node-id",
+    "a",
+    "-bootstrap=true",
+    "--grpc-addr=:1",
+    "-http-addr",
+    "[::1]:2",
+    "--raft-addr",
+    "a.test:3",
+  ];
+  for (const build of [released, today]) assert.equal(await problemsOf(build, argv, { OPEN_ACCESS: "true" }), []);
+});
+
+test("a node starts with --requests-remembered, and logs that it has no effect", async () => {
+  const node = await withNode(today, async (running) => running, ["--requests-remembered", "200000"]);
+  assert.match(node.stdout() + node.stderr(), "--requests-remembered has no effect");
+});
+
+test.run();
