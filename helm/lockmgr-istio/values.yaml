@@ -50,6 +50,8 @@ mesh:
 # How often the mesh retries a request that cannot have reached a node. It never retries anything else.
 retries:
   attempts: 3
+  # One or both of these conditions. `unavailable` is accepted but not used: see README.md.
+  retryOn: connect-failure,refused-stream
 
 connectionPool:
   tcp:

@@ -1,3 +1,23 @@
+{{/*
+Completes .Values with files/added-values.yaml, and renders nothing. Every template begins with it. Other defaults are
+not restored, because a user may have removed one with `null`.
+*/}}
+{{- define "lockmgr-istio.addValues" -}}
+{{- include "lockmgr-istio.fill" (list .Values (.Files.Get "files/added-values.yaml" | fromYaml)) }}
+{{- end }}
+
+{{/* Adds to the first dict the keys that only the second one has. `merge` would also replace `false` and "". */}}
+{{- define "lockmgr-istio.fill" -}}
+{{- $values := first . }}
+{{- range $key, $default := last . }}
+{{- if kindIs "invalid" (index $values $key) }}
+{{- $_ := set $values $key $default }}
+{{- else if kindIs "map" $default }}
+{{- include "lockmgr-istio.fill" (list (index $values $key) $default) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "lockmgr-istio.labels" -}}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" }}
 app.kubernetes.io/name: {{ .Chart.Name }}
@@ -88,9 +108,12 @@ cannot know whether a retry is the same request: x-request-id is also shared by 
 {{- end }}
 
 {{- define "lockmgr-istio.retries" -}}
+{{- $conditions := without (splitList "," .Values.retries.retryOn) "unavailable" -}}
 retries:
+  {{- if and .Values.retries.attempts $conditions }}
   attempts: {{ .Values.retries.attempts }}
-  {{- if .Values.retries.attempts }}
-  retryOn: connect-failure,refused-stream
+  retryOn: {{ join "," $conditions }}
+  {{- else }}
+  attempts: 0
   {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- if .Values.authorizationPolicy.enabled }}
 {{- $nodes := list }}
 {{- range .Values.regions }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- range $region := .Values.regions }}
 ---
 # Traffic from clients to a region: connection pools and outlier detection.

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- if and .Values.gateway.enabled (not .Values.nodeTls) }}
 apiVersion: networking.istio.io/v1
 kind: Gateway

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- if and .Values.gateway.enabled .Values.nodeTls }}
 {{- $default := include "lockmgr-istio.defaultRegion" . }}
 {{- $hosts := list .Values.host (printf "*.%s" .Values.host) }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- if .Values.peerAuthentication.enabled }}
 {{- range $region := .Values.regions }}
 ---

@@ -1,3 +1,4 @@
+{{- include "lockmgr-istio.addValues" . -}}
 {{- $default := include "lockmgr-istio.defaultRegion" . }}
 {{- if not .Values.nodeTls }}
 {{- if or .Values.gateway.enabled .Values.mesh.enabled }}

@@ -1,3 +1,23 @@
+{{/*
+Completes .Values with files/added-values.yaml, and renders nothing. Every template begins with it. Other defaults are
+not restored, because a user may have removed one with `null`.
+*/}}
+{{- define "lockmgr.addValues" -}}
+{{- include "lockmgr.fill" (list .Values (.Files.Get "files/added-values.yaml" | fromYaml)) }}
+{{- end }}
+
+{{/* Adds to the first dict the keys that only the second one has. `merge` would also replace `false` and "". */}}
+{{- define "lockmgr.fill" -}}
+{{- $values := first . }}
+{{- range $key, $default := last . }}
+{{- if kindIs "invalid" (index $values $key) }}
+{{- $_ := set $values $key $default }}
+{{- else if kindIs "map" $default }}
+{{- include "lockmgr.fill" (list (index $values $key) $default) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "lockmgr.name" -}}
 {{- default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
 {{- end }}

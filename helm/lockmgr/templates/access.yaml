@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- if .Values.access.file }}
 {{- $nodes := dict }}
 {{- if (include "lockmgr.secrets" . | fromYaml).tls }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- with .Values.tls.certManager.issuerRef }}
 {{- $fullname := include "lockmgr.fullname" $ }}
 {{- $namespace := $.Release.Namespace }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- $fullname := include "lockmgr.fullname" . }}
 {{- $isNew := and .Release.IsInstall (not .Values.join) (not (include "lockmgr.volume" (dict "root" . "number" 0))) }}
 {{- $isChange := include "lockmgr.changesMembers" . }}

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- if include "lockmgr.changesMembers" . }}
 {{- $fullname := include "lockmgr.fullname" . }}
 {{- $secrets := pick (include "lockmgr.secrets" . | fromYaml) "tls" "token" }}

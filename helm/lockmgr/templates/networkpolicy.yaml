@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- if and .Values.networkPolicy.enabled (not .Values.development) }}
 {{- $policy := .Values.networkPolicy }}
 apiVersion: networking.k8s.io/v1

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- if and .Values.podDisruptionBudget.enabled (not .Values.development) }}
 # Drains evict one node at a time. The next one is evicted only after the previous one is ready again.
 apiVersion: policy/v1

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount

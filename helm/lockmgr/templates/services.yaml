@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- $fullname := include "lockmgr.fullname" . }}
 {{- $hasTls := hasKey (include "lockmgr.secrets" . | fromYaml) "tls" }}
 # For clients: all nodes that can reach a leader.

@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- include "lockmgr.relations" . }}
 {{- $fullname := include "lockmgr.fullname" . }}
 {{- $identity := include "lockmgr.identity" . }}

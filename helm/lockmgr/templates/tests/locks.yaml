@@ -1,3 +1,4 @@
+{{- include "lockmgr.addValues" . -}}
 {{- $secrets := pick (include "lockmgr.secrets" . | fromYaml) "tls" "token" }}
 apiVersion: v1
 kind: Pod

@@ -1,0 +1,17 @@
+# The defaults of the values that a released version of this chart lacks, as in values.yaml. `helm upgrade
+# --reuse-values` ignores the new values.yaml, so the templates take missing values from here. Add every new value.
+join: []
+tls:
+  existingSecret: ""
+  certManager:
+    issuerRef: {}
+    dnsNames: []
+  peerSecret: ""
+access:
+  file: {}
+  existingSecret: ""
+  tokenSecret: ""
+regionService:
+  address: ""
+serviceMonitor:
+  tokenSecret: ""
