@@ -3,4 +3,4 @@
 
 import { runProgram } from "./setup.mjs";
 
-await runProgram("test/deploy/containers.js");
+await runProgram("test/deploy/containers.js", { startsOthers: true });

@@ -1,18 +1,14 @@
 // Rules for the rendered charts beyond valid syntax: the addresses between regions, the routes and retries of the
 // mesh, and the fields that an upgrade may change.
 
-import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import type { Report } from "../interop/report.ts";
-import { root, run } from "../interop/run.ts";
-import { configValue, nodesOf, objectsIn, type Rendered, type Route, routeOf } from "./objects.ts";
+import type { Kubernetes } from "./kubernetes.ts";
+import { configValue, nodesOf, objectsIn, type Rendered, type Route, routeOf, submit } from "./objects.ts";
 
 export interface Bench {
   readonly report: Report;
-  readonly helm: string;
-  readonly checker: string;
-  readonly scratch: string;
+  readonly kubernetes: Kubernetes;
   /** The rendered text of each case, by name. */
   readonly texts: ReadonlyMap<string, string>;
 }
@@ -22,20 +18,16 @@ const regions = ["us-east", "us-west", "eu-west"];
 const safeConditions = ["connect-failure", "refused-stream"];
 
 /** The objects of a rendered case. */
-async function rendered({ checker, scratch, texts }: Bench, name: string): Promise<readonly Rendered[]> {
-  const file = join(scratch, "read.yaml");
-  writeFileSync(file, texts.get(name) ?? "");
-  return objectsIn(checker, file);
-}
+const rendered = ({ texts }: Bench, name: string): readonly Rendered[] => objectsIn(texts.get(name) ?? "");
 
 export async function checkRegions(bench: Bench): Promise<void> {
   await bench.report.rule(
     "the values file of each region contains the addresses of all nodes of the other regions",
-    async () => {
+    () => {
       const nodes = new Map<string, readonly string[]>();
       const configured = new Map<string, string>();
       for (const region of regions) {
-        const objects = await rendered(bench, `lockmgr-${region}`);
+        const objects = rendered(bench, `lockmgr-${region}`);
         nodes.set(region, nodesOf(objects, `lockmgr-${region}`));
         configured.set(region, configValue(objects, "common.env", "REGION_PEERS"));
         equal(configValue(objects, "common.env", "REGION_ID"), region);
@@ -50,8 +42,8 @@ export async function checkRegions(bench: Bench): Promise<void> {
   );
   await bench.report.rule(
     "the network policy allows connections to the configured regions, and to no other external address",
-    async () => {
-      const objects = await rendered(bench, "lockmgr regions elsewhere");
+    () => {
+      const objects = rendered(bench, "lockmgr regions elsewhere");
       const policy = objects.find(({ kind }) => kind === "NetworkPolicy")?.spec as {
         readonly egress: readonly {
           readonly to?: readonly object[];
@@ -74,8 +66,8 @@ export async function checkRouting(bench: Bench): Promise<void> {
   for (const name of names) {
     await bench.report.rule(
       `requests are routed to their region, and only safe retries are configured: ${name}`,
-      async () => {
-        const objects = await rendered(bench, name);
+      () => {
+        const objects = rendered(bench, name);
         const services = objects.filter(({ kind }) => kind === "VirtualService");
         equal(services.length, 1 + objects.filter(({ kind }) => kind === "DestinationRule").length);
         for (const service of services) checkRetries(service.metadata.name, service.spec.http as readonly Route[]);
@@ -102,25 +94,35 @@ export async function checkRouting(bench: Bench): Promise<void> {
       },
     );
   }
-  await bench.report.rule(
-    "a gateway passes the TLS of the nodes on to the region that the host name selects",
-    async () => {
-      const objects = await rendered(bench, "lockmgr-istio nodes with certificates");
-      const services = objects.filter(({ kind }) => kind === "VirtualService").map(({ spec }) => spec.tls);
-      const route = (region: string, ...sniHosts: readonly string[]) => ({
-        match: [{ port: 443, sniHosts }],
-        route: [{ destination: { host: `${region}.${region}.svc.cluster.local`, port: { number: 9090 } } }],
-      });
-      deepEqual(services, [
-        [
-          route("lockmgr-us-east", "locks.example.com", "us-east.locks.example.com"),
-          route("lockmgr-us-west", "us-west.locks.example.com"),
-        ],
-      ]);
-    },
-  );
-  await bench.report.rule("the mesh lets only nodes use the port between nodes", async () => {
-    const objects = await rendered(bench, "lockmgr-istio nodes with certificates");
+  await bench.report.rule("a gateway passes the TLS of the nodes on to the region that the host name selects", () => {
+    const objects = rendered(bench, "lockmgr-istio nodes with certificates");
+    const services = objects.filter(({ kind }) => kind === "VirtualService").map(({ spec }) => spec.tls);
+    const route = (region: string, ...sniHosts: readonly string[]) => ({
+      match: [{ port: 443, sniHosts }],
+      route: [{ destination: { host: `${region}.${region}.svc.cluster.local`, port: { number: 9090 } } }],
+    });
+    deepEqual(services, [
+      [
+        route("lockmgr-us-east", "locks.example.com", "us-east.locks.example.com"),
+        route("lockmgr-us-west", "us-west.locks.example.com"),
+      ],
+    ]);
+  });
+  await bench.report.rule("retries.retryOn selects among the safe conditions, and never adds another one", () => {
+    for (const [name, expected] of [
+      ["lockmgr-istio one condition for retries", { attempts: 3, retryOn: "connect-failure" }],
+      ["lockmgr-istio retries after unavailable", { attempts: 3, retryOn: "refused-stream" }],
+      ["lockmgr-istio retries only after unavailable", { attempts: 0 }],
+    ] as const) {
+      const routes = rendered(bench, name)
+        .filter(({ kind, metadata }) => kind === "VirtualService" && !metadata.name.endsWith("-headless"))
+        .flatMap(({ spec }) => spec.http as readonly Route[]);
+      ok(routes.length > 0, name);
+      for (const { retries } of routes) deepEqual(retries, expected, name);
+    }
+  });
+  await bench.report.rule("the mesh lets only nodes use the port between nodes", () => {
+    const objects = rendered(bench, "lockmgr-istio nodes with certificates");
     const policies = objects.filter(({ kind }) => kind === "AuthorizationPolicy");
     const notPrincipals = ["*/ns/lockmgr-us-east/sa/lockmgr-us-east", "*/ns/lockmgr-us-west/sa/locks"];
     const rules = [{ from: [{ source: { notPrincipals } }], to: [{ operation: { ports: ["9091"] } }] }];
@@ -131,9 +133,10 @@ export async function checkRouting(bench: Bench): Promise<void> {
         ["DENY", rules],
       ],
     );
+    ok(rendered(bench, "lockmgr-istio no authorization policy").every(({ kind }) => kind !== "AuthorizationPolicy"));
   });
-  await bench.report.rule("outlier detection can eject one of three or five nodes, but never a majority", async () => {
-    const objects = await rendered(bench, "lockmgr-istio-command");
+  await bench.report.rule("outlier detection can eject one of three or five nodes, but never a majority", () => {
+    const objects = rendered(bench, "lockmgr-istio-command");
     const policies = objects
       .filter(({ kind }) => kind === "DestinationRule")
       .map(({ spec }) => spec.trafficPolicy as { readonly outlierDetection?: { readonly maxEjectionPercent: number } })
@@ -164,23 +167,15 @@ function checkRetries(name: string, routes: readonly Route[]): void {
 }
 
 /** Checks which changes an API server accepts in an upgrade. */
-export async function checkUpgrades({ report, helm, checker, scratch }: Bench): Promise<void> {
-  const render = async (file: string, ...sets: readonly string[]): Promise<string> => {
-    const args = [
-      "template",
-      "locks",
-      join("helm", "lockmgr"),
-      "--is-upgrade",
-      ...sets.flatMap((set) => ["--set", set]),
-    ];
-    const { code, output, stdout } = await run(helm, args, { cwd: root, withinMs: 300_000 });
-    equal(code, 0, output);
-    writeFileSync(join(scratch, file), stdout);
-    return join(scratch, file);
+export async function checkUpgrades({ report, kubernetes }: Bench): Promise<void> {
+  const namespace = "without-helm";
+  const render = (sets: readonly string[]): Promise<string> => {
+    const flags = sets.map((set) => `--set '${set}'`).join(" ");
+    return kubernetes.must(`helm template locks helm/lockmgr -n ${namespace} --is-upgrade --skip-tests ${flags}`);
   };
-  const upgrade = async (...sets: readonly string[]) =>
-    run(checker, ["upgrade", await render("before.yaml"), await render("after.yaml", ...sets)], { withinMs: 300_000 });
+  const upgrade = async (...sets: readonly string[]) => submit(kubernetes, await render(sets), { namespace });
   await report.rule("an upgrade may change everything but the identity of the nodes", async () => {
+    await submit(kubernetes, await render([]), { namespace, isStored: true });
     for (const set of [
       "image.tag=next",
       "config.LOG_LEVEL=debug",
@@ -190,10 +185,8 @@ export async function checkUpgrades({ report, helm, checker, scratch }: Bench): 
       "antiAffinity=soft",
       "service.type=LoadBalancer",
       "preStopSeconds=10",
-    ]) {
-      const { code, output } = await upgrade(set);
-      equal(code, 0, `${set}: ${output}`);
-    }
+    ])
+      await upgrade(set);
   });
   await report.rule("an API server rejects changes of fixed settings, even without helm", async () => {
     for (const sets of [
@@ -202,10 +195,7 @@ export async function checkUpgrades({ report, helm, checker, scratch }: Bench): 
       ["regionId=other"],
       ["clusterId=other"],
       ["regions[0].name=far", "regions[0].hosts={a}"],
-    ]) {
-      const { code, output } = await upgrade(...sets);
-      notEqual(code, 0, sets.join());
-      match(output, /StatefulSet locks-lockmgr: spec\.volumeClaimTemplates/);
-    }
+    ])
+      await rejects(upgrade(...sets), /statefulsets\/locks-lockmgr: .* spec: Forbidden: updates to/, sets.join());
   });
 }

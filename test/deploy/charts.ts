@@ -1,89 +1,54 @@
-// `npm run charts`: renders the charts with real helm, every values file and every switch. The output must pass the
-// validation of an API server and the schemas of the custom resources, and match the files in `goldens`. Invalid
-// values must be rejected. UPDATE_GOLDENS=1 writes the files in `goldens` again; review them as a diff.
+// `npm run charts`: renders the charts with helm, every values file and every switch. A real API server must accept the
+// output, which must also match the files in `goldens`. Invalid values must be rejected. UPDATE_GOLDENS=1 writes the
+// files in `goldens` again; review them as a diff.
 
-import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { deepEqual, doesNotThrow, equal, match, notEqual, ok, rejects } from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseEnv } from "node:util";
 import { variables } from "../../src/transport/config/table.ts";
 import { newReport } from "../interop/report.ts";
 import { root, run } from "../interop/run.ts";
-import { checkRegions, checkRouting, checkUpgrades } from "./chart-rules.ts";
+import { settingsOf } from "../transport/config/builders.ts";
+import { type Bench, checkRegions, checkRouting, checkUpgrades } from "./chart-rules.ts";
 import { checkInstallation } from "./installing.ts";
+import { type Kubernetes, startKubernetes } from "./kubernetes.ts";
+import { objectsIn, submit } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
+import { checkReleases } from "./released.ts";
 import { type Render, refused, renders } from "./renders.ts";
+import { checkScaling } from "./scaling.ts";
 import { checkSecured } from "./secured.ts";
 import { checkSecurity } from "./security.ts";
-import { buildChecker, definitionFiles, installHelm } from "./tools.ts";
+import { withTools } from "./tools.ts";
 
 const goldens = join(root, "test", "deploy", "goldens");
-/** Long enough that only a process that hangs is killed. */
-const helmMsMax = 300_000;
 const report = newReport();
 await checkFiles();
-console.log("building helm and the checker (the first time takes minutes)");
-const helm = await installHelm();
-const checker = await buildChecker();
-if (helm.command === null || checker.command === null) {
-  const reason = helm.command === null ? helm.reason : checker.reason;
-  console.log(`NOT TESTED: the charts: ${reason}`);
-  report.skip("the charts render valid objects", reason);
-} else await checkCharts(helm.command[0] ?? "", checker.command[0] ?? "");
+await withTools(report, "the charts work with helm and Kubernetes", async () => checkCharts(await startKubernetes()));
 console.log(`\n${report.sum()}`);
 process.exit(report.failures() > 0 ? 1 : 0);
 
-async function checkCharts(helmProgram: string, checkerProgram: string): Promise<void> {
-  const scratch = mkdtempSync(join(tmpdir(), "lockmgr-charts-"));
-  process.once("exit", () => rmSync(scratch, { recursive: true, force: true }));
+async function checkCharts(kubernetes: Kubernetes): Promise<void> {
   const template = ({ chart, release, namespace, args }: Render) =>
-    run(helmProgram, ["template", release, join("helm", chart), "--namespace", namespace, ...args], {
-      cwd: root,
-      withinMs: helmMsMax,
-    });
+    run("helm", ["template", release, join("helm", chart), "--namespace", namespace, ...args], { cwd: root });
   for (const chart of ["lockmgr", "lockmgr-istio"]) {
     await report.rule(`helm lint --strict ${chart}`, async () => {
-      const { code, output } = await run(helmProgram, ["lint", "--strict", join("helm", chart)], {
-        cwd: root,
-        withinMs: helmMsMax,
-      });
-      equal(code, 0, output);
+      await kubernetes.must(`helm lint --strict helm/${chart}`);
     });
   }
-  const files: string[] = [];
   const texts = new Map<string, string>();
   for (const render of renders) {
-    await report.rule(`renders: ${render.name}`, async () => {
+    await report.rule(`renders valid objects: ${render.name}`, async () => {
       const { code, output, stdout } = await template(render);
       equal(code, 0, output);
       texts.set(render.name, stdout);
-      const file = join(scratch, `${render.name.replaceAll(" ", "-")}.yaml`);
-      writeFileSync(file, stdout);
-      files.push(file);
+      await submit(kubernetes, stdout, render);
       if (render.golden) compareWithGolden(render.name, stdout);
     });
   }
-  await report.rule("an API server accepts every rendered object", async () => {
-    const definitions = (await definitionFiles()).join(",");
-    const check = (...args: string[]) =>
-      run(checkerProgram, ["manifests", "-crds", definitions, ...args], { withinMs: 900_000 });
-    const { code, output } = await check(...files);
-    equal(code, 0, output);
-    // The checker must reject invalid objects.
-    const broken = join(scratch, "broken.yaml");
-    const [first = ""] = files;
-    for (const [right, wrong] of [
-      ["minReadySeconds", "minReadySecond"],
-      ["podManagementPolicy: Parallel", "podManagementPolicy: Sideways"],
-      ["name: region", "name: a-name-that-is-too-long"],
-      ["cpu: 500m", "cpu: half"],
-    ] as const) {
-      const text = readFileSync(first, "utf8");
-      ok(text.includes(right), right);
-      writeFileSync(broken, text.replaceAll(right, wrong));
-      notEqual((await check(broken)).code, 0, `${wrong} is accepted`);
-    }
-  });
+  const bench = { report, kubernetes, texts };
+  await checkValidation(bench);
   for (const render of refused) {
     await report.rule(`rejects: ${render.name}`, async () => {
       const { code, output } = await template(render);
@@ -92,14 +57,37 @@ async function checkCharts(helmProgram: string, checkerProgram: string): Promise
     });
   }
   await checkRules(texts);
-  await checkSecurity(report, texts);
-  await checkSecured(report, texts);
-  const bench = { report, helm: helmProgram, checker: checkerProgram, scratch, texts };
   await checkRegions(bench);
   await checkRouting(bench);
-  await checkUpgrades(bench);
-  await checkInstallation(bench);
-  await checkNodes(texts);
+  // These groups are independent of each other.
+  await Promise.all([
+    checkScaling(bench),
+    checkUpgrades(bench).then(() => checkInstallation(bench)),
+    checkReleases(bench),
+    checkSecurity(report, texts)
+      .then(() => checkSecured(report, texts))
+      .then(() => checkNodes(texts)),
+  ]);
+  kubernetes.stop();
+}
+
+/** Shows that the validation above is effective, also for custom resources. */
+async function checkValidation({ kubernetes, texts }: Bench): Promise<void> {
+  await report.rule("the API server rejects invalid objects", async () => {
+    for (const [name, right, wrong, error] of [
+      ["lockmgr-defaults", "minReadySeconds", "minReadySecond", /minReadySecond: field not declared/],
+      ["lockmgr-defaults", "Policy: Parallel", "Policy: Sideways", /podManagementPolicy: Invalid value/],
+      ["lockmgr-defaults", "name: region", "name: a-name-that-is-too-long", /no more than 15 characters/],
+      ["lockmgr-defaults", "cpu: 500m", "cpu: half", /quantities must match/],
+      ["lockmgr a monitor", "honorLabels", "honorLabel", /honorLabel: field not declared/],
+      ["lockmgr certificates of cert-manager", "algorithm: ECDSA", "algorithm: ROT13", /Unsupported value: "ROT13"/],
+      ["lockmgr-istio-command", "interval: 5s", "interval: 0s", /must be a valid duration greater than 1ms/],
+    ] as const) {
+      const text = texts.get(name) ?? "";
+      ok(text.includes(right), right);
+      await rejects(submit(kubernetes, text.replaceAll(right, wrong), { namespace: "default" }), error, wrong);
+    }
+  });
 }
 
 function compareWithGolden(name: string, text: string): void {
@@ -124,10 +112,22 @@ async function checkFiles(): Promise<void> {
     const fixed = ["NODE_ID", "REGION_ID", "CLUSTER_ID", "GRPC_PORT", "HTTP_PORT", "REGION_PORT", "RAFT_PEERS"];
     const others = [...fixed, "REGION_PEERS", "REGION_ADDRESS", "JOIN", "DATA_DIR"];
     const security = variables.filter((name) => /^(PEER_)?TLS_|^OPEN_ACCESS$|_FILE$/.test(name));
+    // Values for the release b606a57 may contain this setting, which has no effect.
+    const supported = new Set([...variables, "REQUESTS_REMEMBERED"]);
     deepEqual(
       [...Object.keys(schema.properties.config.properties), ...others, ...security].sort(),
-      [...variables].sort(),
+      [...supported].sort(),
     );
+  });
+  await report.rule("every template begins by adding the values that a release lacks", () => {
+    // The templates share their values, so rendering shows an omission only in the one that helm renders first.
+    for (const chart of ["lockmgr", "lockmgr-istio"]) {
+      const folder = join(root, "helm", chart, "templates");
+      for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
+        /\.(yaml|txt)$/.test(name),
+      ))
+        ok(readFileSync(join(folder, file), "utf8").startsWith(`{{- include "${chart}.addValues" . -}}`), file);
+    }
   });
   await report.rule("the appVersion of both charts is the version of the package", () => {
     const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
@@ -160,6 +160,17 @@ async function checkRules(texts: ReadonlyMap<string, string>): Promise<void> {
         );
       }
     }
+  });
+  await report.rule("a node accepts the names of its peers in Kubernetes", () => {
+    const files = objectsIn(text("lockmgr-us-east")).flatMap(({ data }) => Object.entries(data ?? {}));
+    const own = files.filter(([name]) => ["common.env", "lockmgr-us-east-1.env"].includes(name));
+    equal(own.length, 2);
+    const env = {
+      ...parseEnv(own.map(([, lines]) => lines).join("\n")),
+      NODE_ID: "lockmgr-us-east-1",
+      OPEN_ACCESS: "true",
+    };
+    doesNotThrow(() => settingsOf([], env));
   });
   await report.rule("the liveness probe checks only the process, and the readiness probe requires a leader", () => {
     const probe = (name: string) =>

@@ -1,8 +1,7 @@
 // Runs Docker and compose, and waits for their effects.
 
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { isInstalled, type RunResult, root, run } from "../interop/run.ts";
+import { type RunResult, root, run } from "../interop/run.ts";
 
 /** Long enough for nine nodes that share half a processor. */
 export const patienceMs = 300_000;
@@ -31,21 +30,7 @@ export async function eventually(what: string, ask: () => Promise<boolean>): Pro
 }
 
 /** `file` can be several, separated by colons. */
-export type Compose = (file: string, ...args: readonly string[]) => Promise<string>;
-
-/** `programs` is the folder of an engine that this test has started. Null if there is no compose. */
-export async function composeProgram(programs: string | undefined): Promise<Compose | null> {
-  const unpacked = programs === undefined ? null : join(programs, "usr", "bin", "docker-compose");
-  const command =
-    (await docker("compose", "version")).code === 0
-      ? ["docker", "compose"]
-      : unpacked !== null && (await run("/usr/bin/python3", [unpacked, "version"])).code === 0
-        ? ["/usr/bin/python3", unpacked]
-        : isInstalled("docker-compose")
-          ? ["docker-compose"]
-          : null;
-  if (command === null) return null;
-  const [program = "", ...first] = command;
-  return (file, ...args) =>
-    must(run(program, [...first, ...args], { cwd: root, env: { COMPOSE_FILE: file }, withinMs: 900_000 }));
+export function compose(file: string, ...args: readonly string[]): Promise<string> {
+  const env = { COMPOSE_FILE: file, COMPOSE_PROJECT_NAME: "lockmgr-check" };
+  return must(run("docker-compose", args, { cwd: root, env, withinMs: 900_000 }));
 }

@@ -1,11 +1,9 @@
-// Runs the documented installation commands with real helm against a minimal API server, and checks the installed
-// objects, the printed notes and the rejected upgrades.
+// Runs the documented installation commands with helm against the API server, and checks the installed objects,
+// the printed notes and the rejected upgrades.
 
-import { equal, match, ok } from "node:assert/strict";
-import { root, run } from "../interop/run.ts";
-import { startApiServer } from "./api-server.ts";
+import { doesNotMatch, equal, match, ok } from "node:assert/strict";
 import type { Bench } from "./chart-rules.ts";
-import { checkScaling } from "./scaling.ts";
+import { unvalidated } from "./kubernetes.ts";
 
 const regionCommand = (region: string): string =>
   `helm upgrade --install lockmgr-${region} helm/lockmgr -f helm/lockmgr/values-${region}.yaml -n lockmgr-${region} --create-namespace`;
@@ -13,74 +11,62 @@ const regionCommand = (region: string): string =>
 const meshCommand = `helm upgrade --install lockmgr-istio helm/lockmgr-istio -n istio-system --set gateway.tls.enabled=false \\
      --set 'regions[0].serviceName=lockmgr-us-east' --set 'regions[1].serviceName=lockmgr-us-west'`;
 
-export async function checkInstallation(bench: Bench): Promise<void> {
-  const { report, helm } = bench;
-  const server = await startApiServer();
-  const shell = (line: string) =>
-    run("sh", ["-c", line.replace(/^helm /, `'${helm}' `)], {
-      cwd: root,
-      withinMs: 300_000,
-      env: { HELM_KUBEAPISERVER: server.url, KUBECONFIG: "/dev/null" },
-    });
-  const must = async (line: string): Promise<string> => {
-    const { code, output } = await shell(line);
-    equal(code, 0, output);
-    return output;
-  };
-  const has = (path: string): boolean => server.objects.has(path);
-  try {
-    await report.rule(
-      "the documented commands install two regions and the mesh configuration, and print the next steps",
-      async () => {
-        for (const region of ["us-east", "us-west"]) {
-          match(await must(regionCommand(region)), new RegExp(`gRPC {2}lockmgr-${region}\\.lockmgr-${region}\\.svc`));
-          ok(has(`/apis/apps/v1/namespaces/lockmgr-${region}/statefulsets/lockmgr-${region}`));
-        }
-        match(
-          await must(meshCommand),
-          /locks\.example\.com routes to the regions us-east, us-west; without the header x-region, to the region us-east/,
-        );
-        ok(has("/apis/networking.istio.io/v1/namespaces/istio-system/virtualservices/lockmgr-istio"));
-        ok(has("/apis/security.istio.io/v1/namespaces/lockmgr-us-west/peerauthentications/lockmgr-us-west"));
-      },
-    );
-    await report.rule("the same command upgrades an existing release", async () => {
-      match(await must(regionCommand("us-east")), /has been upgraded/);
-      match(await must(`${regionCommand("us-east")} --set config.LOG_LEVEL=debug`), /REVISION: 3/);
-    });
-    await report.rule("an upgrade that changes a fixed setting is rejected with the reason", async () => {
-      for (const [set, why] of [
-        ["regionId=mars", /lockmgr\/region of lockmgr-us-east cannot be changed from us-east to mars/],
-        ["clusterId=other", /lockmgr\/cluster of lockmgr-us-east cannot be changed from lockmgr to other/],
-      ] as const) {
-        const { code, output } = await shell(`${regionCommand("us-east")} --set ${set}`);
-        equal(code, 1, output);
-        match(output, why);
+export async function checkInstallation({ report, kubernetes }: Bench): Promise<void> {
+  const { shell, must, call } = kubernetes;
+  const has = async (path: string): Promise<boolean> => (await call("GET", path)).status === 200;
+  await report.rule(
+    "the documented commands install two regions and the mesh configuration, and print the next steps",
+    async () => {
+      for (const region of ["us-east", "us-west"]) {
+        match(await must(regionCommand(region)), new RegExp(`gRPC {2}lockmgr-${region}\\.lockmgr-${region}\\.svc`));
+        ok(await has(`/apis/apps/v1/namespaces/lockmgr-${region}/statefulsets/lockmgr-${region}`));
       }
-    });
-    await checkScaling({ bench, server, must, shell });
-    await report.rule("a warning is printed as long as anybody else could act as a client or as a node", async () => {
-      const [certificates, access] = ["--set tls.existingSecret=a", "--set access.existingSecret=b"];
-      const danger = async (...sets: readonly string[]) =>
-        /WARNING: everyone who can reach the pods may (.*)\./.exec(
-          await must(["helm upgrade --install open helm/lockmgr", ...sets].join(" ")),
-        )?.[1];
-      equal(await danger(), "take, release and manage all locks, and act as a node of the cluster");
-      equal(await danger(certificates), "take, release and manage all locks");
-      equal(await danger(access, "--set access.tokenSecret=c"), "act as a node of the cluster");
-      equal(await danger(certificates, access), undefined);
-    });
-    await report.rule("a warning is printed if the network policy blocks a configured region", async () => {
-      const line =
-        "helm upgrade --install far helm/lockmgr --set 'regions[0].name=mars,regions[0].hosts={10.1.0.1:9191}'";
       match(
-        await must(line),
-        /this Kubernetes cluster: 10\.1\.0\.1\.\nAdd the addresses of other regions to networkPolicy\.regionCidrs/,
+        await must(meshCommand),
+        /locks\.example\.com routes to the regions us-east, us-west; without the header x-region, to the region us-east/,
       );
-      const output = await must(`${line} --set 'networkPolicy.regionCidrs={10.1.0.0/16}'`);
-      ok(!output.includes("WARNING: the network policy"), output);
-    });
-  } finally {
-    server.close();
-  }
+      ok(await has("/apis/networking.istio.io/v1/namespaces/istio-system/virtualservices/lockmgr-istio"));
+      ok(await has("/apis/security.istio.io/v1/namespaces/lockmgr-us-west/peerauthentications/lockmgr-us-west"));
+    },
+  );
+  await report.rule("the same command upgrades an existing release", async () => {
+    match(await must(regionCommand("us-east")), /has been upgraded/);
+    match(await must(`${regionCommand("us-east")} --set config.LOG_LEVEL=debug`), /REVISION: 3/);
+  });
+  await report.rule("an upgrade that changes a fixed setting is rejected with the reason", async () => {
+    for (const [set, why] of [
+      ["regionId=mars", /lockmgr\/region of lockmgr-us-east cannot be changed from us-east to mars/],
+      ["clusterId=other", /lockmgr\/cluster of lockmgr-us-east cannot be changed from lockmgr to other/],
+    ] as const) {
+      const { code, output } = await shell(`${regionCommand("us-east")} --set ${set}`);
+      equal(code, 1, output);
+      match(output, why);
+    }
+  });
+  await report.rule("a warning is printed as long as anybody else could act as a client or as a node", async () => {
+    const [certificates, access] = ["--set tls.existingSecret=a", "--set access.existingSecret=b"];
+    const danger = async (...sets: readonly string[]) =>
+      /WARNING: everyone who can reach the pods may (.*)\./.exec(
+        await must(["helm upgrade --install open helm/lockmgr", unvalidated, ...sets].join(" ")),
+      )?.[1];
+    equal(await danger(), "take, release and manage all locks, and act as a node of the cluster");
+    equal(await danger(certificates), "take, release and manage all locks");
+    equal(await danger(access, "--set access.tokenSecret=c"), "act as a node of the cluster");
+    equal(await danger(certificates, access), undefined);
+  });
+  await report.rule("a warning is printed if the network policy blocks a configured region", async () => {
+    const region = "regions[0].name=mars,regions[0].hosts={10.1.0.1:9191}";
+    const line = `helm upgrade --install far helm/lockmgr ${unvalidated} --set '${region}'`;
+    match(
+      await must(line),
+      /this Kubernetes cluster: 10\.1\.0\.1\.\nAdd the addresses of other regions to networkPolicy\.regionCidrs/,
+    );
+    const output = await must(`${line} --set 'networkPolicy.regionCidrs={10.1.0.0/16}'`);
+    ok(!output.includes("WARNING: the network policy"), output);
+  });
+  await report.rule("a warning is printed if retries.retryOn contains a condition that is not used", async () => {
+    const warning = /WARNING: the mesh does not retry after `unavailable`/;
+    doesNotMatch(await must(meshCommand), warning);
+    match(await must(`${meshCommand} --set retries.retryOn=unavailable`), warning);
+  });
 }

@@ -1,9 +1,11 @@
-// Reads rendered manifests as objects, and finds routes and addresses in them.
+// Reads rendered manifests as objects, submits them to the API server, and finds routes and addresses in them.
 
-import { equal } from "node:assert/strict";
-import { run } from "../interop/run.ts";
+import { equal, ok } from "node:assert/strict";
+import { parseYaml } from "@redocly/openapi-core";
+import type { Kubernetes } from "./kubernetes.ts";
 
 export interface Rendered {
+  readonly apiVersion: string;
   readonly kind: string;
   readonly metadata: {
     readonly name: string;
@@ -15,11 +17,47 @@ export interface Rendered {
   readonly spec: Readonly<Record<string, unknown>>;
 }
 
-/** The objects of a file, as the checker reads them. */
-export async function objectsIn(checker: string, file: string): Promise<readonly Rendered[]> {
-  const { code, output, stdout } = await run(checker, ["json", file], { withinMs: 300_000 });
-  equal(code, 0, output);
-  return JSON.parse(stdout) as readonly Rendered[];
+/** The documents of a manifest that are not empty. */
+const documentsIn = (manifest: string): readonly { readonly text: string; readonly object: Rendered }[] =>
+  manifest.split(/^---$/m).flatMap((text) => {
+    const object = parseYaml(text) as Rendered | null | undefined;
+    return object ? [{ text, object }] : [];
+  });
+
+export const objectsIn = (manifest: string): readonly Rendered[] => documentsIn(manifest).map(({ object }) => object);
+
+/**
+ * Applies each object of a manifest, by default as a dry run, and creates its namespace. Throws if the API server
+ * rejects one. It gets the rendered text, so it also finds duplicate fields, which kubectl would drop.
+ */
+export async function submit(
+  { call }: Kubernetes,
+  manifest: string,
+  { namespace: fallback, isStored = false }: { readonly namespace: string; readonly isStored?: boolean },
+): Promise<void> {
+  const apply = async (path: string, text: string, isDryRun: boolean): Promise<void> => {
+    const query = `fieldManager=test&force=true&fieldValidation=Strict${isDryRun ? "&dryRun=All" : ""}`;
+    const { status, body } = await call("PATCH", `${path}?${query}`, text);
+    if (status >= 300) throw new Error(`${path}: ${JSON.parse(body).message}`);
+  };
+  const documents = documentsIn(manifest);
+  ok(documents.length > 0, "the manifest has no objects");
+  for (const name of new Set(documents.map(({ object }) => object.metadata.namespace ?? fallback)))
+    await apply(
+      `/api/v1/namespaces/${name}`,
+      JSON.stringify({ apiVersion: "v1", kind: "Namespace", metadata: { name } }),
+      false,
+    );
+  const paths = new Set<string>();
+  for (const { text, object } of documents) {
+    const { apiVersion, kind, metadata } = object;
+    const group = apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion}`;
+    const plural = `${kind.toLowerCase().replace(/cy$/, "cie")}s`;
+    const path = `${group}/namespaces/${metadata.namespace ?? fallback}/${plural}/${metadata.name}`;
+    equal(paths.has(path), false, `${path} is rendered twice`);
+    paths.add(path);
+    await apply(path, text, !isStored);
+  }
 }
 
 export interface Route {

@@ -1,64 +1,35 @@
 // Builds the image with a container engine and runs it. Starts the compose files with three regions and with nine
-// nodes, runs the documented commands, kills containers, and checks that acknowledged locks are still held. To start
-// an engine, pass three arguments: the folders of its programs, of its base images and of its data. Without arguments
-// it uses the running engine.
+// nodes, runs the documented commands, kills containers, and checks that acknowledged locks are still held.
 
 import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
-import { chmodSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
 import { runPage } from "../docs/run-page.ts";
 import { runFetching } from "../interop/fetching.ts";
-import { newReport, type Report } from "../interop/report.ts";
+import type { Report } from "../interop/report.ts";
 import { root, run } from "../interop/run.ts";
-import { toolsDirectory } from "../interop/toolchains.ts";
+import { installGrpcurl, toolsDirectory } from "../interop/toolchains.ts";
 import { newAuthority } from "../transport/security/certificates.ts";
-import { type Compose, composeProgram, docker, eventually, must, patienceMs } from "./docker.ts";
-import { baseImage } from "./engine.ts";
-import { noEngineExitCode, type StartedEngine, startOwnEngine } from "./own-engine.ts";
+import { compose, docker, eventually, must, patienceMs } from "./docker.ts";
 
 const service = "com.geastalt.lock.grpc.LockService";
 const leased = "lowkey.v1.LockService";
-const [programs, images, data] = process.argv.slice(2);
+/** The engine may also run a container with the documented name. */
+const container = "lockmgr-check-node";
 
 type Answer = Readonly<Record<string, unknown>>;
 
-process.env.PATH = `${toolsDirectory}:${process.env.PATH}`;
-process.env.COMPOSE_PROJECT_NAME = "lockmgr-check";
-// The older docker-compose waits one minute for the engine. Nine nodes that start together may need more.
-process.env.COMPOSE_HTTP_TIMEOUT = "900";
-const report: Report = newReport();
-const own = await ownEngine();
-/** An engine that also runs other containers needs a unique name. */
-const container = own === null ? "lockmgr-check-node" : "lockmgr";
-try {
-  if (await image()) {
-    await oneNode();
-    const compose = await composeProgram(programs);
-    if (compose === null) {
-      console.log("NOT TESTED: the compose files on an engine: docker-compose is not installed");
-      report.skip("the compose files run", "docker-compose is not installed");
-    } else {
-      await threeRegions(compose);
-      await protectedRegions(compose);
-      await nineNodes(compose);
-    }
-  }
-} finally {
-  await docker("rm", "--force", "--volumes", container);
-  await own?.stop();
-}
-console.log(report.sum());
-process.exit(report.failures() > 0 ? 1 : 0);
-
-/** Starts an engine, or returns null if one is running already. Exits if none can be started. */
-async function ownEngine(): Promise<StartedEngine | null> {
-  if (programs === undefined || images === undefined || data === undefined) return null;
-  const started = await startOwnEngine({ programs, images, data });
-  if (typeof started !== "string") return started;
-  console.log(started);
-  process.exit(noEngineExitCode);
+export async function checkOnEngine(report: Report): Promise<void> {
+  const grpcurl = await installGrpcurl();
+  if (grpcurl.command === null) throw new Error(`cannot install grpcurl: ${grpcurl.reason}`);
+  process.env.PATH = `${toolsDirectory}:${process.env.PATH}`;
+  if (!(await image(report))) return;
+  await oneNode(report);
+  await threeRegions(report);
+  await protectedRegions(report);
+  await nineNodes(report);
 }
 
 /** Calls a method at a port of this machine, by default of the stateless interface. */
@@ -118,16 +89,17 @@ async function isHeld(port: number, { lock, token }: { lock: string; token: stri
   });
 }
 
-async function image(): Promise<boolean> {
-  const baseImages = own === null ? [] : [`NODE_IMAGE=${own.base.run}`, `BUILD_IMAGE=${own.base.build}`];
+async function image(report: Report): Promise<boolean> {
+  const failedBefore = report.failures();
   // Pulls the base image first, because this step is retried if the registry fails.
-  if (own === null) await runFetching("docker", ["pull", baseImage()]);
+  const [, baseImage = ""] = /^ARG NODE_IMAGE=(\S+)/m.exec(readFileSync(join(root, "Dockerfile"), "utf8")) ?? [];
+  await runFetching("docker", ["pull", baseImage]);
   const started = Date.now();
   await report.rule("docker build -t lockmgr .", async () => {
-    await must(docker("build", "-t", "lockmgr", ...baseImages.flatMap((arg) => ["--build-arg", arg]), "."));
+    await must(docker("build", "-t", "lockmgr", "."));
     console.log(`      built in ${Math.round((Date.now() - started) / 1_000)} s`);
   });
-  if (report.failures() > 0) return false;
+  if (report.failures() > failedBefore) return false;
   await report.rule("the image contains only the files that a node needs", async () => {
     const layers = await must(docker("history", "--human=false", "--format", "{{.Size}} {{.CreatedBy}}", "lockmgr"));
     const added = layers
@@ -153,7 +125,7 @@ async function image(): Promise<boolean> {
 }
 
 /** Runs the commands that users of the earlier system know. */
-async function oneNode(): Promise<void> {
+async function oneNode(report: Report): Promise<void> {
   // An interrupted run may have left a container.
   await docker("rm", "--force", "--volumes", container);
   await report.rule(
@@ -201,10 +173,10 @@ async function oneNode(): Promise<void> {
   await docker("rm", "--force", "--volumes", container);
 }
 
-async function threeRegions(compose: Compose): Promise<void> {
+async function threeRegions(report: Report): Promise<void> {
   const file = "docker-compose.yml";
   const ports = { "us-east-1": 9090, "us-west-2": 9190, "eu-west-1": 9290 };
-  await within(compose, file, async () => {
+  await within(report, file, async () => {
     await eventually("all regions are ready", async () => {
       for (const http of [8080, 8180, 8280]) equal(await isReady(http), true, `${http}`);
       return true;
@@ -245,7 +217,7 @@ async function threeRegions(compose: Compose): Promise<void> {
   });
 }
 
-async function protectedRegions(compose: Compose): Promise<void> {
+async function protectedRegions(report: Report): Promise<void> {
   const directory = temporaryDirectory();
   const authority = newAuthority();
   const hosts = ["us-east-1", "us-west-2", "eu-west-1", "localhost"];
@@ -261,7 +233,7 @@ async function protectedRegions(compose: Compose): Promise<void> {
   for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
   chmodSync(directory, 0o755);
   process.env.LOCKMGR_SECURITY = directory;
-  await within(compose, "docker-compose.yml:docker-compose-tls.yml", async () => {
+  await within(report, "docker-compose.yml:docker-compose-tls.yml", async () => {
     await report.rule(
       "with docker-compose-tls.yml, a client needs a token, and gets a lock in each region",
       async () => {
@@ -279,9 +251,9 @@ async function protectedRegions(compose: Compose): Promise<void> {
   removeDirectory(directory);
 }
 
-async function nineNodes(compose: Compose): Promise<void> {
+async function nineNodes(report: Report): Promise<void> {
   const file = "docker-compose-cluster.yml";
-  await within(compose, file, async () => {
+  await within(report, file, async () => {
     await report.rule("three regions of three nodes: a lock is granted in one region and held in all", async () => {
       const held = await untilHeld(9090);
       for (const port of [9120, 9210, 9320]) await isHeld(port, held);
@@ -303,9 +275,10 @@ async function nineNodes(compose: Compose): Promise<void> {
 }
 
 /** Starts the services of a compose file, runs `check`, and always removes them with their volumes. */
-async function within(compose: Compose, file: string, check: () => Promise<void>): Promise<void> {
+async function within(report: Report, file: string, check: () => Promise<void>): Promise<void> {
   const failedBefore = report.failures();
-  if (own === null) await compose(file, "down", "--volumes").catch(() => undefined);
+  // An interrupted run may have left containers.
+  await compose(file, "down", "--volumes").catch(() => undefined);
   try {
     await report.rule(`${file} starts`, async () => {
       await compose(file, "up", "-d");
@@ -315,7 +288,7 @@ async function within(compose: Compose, file: string, check: () => Promise<void>
     if (report.failures() > failedBefore) console.log((await compose(file, "logs", "--tail", "15")).slice(-8_000));
     await report.rule(`${file} stops, and every node exits cleanly`, async () => {
       await compose(file, "stop", "--timeout", "300");
-      const listed = await compose(file, "ps", "-a", "-q").catch(() => compose(file, "ps", "-q"));
+      const listed = await compose(file, "ps", "-a", "-q");
       for (const id of listed.split("\n").filter((line) => line !== "")) {
         const [name, code] = (await must(docker("inspect", "--format", "{{.Name}} {{.State.ExitCode}}", id))).split(
           " ",

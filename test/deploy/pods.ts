@@ -1,16 +1,19 @@
 // Starts a node like a pod of the chart, with the files of its config map and the name of the pod.
 
 import { spawn } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../cluster/ports.ts";
 import { root } from "../interop/run.ts";
 
 /** Writes the files that the config map provides in /etc/lockmgr. */
-function configFiles(rendered: string, folder: string): void {
-  mkdirSync(folder, { recursive: true });
-  for (const [, name = "", lines = ""] of rendered.matchAll(/^ {2}(\S+\.env): \|\n((?: {4}.*\n)*)/gm))
+async function configFiles(rendered: string, folder: string): Promise<void> {
+  // Names in Kubernetes do not exist here. Each becomes an unused local port, so the node asks no name server.
+  let local = rendered;
+  for (const address of new Set(rendered.match(/(?<=[=:,])[\w.-]+\.svc\.cluster\.local:\d+/g)))
+    local = local.replaceAll(address, `127.0.0.1:${await freePort()}`);
+  for (const [, name = "", lines = ""] of local.matchAll(/^ {2}(\S+\.env): \|\n((?: {4}.*\n)*)/gm))
     writeFileSync(join(folder, name), lines.replaceAll(/^ {4}/gm, ""));
 }
 
@@ -25,7 +28,7 @@ export async function runAsPod(
   env: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "lockmgr-pod-"));
-  configFiles(rendered, folder);
+  await configFiles(rendered, folder);
   const files = ["common.env", `${pod}.env`].map((file) => join(folder, file)).filter(existsSync);
   const http = await freePort();
   const child = spawn(

@@ -142,6 +142,10 @@ export const renders: readonly Render[] = [
   mesh("mutual TLS at the gateway", {}, "gateway.tls.mode=MUTUAL", "gateway.tls.minProtocolVersion=TLSV1_3"),
   mesh("nodes with certificates", {}, ...istioCommand, "nodeTls=true", "regions[1].serviceAccount=locks"),
   mesh("no retries", {}, "retries.attempts=0"),
+  mesh("one condition for retries", {}, "retries.retryOn=connect-failure"),
+  mesh("retries after unavailable", {}, "retries.retryOn=unavailable\\,refused-stream"),
+  mesh("retries only after unavailable", {}, "retries.retryOn=unavailable"),
+  mesh("no authorization policy", {}, "authorizationPolicy.enabled=false"),
   mesh(
     "names",
     {},

@@ -2,23 +2,14 @@
 // nodes must join the cluster, and never create another one.
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { until } from "../cluster/cluster.ts";
 import { freePort } from "../cluster/ports.ts";
-import { root, run } from "../interop/run.ts";
-import type { ApiServer } from "./api-server.ts";
+import { type RunResult, root, run } from "../interop/run.ts";
 import type { Bench } from "./chart-rules.ts";
-import { objectsIn } from "./objects.ts";
+import { type Kubernetes, unvalidated } from "./kubernetes.ts";
+import { objectsIn, type Rendered, submit } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
-
-interface Release {
-  readonly bench: Bench;
-  readonly server: ApiServer;
-  /** Runs a helm command that must succeed, and returns its output. */
-  readonly must: (line: string) => Promise<string>;
-  readonly shell: (line: string) => Promise<{ readonly code: number | null; readonly output: string }>;
-}
 
 interface JobTemplate {
   readonly spec: {
@@ -26,19 +17,25 @@ interface JobTemplate {
   };
 }
 
-const upgrade = (nodes: number): string => `helm upgrade --install locks helm/lockmgr --set replicaCount=${nodes}`;
+const upgrade = (nodes: number): string =>
+  `helm upgrade --install locks helm/lockmgr ${unvalidated} --set replicaCount=${nodes}`;
 /** The objects that an upgrade would create, including its hooks. */
 const preview = (nodes: number): string =>
   `helm template locks helm/lockmgr --is-upgrade --dry-run=server --set replicaCount=${nodes}`;
 const founders = "/api/v1/namespaces/default/configmaps/locks-lockmgr-founders";
 const volume = "/api/v1/namespaces/default/persistentvolumeclaims/data-locks-lockmgr";
+const pod = "/api/v1/namespaces/default/pods/locks-lockmgr";
 const pods = [0, 1, 2].map((number) => `locks-lockmgr-${number}`);
 
-export async function checkScaling({ bench, server, must, shell }: Release): Promise<void> {
-  const { report, checker, scratch } = bench;
-  const { objects } = server;
-  const addVolume = (number: number) =>
-    objects.set(`${volume}-${number}`, { kind: "PersistentVolumeClaim", metadata: { name: "data" } });
+export async function checkScaling({ report, kubernetes }: Bench): Promise<void> {
+  const { must, shell, call } = kubernetes;
+  const has = async (path: string): Promise<boolean> => (await call("GET", path)).status === 200;
+  const untilVolumes = (nodes: number) => until("the volumes are claimed", () => has(`${volume}-${nodes - 1}`));
+  const resize = async (nodes: number): Promise<void> => {
+    const { code, output } = await withHook(kubernetes, upgrade(nodes), "Succeeded");
+    equal(code, 0, output);
+    await untilVolumes(nodes);
+  };
   let installed = "";
   let grown = "";
   let hook: readonly string[] = [];
@@ -48,35 +45,33 @@ export async function checkScaling({ bench, server, must, shell }: Release): Pro
     async () => {
       installed = await must("helm template locks helm/lockmgr --set replicaCount=1");
       await must(upgrade(1));
-      addVolume(0);
-      ok(objects.has(founders));
+      await untilVolumes(1);
+      ok(await has(founders));
       await must(`${upgrade(1)} --set config.LOG_LEVEL=debug`);
-      ok(objects.has(founders), "the cluster may not exist yet");
+      ok(await has(founders), "the cluster may not exist yet");
       await must("helm uninstall locks");
       await must(upgrade(1));
-      ok(Object.keys(dataOf(server)).length === 1, "a release with old volumes has the same founders");
+      const { data } = JSON.parse((await call("GET", founders)).body) as { data: object };
+      deepEqual(Object.keys(data), [`${pods[0]}.env`], "a release with old volumes has the same founders");
       grown = await must(preview(3));
-      server.jobs.succeed = false;
-      const { code, output } = await shell(upgrade(3));
-      server.jobs.succeed = true;
+      const { code, output } = await withHook(kubernetes, upgrade(3), "Failed");
       equal(code, 1, output);
-      ok(objects.has(founders), "the hook has not found the cluster");
-      await must(upgrade(3));
-      ok(!objects.has(founders));
+      match(output, /pre-upgrade hooks failed/);
+      ok(await has(founders), "the hook has not found the cluster");
+      await resize(3);
+      ok(!(await has(founders)));
       await must("helm rollback locks 1");
-      ok(!objects.has(founders));
+      ok(!(await has(founders)));
       await must("helm uninstall locks");
       await must(upgrade(3));
-      ok(!objects.has(founders), "nodes without data would create a second cluster");
+      ok(!(await has(founders)), "nodes without data would create a second cluster");
     },
   );
 
   await report.rule("a hook removes the members of the pods that an upgrade deletes", async () => {
-    const file = join(scratch, "shrink.yaml");
-    writeFileSync(file, await must(`${preview(1)} --set istio.enabled=true,tls.existingSecret=certificates`));
-    const { code, output } = await run(checker, ["manifests", file], { withinMs: 300_000 });
-    equal(code, 0, output);
-    const jobs = (await objectsIn(checker, file)).filter(({ kind }) => kind === "Job");
+    const manifest = await must(`${preview(1)} --set istio.enabled=true,tls.existingSecret=certificates`);
+    await submit(kubernetes, manifest, { namespace: "rendered" });
+    const jobs = objectsIn(manifest).filter(({ kind }) => kind === "Job");
     hook = jobs.flatMap(({ spec }) =>
       (spec.template as JobTemplate).spec.containers.flatMap(({ command, args }) => [...command, ...args]),
     );
@@ -84,13 +79,14 @@ export async function checkScaling({ bench, server, must, shell }: Release): Pro
   });
 
   await report.rule("a new node never gets the volume of a removed member", async () => {
-    await must(upgrade(1));
-    addVolume(2);
+    await resize(1);
     const { code, output } = await shell(upgrade(3));
     equal(code, 1, output);
-    match(output, /Delete them first: kubectl -n default delete pvc data-locks-lockmgr-2\n/);
-    objects.delete(`${volume}-2`);
-    await must(upgrade(3));
+    const remedy = "kubectl -n default delete pvc data-locks-lockmgr-1 data-locks-lockmgr-2";
+    ok(output.includes(`Delete them first: ${remedy}\n`), output);
+    await until("the pods are deleted", async () => !(await has(`${pod}-1`)) && !(await has(`${pod}-2`)));
+    await must(remedy);
+    await resize(3);
   });
 
   await report.rule("new pods join the cluster even if they start first, and the hook removes them", () =>
@@ -98,8 +94,21 @@ export async function checkScaling({ bench, server, must, shell }: Release): Pro
   );
 }
 
-const dataOf = ({ objects }: ApiServer): Readonly<Record<string, string>> =>
-  (objects.get(founders) as { readonly data?: Readonly<Record<string, string>> } | undefined)?.data ?? {};
+/** Runs an upgrade that changes the members. No kubelet runs the pod of its hook, so this function ends the pod. */
+async function withHook({ shell, call }: Kubernetes, line: string, phase: "Succeeded" | "Failed"): Promise<RunResult> {
+  const path = "/api/v1/namespaces/default/pods";
+  const pending = "labelSelector=job-name=locks-lockmgr-members&fieldSelector=status.phase=Pending";
+  const upgraded = shell(line);
+  for (;;) {
+    const result = await Promise.race([upgraded, pause(100)]);
+    if (result !== undefined) return result;
+    const { items } = JSON.parse((await call("GET", `${path}?${pending}`)).body) as { items: readonly Rendered[] };
+    for (const { metadata } of items) {
+      const { status, body } = await call("PATCH", `${path}/${metadata.name}/status`, { status: { phase } });
+      equal(status, 200, body);
+    }
+  }
+}
 
 /** Runs real nodes with the settings of a release of one node, and of its upgrade to three. */
 async function growAndShrink(texts: {

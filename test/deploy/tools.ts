@@ -1,75 +1,101 @@
-// Builds helm and the checker in `go` with the Go module proxy, into a cache of this repository.
+// Provides the real programs and resource definitions that the checks of the deployment use. Nothing is compiled:
+// micromamba installs pinned builds from conda-forge into the cache. Without micromamba, the programs must be on the
+// PATH.
 
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { fetchStep, runFetching } from "../interop/fetching.ts";
-import { isInstalled, root } from "../interop/run.ts";
-import type { Toolchain } from "../interop/toolchains.ts";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { basename, delimiter, dirname, join } from "node:path";
+import { cacheDirectory } from "../../tools/releases.ts";
+import { runFetching } from "../interop/fetching.ts";
+import type { Report } from "../interop/report.ts";
+import { isInstalled } from "../interop/run.ts";
 
-const cache = join(root, "node_modules", ".cache", "deploy");
-const bin = join(cache, "bin");
-const sources = join(root, "test", "deploy", "go");
-/** Building helm or the checker takes ten minutes or more on one processor. */
-const buildMsMax = 3_600_000;
-const helm = "helm.sh/helm/v3/cmd/helm@v3.22.0";
-/** The modules with the definitions of the custom resources that the charts render. */
-const definitions = [
-  { module: "istio.io/api@v1.31.1", file: "kubernetes/customresourcedefinitions.gen.yaml" },
-  {
-    module: "github.com/prometheus-operator/prometheus-operator@v0.85.0",
-    file: "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
-  },
-  { module: "github.com/cert-manager/cert-manager@v1.18.2", file: "deploy/crds/crd-certificates.yaml" },
-];
+/** The package of each program in conda-forge. */
+const packages = {
+  helm: "kubernetes-helm=3.19.0",
+  kubectl: "kubernetes-client=1.34.3",
+  "kube-apiserver": "kubernetes-server=1.34.3",
+  "kube-controller-manager": "kubernetes-server=1.34.3",
+  etcd: "etcd=3.4.16",
+  "docker-compose": "docker-compose=5.5.1",
+} as const;
 
-const missing = (reason: string): Toolchain => ({ command: null, reason });
-const found = (program: string): Toolchain => ({ command: [program], reason: "" });
+/** The Go modules that contain the definitions of the custom resources in the charts. */
+const definitions = {
+  "istio.io/api@v1.31.1": "kubernetes/customresourcedefinitions.gen.yaml",
+  "github.com/prometheus-operator/prometheus-operator@v0.85.0":
+    "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
+  "github.com/cert-manager/cert-manager@v1.19.1": "deploy/crds/cert-manager.io_certificates.yaml",
+} as const;
 
-const go = (args: readonly string[], cwd: string): Promise<string | null> =>
-  fetchStep("go", args, { cwd, withinMs: buildMsMax, env: { GOBIN: bin } });
+/** This machine lacks a program. The message says what to install. */
+class MissingTool extends Error {}
 
-export async function installHelm(): Promise<Toolchain> {
-  const program = join(bin, "helm");
-  const stamp = `${program}.built-from`;
-  if (existsSync(program) && existsSync(stamp) && readFileSync(stamp, "utf8") === helm) return found(program);
-  if (!isInstalled("go")) return missing("go is not installed, so helm cannot be built");
-  mkdirSync(bin, { recursive: true });
-  const problem = await go(["install", helm], cache);
-  if (problem !== null) return missing(problem);
-  writeFileSync(stamp, helm);
-  return found(program);
-}
-
-export async function buildChecker(): Promise<Toolchain> {
-  if (!isInstalled("go")) return missing("go is not installed, so the checker cannot be built");
-  const folder = join(cache, "checker");
-  const program = join(bin, "deploy-checker");
-  const stamp = `${program}.built-from`;
-  const from = fingerprint();
-  if (existsSync(program) && existsSync(stamp) && readFileSync(stamp, "utf8") === from) return found(program);
-  mkdirSync(bin, { recursive: true });
-  cpSync(sources, folder, { recursive: true });
-  const problem = await go(["build", "-o", program, "."], folder);
-  if (problem !== null) return missing(problem);
-  writeFileSync(stamp, from);
-  return found(program);
-}
-
-function fingerprint(): string {
-  const hash = createHash("sha256");
-  for (const file of readdirSync(sources).sort()) hash.update(file).update(readFileSync(join(sources, file)));
-  return hash.digest("hex");
-}
-
-/** The files that define the custom resources. Throws if a download fails. */
-export async function definitionFiles(): Promise<readonly string[]> {
-  const modules = definitions.map(({ module }) => module);
-  const { code, output, stdout } = await runFetching("go", ["mod", "download", "-json", ...modules], {
-    withinMs: buildMsMax,
-    cwd: cache,
+/** Puts the programs on the PATH of this process. */
+export async function usePrograms(...programs: readonly (keyof typeof packages)[]): Promise<void> {
+  const wanted = [...new Set(programs.map((program) => packages[program]))].sort();
+  const folder = folderFor("programs", wanted);
+  if (!existsSync(folder) && !isInstalled("micromamba")) {
+    const missing = programs.filter((program) => !isInstalled(program));
+    if (missing.length === 0) return;
+    throw new MissingTool(`install micromamba, or put these programs on the PATH: ${missing.join(", ")}`);
+  }
+  await fillOnce(folder, async (draft) => {
+    console.log(`installing ${wanted.join(", ")} in ${folder}`);
+    const channel = ["--override-channels", "--channel", "conda-forge"];
+    await download("micromamba", ["create", "--yes", "--quiet", "--prefix", draft, ...channel, ...wanted]);
   });
-  if (code !== 0) throw new Error(output);
-  const folders = [...stdout.matchAll(/"Dir": "(.*)"/g)].map(([, folder = ""]) => folder);
-  return definitions.map(({ file }, index) => join(folders[index] ?? "", file));
+  process.env.PATH = `${join(folder, "bin")}${delimiter}${process.env.PATH}`;
+}
+
+/** Returns a folder with the definitions of the custom resources. */
+export async function definitionsFolder(): Promise<string> {
+  const folder = folderFor("definitions", Object.entries(definitions).flat());
+  await fillOnce(folder, async (draft) => {
+    if (!isInstalled("go")) throw new MissingTool("install Go, which downloads the definitions of custom resources");
+    mkdirSync(draft);
+    for (const [module, file] of Object.entries(definitions)) {
+      const { Dir } = JSON.parse(await download("go", ["mod", "download", "-json", module])) as { Dir: string };
+      copyFileSync(join(Dir, file), join(draft, basename(file)));
+    }
+  });
+  return folder;
+}
+
+/** Runs checks that need tools. If one is missing they are skipped, except in CI, where that is a failure. */
+export async function withTools(report: Report, rule: string, checks: () => Promise<void>): Promise<void> {
+  try {
+    await checks();
+  } catch (error) {
+    if (error instanceof MissingTool && process.env.CI !== "true") report.skip(rule, error.message);
+    else report.fail(rule, (error as Error).message);
+  }
+}
+
+/** Other versions get another folder, so checkouts of different commits can share the cache. */
+function folderFor(name: string, versions: readonly string[]): string {
+  const digest = createHash("sha256").update(versions.join()).digest("hex");
+  return join(cacheDirectory, "deploy", `${name}-${digest.slice(0, 12)}`);
+}
+
+/** `fill` creates a draft of the folder, so an interrupted download leaves no incomplete one. */
+async function fillOnce(folder: string, fill: (draft: string) => Promise<void>): Promise<void> {
+  if (existsSync(folder)) return;
+  mkdirSync(dirname(folder), { recursive: true });
+  const scratch = mkdtempSync(`${folder}-`);
+  try {
+    await fill(join(scratch, "draft"));
+    renameSync(join(scratch, "draft"), folder);
+  } catch (error) {
+    // Another process may have finished first.
+    if (!existsSync(folder)) throw error;
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+async function download(program: string, args: readonly string[]): Promise<string> {
+  const { code, output, stdout } = await runFetching(program, args, { cwd: cacheDirectory });
+  if (code !== 0) throw new Error(`${program} ${args.join(" ")}\n${output}`);
+  return stdout;
 }
