@@ -99,7 +99,7 @@ test("the node and snapshot save refuse an old directory unchanged, and name the
   assert.equal(stateOf(directory), before);
 });
 
-test("one node: everything is restored, paths start where npm was run, and a read-only directory suffices", async () => {
+test("one node: a read-only directory is restored completely, and paths start where npm was run", async () => {
   const directory = unpack("data-b606a57");
   const old = join(directory, "data");
   for (const name of readdirSync(old)) chmodSync(join(old, name), 0o400);

@@ -13,7 +13,7 @@ import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
 
-test("old and new nodes work together under either leader, and a node can return until the last is upgraded", async () => {
+test("old and new nodes work together, and a node can go back until the last one is upgraded", async () => {
   const released = { program: join(await buildRelease("9e4d005c"), "dist", "src", "main.js") };
   const sites = await planSites(3, temporaryDirectory());
   const started = await startSites(sites, released);
