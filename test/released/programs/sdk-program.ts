@@ -4,6 +4,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Sdk from "lockmgr";
+import { patienceMs } from "../../patience.ts";
 
 const [build = "", endpoint = ""] = process.argv.slice(2);
 const { connect, LockError }: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");
@@ -28,8 +29,9 @@ async function firstOf<Element>(elements: AsyncIterable<Element>): Promise<Eleme
 }
 
 const ttlMs = 300_000;
-const one = await connect(endpoint, { owner: "one", ttlMs, metadata: { role: "test" } });
-const two = await connect([endpoint], { owner: "two", ttlMs, metadata: "text", requestTimeoutMs: ttlMs });
+const patient = { ttlMs, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
+const one = await connect(endpoint, { owner: "one", ...patient, metadata: { role: "test" } });
+const two = await connect([endpoint], { owner: "two", ...patient, metadata: "text" });
 const results: Record<string, unknown> = {};
 
 const a = await one.acquire("a", { metadata: { step: 1 }, priority: 2, context: "first", lockDelayMs: 600_000 });

@@ -19,9 +19,14 @@ const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts" };
 /** A project that has today's package as `lockmgr`, and that of a release as `released`. */
 function newProject(release: string): string {
   const project = temporaryDirectory();
-  mkdirSync(join(project, "node_modules"));
-  const links = { lockmgr: today, released: release, "@types": join(today, "node_modules/@types") };
-  for (const [name, target] of Object.entries(links)) symlinkSync(target, join(project, "node_modules", name));
+  const modules = join(project, "node_modules");
+  mkdirSync(join(modules, "released"), { recursive: true });
+  // The compiler takes two packages of one name and version for the same package.
+  const manifest = { ...JSON.parse(readFileSync(join(release, "package.json"), "utf8")), name: "released" };
+  writeFileSync(join(modules, "released/package.json"), JSON.stringify(manifest));
+  symlinkSync(join(release, "dist"), join(modules, "released/dist"));
+  symlinkSync(today, join(modules, "lockmgr"));
+  symlinkSync(join(today, "node_modules/@types"), join(modules, "@types"));
   return project;
 }
 
@@ -41,6 +46,8 @@ function typeChecks(release: string, entry: keyof typeof entries): string {
       ([old, now], index) =>
         `export type Check${index} = [None<Lost<${old}, ${now}>>, None<Narrowed<${old}, ${now}>>];`,
     ),
+    // The checks can fail: the other way round, something is lost.
+    entry === "" ? "// @ts-expect-error\nexport type Control = None<Lost<typeof New, typeof Old>>;" : "",
     // Results may gain fields, but no other values. Error codes were added after b606a57.
     release === released ? "export const values: typeof Old = New;" : "",
   ].join("\n");

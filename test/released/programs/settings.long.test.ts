@@ -13,7 +13,7 @@ type Environment = Record<string, string>;
 
 interface Parser {
   readonly table: Readonly<Record<string, { readonly kind: { readonly accepts: string } }>>;
-  readonly readSettings: (argv: readonly string[], env: Environment, own: object) => object;
+  readonly readSettings: (argv: readonly string[], env: Environment, own: object) => { problems?: string[] };
 }
 
 async function parserOf(build: string, ...modules: readonly string[]): Promise<Parser> {
@@ -83,24 +83,40 @@ const spellings: readonly (readonly [accepts: RegExp, ...values: string[]])[] = 
   [/list of regions/, "default,"],
 ];
 
+const limitsIn = (accepts: string): string[] => /number.*? from ([\d.]+) to ([\d.]+)/.exec(accepts)?.slice(1) ?? [];
+
 function candidates(accepts: string): string[] {
-  const limits = /from ([\d.]+) to ([\d.]+)/.exec(accepts)?.slice(1) ?? [];
   const words = /^one of (.*)/.exec(accepts)?.[1]?.split(", ") ?? [];
-  return [...limits, ...words, ...spellings.flatMap(([kind, ...values]) => (kind.test(accepts) ? values : []))];
+  const written = spellings.flatMap(([kind, ...values]) => (kind.test(accepts) ? values : []));
+  return [...limitsIn(accepts), ...words, ...written];
 }
 
-/** Few environments that the release accepts, and that together have every candidate that it accepts in one of them. */
-function acceptedEnvironments({ table, readSettings }: Parser): Environment[] {
+/** Packs the candidates into few environments that the release accepts. Also returns the limits that fit in none. */
+function acceptedEnvironments({ table, readSettings }: Parser) {
   const own = { heapBytes: 2 ** 30, cores: 1, canSharePort: false, startedAt: 0, restoreIdIn: () => null };
-  const environments: Environment[] = [];
+  const problemIn = (env: Environment): string | undefined => readSettings([], env, own).problems?.[0];
+  // Open ports need OPEN_ACCESS, which b606a57 ignores.
+  const open = { OPEN_ACCESS: "true" };
+  // Rules between settings allow some limits only together: begin with all minimums, and with all maximums.
+  const environments = [0, 1].map((side) => {
+    const env: Environment = { ...open };
+    for (const [variable, { kind }] of Object.entries(table))
+      env[variable] = limitsIn(kind.accepts)[side] ?? env[variable] ?? "";
+    for (let problem = problemIn(env); problem !== undefined; problem = problemIn(env)) {
+      const cause = problem.match(/[A-Z_]{4,}/g)?.find((variable) => env[variable]);
+      assert.ok(cause, problem);
+      env[cause] = "";
+    }
+    return env;
+  });
+  const untried: string[] = [];
   for (const [variable, { kind }] of Object.entries(table)) {
     // A certificate and its key need each other.
     const pair = /^(.*TLS)_(CERT|KEY)$/.exec(variable)?.[1];
     const taken = candidates(kind.accepts).filter((value) => {
       const added = pair ? { [`${pair}_CERT`]: value, [`${pair}_KEY`]: value } : { [variable]: value };
-      // Open ports need OPEN_ACCESS, which b606a57 ignores.
-      const fitting = [...environments, { OPEN_ACCESS: "true" }].find(
-        (env) => (env[variable] ?? value) === value && "settings" in readSettings([], { ...env, ...added }, own),
+      const fitting = [...environments, { ...open } as Environment].find(
+        (env) => (env[variable] || value) === value && problemIn({ ...env, ...added }) === undefined,
       );
       if (fitting === undefined) return false;
       if (!environments.includes(fitting)) environments.push(fitting);
@@ -108,13 +124,22 @@ function acceptedEnvironments({ table, readSettings }: Parser): Environment[] {
       return true;
     });
     assert.ok(taken.length > 0, `no value of ${variable} was tried`);
+    untried.push(...limitsIn(kind.accepts).flatMap((limit) => (taken.includes(limit) ? [] : `${variable}=${limit}`)));
   }
-  return environments;
+  return { environments, untried };
 }
+
+/** Limits that the rules of the release reject in all of these environments. */
+const unreachable: Readonly<Record<string, readonly string[]>> = {
+  "9e4d005c": ["INFLIGHT_BYTES_MAX=1024", "IO_THREADS=8"],
+  b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
+};
 
 for (const [name, parser] of Object.entries(parsers)) {
   test(`the limits, words and spellings of values that ${name} accepted are accepted`, async () => {
-    for (const [index, env] of acceptedEnvironments(parser).entries()) {
+    const { environments, untried } = acceptedEnvironments(parser);
+    assert.equal(untried, unreachable[name]);
+    for (const [index, env] of environments.entries()) {
       // Flags and variables take turns.
       const argv = Object.entries(env).flatMap(([variable, value]) => [flagOf(variable), value]);
       assert.equal(await (index % 2 === 0 ? problemsOf(today, argv, {}) : problemsOf(today, [], env)), []);
