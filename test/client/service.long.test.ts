@@ -4,7 +4,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { connect, type LockError, type LockEvent } from "../../src/client/index.ts";
-import { at, type Cluster, until, withCluster } from "../cluster/cluster.ts";
+import { at, type Cluster, startCluster, until, withCluster, withLogsOnFailure } from "../cluster/cluster.ts";
 import { suite } from "../suite.ts";
 import { aborted, rejection } from "./fake-service.ts";
 import { withProgram } from "./program.ts";
@@ -18,6 +18,14 @@ const concurrent = newGroup();
 const patient = { ...withoutTimeouts, ttlMs: 300_000 };
 
 const endpointsOf = ({ sites }: Cluster) => sites.map(({ grpc }) => grpc);
+
+/** For the tests that do nothing to their node. Each of them has its own locks. */
+let shared: Cluster;
+test.before(async () => {
+  shared = await startCluster({ size: 1 });
+});
+test.after(() => shared?.stop());
+const withSharedNode = (use: (cluster: Cluster) => Promise<void>) => withLogsOnFailure(shared, () => use(shared));
 
 /** Kills and restarts one node after the other, including the one that the session is connected to. */
 async function killEach(cluster: Cluster): Promise<void> {
@@ -62,11 +70,11 @@ test("tasks that wait for one lock are served in order, one at a time, while eve
   }));
 
 test("a thousand tasks that wait for one lock are served in order", () =>
-  withCluster({ size: 1 }, async (cluster) => {
+  withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
     const served: number[] = [];
     const all = Array.from({ length: 1_000 }, (_, task) => task);
-    await Promise.all(all.map((task) => client.withLock("a", () => void served.push(task))));
+    await Promise.all(all.map((task) => client.withLock("crowded", () => void served.push(task))));
     assert.equal(served, all);
   }));
 
@@ -127,10 +135,10 @@ test(
 test(
   "a program that blocks its event loop past the ttl keeps its lock, and the next request gets it afterwards",
   concurrent(() =>
-    withCluster({ size: 1 }, async (cluster) => {
+    withSharedNode(async (cluster) => {
       const ttlMs = 10_000;
       const body = `
-        const lock = await client.acquire("a");
+        const lock = await client.acquire("blocked");
         print(lock.token);
         blockUntilResumed();
         print(lock.state, lock.signal.aborted, await lock.release());`;
@@ -138,7 +146,7 @@ test(
       await withProgram(program, async ({ next, resume }) => {
         const token = Number(await next());
         await using client = await connect(endpointsOf(cluster), patient);
-        const waiting = client.acquire("a");
+        const waiting = client.acquire("blocked");
         await pause(ttlMs + 1_000);
         resume();
         assert.is(await next(), "held false released");
@@ -151,9 +159,9 @@ test(
 test(
   "a program that was suspended past its ttl sees at once that its lock is lost",
   concurrent(() =>
-    withCluster({ size: 1 }, async (cluster) => {
+    withSharedNode(async (cluster) => {
       const body = `
-        const lock = await client.acquire("a");
+        const lock = await client.acquire("suspended");
         print(lock.token);
         blockUntilResumed();
         print(lock.state, lock.signal.aborted, lock.token);`;
@@ -162,7 +170,7 @@ test(
         const token = Number(await next());
         child.kill("SIGSTOP");
         await using client = await connect(endpointsOf(cluster), patient);
-        await using lock = await client.acquire("a");
+        await using lock = await client.acquire("suspended");
         assert.ok(lock.token > token);
         resume();
         child.kill("SIGCONT");
@@ -173,22 +181,22 @@ test(
 );
 
 test("a wait that is aborted leaves no waiter behind", () =>
-  withCluster({ size: 1 }, async (cluster) => {
+  withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
-    await using _held = await client.acquire("a");
+    await using _held = await client.acquire("aborted");
     const controller = new AbortController();
-    const waits = Array.from({ length: 20 }, () => rejection(client.acquire("a", { signal: controller.signal })));
-    await until("all of them wait", async () => (await client.waiters("a")).length === 20);
+    const waits = Array.from({ length: 20 }, () => rejection(client.acquire("aborted", { signal: controller.signal })));
+    await until("all of them wait", async () => (await client.waiters("aborted")).length === 20);
     controller.abort();
     assert.equal(new Set((await Promise.all(waits)).map(codeOf)), new Set(["ABORTED"]));
-    const isQueueEmpty = async () => (await client.waiters("a")).length === 0;
+    const isQueueEmpty = async () => (await client.waiters("aborted")).length === 0;
     await until("the queue is empty", isQueueEmpty);
-    assert.is(codeOf(await rejection(client.acquire("a", { waitMs: 20 }))), "WAIT_TIMEOUT");
+    assert.is(codeOf(await rejection(client.acquire("aborted", { waitMs: 20 }))), "WAIT_TIMEOUT");
     await until("the queue is empty", isQueueEmpty);
   }));
 
 test("if two clients wait for each other, one of them fails with DEADLOCK and the cycle", () =>
-  withCluster({ size: 1 }, async (cluster) => {
+  withSharedNode(async (cluster) => {
     await using one = await connect(endpointsOf(cluster), { ...patient, owner: "one" });
     await using two = await connect(endpointsOf(cluster), { ...patient, owner: "two" });
     let bothHold: () => void = () => undefined;
@@ -203,7 +211,7 @@ test("if two clients wait for each other, one of them fails with DEADLOCK and th
         await held;
         return client.withLock(second, () => "done");
       });
-    const results = await Promise.allSettled([task(one, "a", "b"), task(two, "b", "a")]);
+    const results = await Promise.allSettled([task(one, "left", "right"), task(two, "right", "left")]);
     const refused = results.flatMap((result) => (result.status === "rejected" ? [result.reason as LockError] : []));
     assert.equal(refused.map(codeOf), ["DEADLOCK"]);
     assert.equal(refused[0]?.details.cycle?.map(({ blocker }) => blocker.owner).sort(), ["one", "two"]);
@@ -211,9 +219,9 @@ test("if two clients wait for each other, one of them fails with DEADLOCK and th
   }));
 
 test("modes, priorities and acquireMany work with the service", () =>
-  withCluster({ size: 1 }, async (cluster) => {
+  withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
-    const shared = [await client.acquire("s", { mode: "shared" }), await client.acquire("s", { mode: "shared" })];
+    const readers = [await client.acquire("s", { mode: "shared" }), await client.acquire("s", { mode: "shared" })];
     assert.not((await client.tryAcquire("s")).acquired);
     const permits = [await client.acquire("p", { limit: 3, permits: 2 }), await client.acquire("p", { limit: 3 })];
     const full = await client.tryAcquire("p", { limit: 3 });
@@ -224,23 +232,23 @@ test("modes, priorities and acquireMany work with the service", () =>
     await until("it waits", async () => (await client.waiters("s")).length === 1);
     const high = client.withLock("s", { priority: 9 }, () => void order.push("high"));
     await until("both wait", async () => (await client.waiters("s")).length === 2);
-    for (const lock of [...shared, ...permits]) assert.is(await lock.release(), "released");
+    for (const lock of [...readers, ...permits]) assert.is(await lock.release(), "released");
     await Promise.all([low, high]);
     assert.equal(order, ["high", "low"]);
-    await using both = await client.acquireMany(["x", { name: "y", mode: "shared" }]);
+    await using both = await client.acquireMany(["many/x", { name: "many/y", mode: "shared" }]);
     assert.equal(
-      (await client.list()).map(({ name, holders }) => [name, holders[0]?.token]),
+      (await client.list({ prefix: "many/" })).map(({ name, holders }) => [name, holders[0]?.token]),
       [
-        ["x", both.token],
-        ["y", both.token],
+        ["many/x", both.token],
+        ["many/y", both.token],
       ],
     );
-    assert.equal((await client.verify("x", both.token)).current, true);
-    assert.equal((await client.verify("x", both.token - 1)).current, false);
+    assert.equal((await client.verify("many/x", both.token)).current, true);
+    assert.equal((await client.verify("many/x", both.token - 1)).current, false);
   }));
 
 test("forceRelease, askYield, lock delays, revokeLease and detached grants work with the service", () =>
-  withCluster({ size: 1 }, async (cluster) => {
+  withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
     await using other = await connect(endpointsOf(cluster), patient);
     const forced = await client.acquire("a", { lockDelayMs: 60_000 });

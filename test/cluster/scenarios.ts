@@ -1,11 +1,9 @@
-// Infrastructure for scenarios that are taken from the tests of other lock services: a cluster of real nodes for each
-// file, clients of the SDK, and conditions to wait for.
+// Infrastructure for scenarios: a cluster of real nodes for each file, clients of the SDK, and conditions to wait for.
 
 import { credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import {
   type Client,
-  type ConnectOptions,
   connect,
   type Lock,
   LockError,
@@ -14,7 +12,6 @@ import {
   type WatchFilter,
 } from "../../src/client/index.ts";
 import { LockServiceClient } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 import { channelOptions } from "./clients.ts";
@@ -25,8 +22,8 @@ export interface ScenarioContext {
   readonly cluster: Cluster;
   /** The native interface of each node. */
   readonly stubs: readonly LockServiceClient[];
-  /** Connects a client to all nodes. Calls with the same owner and no options return the same client. */
-  readonly join: (owner: string, options?: Omit<ConnectOptions, "owner">) => Promise<Client>;
+  /** Connects a client to all nodes. Calls with the same owner return the same client. */
+  readonly join: (owner: string) => Promise<Client>;
 }
 
 type Scenario = (stage: ScenarioContext) => Promise<void>;
@@ -62,7 +59,6 @@ export function scenarioSuite(
 function clusterSuite(title: string, options: ClusterOptions) {
   const tests = suite<{ cluster: Cluster; stubs: LockServiceClient[] }>(title);
   const known = new Map<string, Client>();
-  const joined = new Set<Client>();
   tests.before(async (context) => {
     context.cluster = await startCluster(options);
     context.stubs = context.cluster.sites.map(
@@ -70,21 +66,20 @@ function clusterSuite(title: string, options: ClusterOptions) {
     );
   });
   tests.after(async ({ cluster, stubs }) => {
-    await Promise.all([...joined].map((client) => client.close()));
+    await Promise.all([...known.values()].map((client) => client.close()));
     for (const stub of stubs ?? []) stub.close();
     await cluster?.stop();
   });
   const addTest = (rule: string, scenario: Scenario) =>
     tests(rule, async ({ cluster, stubs }) => {
-      const join: ScenarioContext["join"] = async (owner, options) => {
+      const join: ScenarioContext["join"] = async (owner) => {
         const before = known.get(owner);
-        if (options === undefined && before?.closed.aborted === false) return before;
+        if (before !== undefined) return before;
         const client = await connect(
           cluster.sites.map(({ grpc }) => grpc),
-          { ttlMs, ...patient, ...options, owner },
+          { ttlMs, ...patient, owner },
         );
-        joined.add(client);
-        if (options === undefined) known.set(owner, client);
+        known.set(owner, client);
         return client;
       };
       await withLogsOnFailure(cluster, () => withTimeout(rule, scenario({ cluster, stubs, join })));
@@ -174,17 +169,6 @@ export async function collectEvents(client: Client, filter: WatchFilter): Promis
   return events;
 }
 
-/** How `mortal` holds its locks. */
-interface HoldOptions {
-  readonly mode?: "exclusive" | "shared" | "semaphore";
-  readonly permits?: number;
-  readonly limit?: number;
-  readonly lockDelayMs?: number;
-  /** Default: the minimum. */
-  readonly ttlMs?: number;
-}
-const modes = { exclusive: Mode.MODE_EXCLUSIVE, shared: Mode.MODE_SHARED, semaphore: Mode.MODE_SEMAPHORE };
-
 /**
  * Acquires locks under a short lease that is never renewed. One request creates the lease and acquires the locks, so
  * a delay cannot separate them. The lease may have expired when this returns.
@@ -193,26 +177,20 @@ export async function acquireWithoutRenewal(
   stub: LockServiceClient,
   owner: string,
   locks: readonly string[],
-  hold: HoldOptions = {},
+  hold: { readonly ttlMs: number; readonly lockDelayMs: number },
 ) {
-  const { mode = "exclusive", permits = 0, limit = 0, lockDelayMs = 0, ttlMs: lastsMs = 1_000 } = hold;
-  const under = { $case: "ttlMs", value: BigInt(lastsMs) } as const;
-  const request = acquireRequest([], { owner, under, lockDelayMs: BigInt(lockDelayMs) });
-  const demands = locks.map((lock) => ({ lock, mode: modes[mode], permits, limit }));
-  const { leaseId, token } = granted(await acquire(stub, { ...request, demands }));
+  const under = { $case: "ttlMs", value: BigInt(hold.ttlMs) } as const;
+  const request = acquireRequest(locks, { owner, under, lockDelayMs: BigInt(hold.lockDelayMs) });
+  const { leaseId, token } = granted(await acquire(stub, request));
   return { leaseId: Number(leaseId), token: Number(token) };
 }
 
-/** Tracks which tasks are in a critical section together, and fails if `mayBe` does not allow it. */
+/** Tracks which tasks are in a critical section together, and fails if `isAllowed` does not allow it. */
 export function criticalSection(isAllowed: (inside: readonly string[]) => boolean) {
   const inside: string[] = [];
-  let most = 0;
   return {
-    /** The maximum number of tasks that were inside at the same time. */
-    most: () => most,
     enter: async (who: string, work: () => Promise<unknown>): Promise<void> => {
       inside.push(who);
-      most = Math.max(most, inside.length);
       assert.ok(isAllowed(inside), `inside together: ${inside.join(", ")}`);
       await work();
       inside.splice(inside.indexOf(who), 1);
