@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { connect, type LockError, type LockEvent } from "../../src/client/index.ts";
+import { type Client, connect, type LockError, type LockEvent } from "../../src/client/index.ts";
 import { at, type Cluster, startCluster, until, withCluster, withLogsOnFailure } from "../cluster/cluster.ts";
 import { suite } from "../suite.ts";
 import { aborted, rejection } from "./fake-service.ts";
@@ -35,7 +35,41 @@ async function killEach(cluster: Cluster): Promise<void> {
   }
 }
 
-test("tasks that wait for one lock are served in order, one at a time, while every node is killed once", () =>
+/** Uses a lock while `fault` runs, and checks that a watch delivers each event once. Returns the last token. */
+async function watchDuring(client: Client, fault: () => Promise<void>): Promise<number> {
+  const received: LockEvent[] = [];
+  const controller = new AbortController();
+  let onBegun: () => void = () => undefined;
+  const started = new Promise<void>((resolve) => {
+    onBegun = resolve;
+  });
+  const watching = (async () => {
+    const options = { signal: controller.signal, onBegun: () => onBegun() };
+    for await (const event of client.watch({ lock: "watched" }, options)) received.push(event);
+  })();
+  await started;
+  let isOver = false;
+  const tokens: number[] = [];
+  const working = (async () => {
+    while (!isOver) await client.withLock("watched", ({ token }) => void tokens.push(token));
+  })();
+  await fault();
+  isOver = true;
+  await working;
+  const last = tokens.at(-1);
+  await until("the last release is received", () =>
+    received.some(({ kind, token }) => kind === "released" && token === last),
+  );
+  controller.abort();
+  assert.is(codeOf(await rejection(watching)), "ABORTED");
+  const begun = received.filter(({ kind }) => kind === "granted").map(({ token }) => token);
+  assert.equal(begun, tokens);
+  const ended = received.filter(({ kind }) => kind === "released").map(({ token }) => token);
+  assert.equal(ended, begun);
+  return at(tokens, tokens.length - 1);
+}
+
+test("a queue keeps its order, and a watch delivers every event once, while every node is killed once", () =>
   withCluster({ size: 3 }, async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
     const first = await client.acquire("a");
@@ -54,7 +88,7 @@ test("tasks that wait for one lock are served in order, one at a time, while eve
       tasks.push(work);
     }
     await until("all of them wait", async () => (await client.check("a")).queueLength === 30);
-    await killEach(cluster);
+    const lastToken = await watchDuring(client, () => killEach(cluster));
     assert.is(first.state, "held");
     assert.is(await first.release(), "released");
     await Promise.all(tasks);
@@ -64,7 +98,7 @@ test("tasks that wait for one lock are served in order, one at a time, while eve
     );
     assert.equal(
       tokens,
-      Array.from({ length: 30 }, (_, task) => task + 2),
+      Array.from({ length: 30 }, (_, task) => lastToken + 1 + task),
     );
     assert.equal([(await client.check("a")).holders, await client.waiters("a")], [[], []]);
   }));
@@ -76,40 +110,6 @@ test("a thousand tasks that wait for one lock are served in order", () =>
     const all = Array.from({ length: 1_000 }, (_, task) => task);
     await Promise.all(all.map((task) => client.withLock("crowded", () => void served.push(task))));
     assert.equal(served, all);
-  }));
-
-test("a watch delivers every event once, while every node is killed once", () =>
-  withCluster({ size: 3 }, async (cluster) => {
-    await using client = await connect(endpointsOf(cluster), patient);
-    const received: LockEvent[] = [];
-    const controller = new AbortController();
-    let onBegun: () => void = () => undefined;
-    const started = new Promise<void>((resolve) => {
-      onBegun = resolve;
-    });
-    const watching = (async () => {
-      const options = { signal: controller.signal, onBegun: () => onBegun() };
-      for await (const event of client.watch({ lock: "a" }, options)) received.push(event);
-    })();
-    await started;
-    let isOver = false;
-    const tokens: number[] = [];
-    const working = (async () => {
-      while (!isOver) await client.withLock("a", ({ token }) => void tokens.push(token));
-    })();
-    await killEach(cluster);
-    isOver = true;
-    await working;
-    const last = tokens.at(-1);
-    await until("the last release is received", () =>
-      received.some(({ kind, token }) => kind === "released" && token === last),
-    );
-    controller.abort();
-    assert.is(codeOf(await rejection(watching)), "ABORTED");
-    const begun = received.filter(({ kind }) => kind === "granted").map(({ token }) => token);
-    assert.equal(begun, tokens);
-    const ended = received.filter(({ kind }) => kind === "released").map(({ token }) => token);
-    assert.equal(ended, begun);
   }));
 
 test(

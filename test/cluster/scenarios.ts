@@ -35,28 +35,11 @@ const scenarioMsMax = 2 * patienceMs;
 /** No request fails because the machine is slow. */
 const patient = { connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
 
-/** Three regions of one node each. */
-export const acrossRegions: ClusterOptions = { regions: 3, size: 1 };
-
-/** Runs the scenarios of one file on each of these clusters. */
+/** A suite whose scenarios share one cluster. */
 export function scenarioSuite(
   title: string,
-  ...clusters: readonly ClusterOptions[]
+  options: ClusterOptions,
 ): { (rule: string, scenario: Scenario): void; run: () => void } {
-  const suites = clusters.map((options) =>
-    clusterSuite(`${title}${options.regions === undefined ? "" : " (regions)"}`, options),
-  );
-  const addTest = (rule: string, scenario: Scenario) => {
-    for (const stage of suites) stage(rule, scenario);
-  };
-  return Object.assign(addTest, {
-    run: () => {
-      for (const stage of suites) stage.run();
-    },
-  });
-}
-
-function clusterSuite(title: string, options: ClusterOptions) {
   const tests = suite<{ cluster: Cluster; stubs: LockServiceClient[] }>(title);
   const known = new Map<string, Client>();
   tests.before(async (context) => {
