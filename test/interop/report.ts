@@ -45,7 +45,7 @@ export function newReport(): Report {
         // A rule begins with the name of its program and a colon.
         const [, verdict, rule = "", why = ""] = /^(ok|FAIL) (\w+: [^:]*)(?:: (.*))?$/.exec(line) ?? [];
         if (verdict === "ok") report.pass(rule);
-        else if (verdict === "FAIL") report.fail(rule, why);
+        else if (verdict === "FAIL") report.fail(rule, `${name}: ${why}`);
         else rest.push(line);
         if (verdict !== undefined) reported += 1;
       }

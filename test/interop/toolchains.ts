@@ -1,11 +1,12 @@
-// Installs clients in other languages and third-party tools into a cache of this repository, each with the tools of
-// its language. The clients in Go and Python are built from the .proto files. If an installation fails, the result
-// contains the reason.
+// Installs third-party tools into the shared cache, each with the tools of its language, and builds the programs in Go
+// and Python from the .proto files. If an installation fails, the result contains the reason.
 
-import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
+import type { Found } from "./debian.ts";
 import { fetchStep } from "./fetching.ts";
-import { isInstalled, type RunOptions, type RunResult, root, run } from "./run.ts";
+import { isInstalled, type RunOptions, root, run } from "./run.ts";
 
 export interface Toolchain {
   /** The command that starts the client, or null if it could not be installed. */
@@ -14,17 +15,14 @@ export interface Toolchain {
   readonly reason: string;
 }
 
-const cache = join(root, "node_modules", ".cache", "interop");
-/** The folder of the installed programs. */
-export const toolsDirectory = join(cache, "bin");
-const stepMsMax = 600_000;
+const stepMsMax = 1_800_000;
 
 const grpcurl = "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4";
 const h2spec = "github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible";
-const goGenerators = [
-  "google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12",
-  "google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2",
-];
+const goGenerators = {
+  "protoc-gen-go": "google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12",
+  "protoc-gen-go-grpc": "google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2",
+};
 const versitygw = "github.com/versity/versitygw/cmd/versitygw@v1.8.0";
 const schemathesis = "schemathesis==4.32.5";
 const protos = [
@@ -34,15 +32,16 @@ const protos = [
 ];
 const goModule = "lockmgr.test/interop";
 
+/** The folder that contains grpcurl after `installGrpcurl`. */
+export const toolsDirectory: string = cachedFolder("grpcurl", grpcurl);
+
 const missing = (reason: string): Toolchain => ({ command: null, reason });
 
-/** Runs one step of an installation that downloads nothing. Returns null on success, otherwise the output. */
-async function step(command: string, args: readonly string[], options: RunOptions = {}): Promise<string | null> {
-  const result: RunResult = await run(command, args, { withinMs: stepMsMax, ...options });
-  return result.code === 0 ? null : `${command} ${args.join(" ")}\n${result.output}`;
+/** Builds something from the working tree. A failure is a defect, and not a tool that this machine lacks. */
+async function build(command: string, args: readonly string[], options: RunOptions = {}): Promise<void> {
+  const { code, output } = await run(command, args, { withinMs: stepMsMax, ...options });
+  if (code !== 0) throw new Error(`${command} ${args.join(" ")}\n${output}`);
 }
-
-const goInstall = (module: string) => fetchStep("go", ["install", module], { env: { GOBIN: toolsDirectory } });
 
 export const installGrpcurl = (): Promise<Toolchain> => goProgram("grpcurl", grpcurl);
 
@@ -53,11 +52,13 @@ export const installH2spec = (): Promise<Toolchain> => goProgram("h2spec", h2spe
 export const installS3Server = (): Promise<Toolchain> => goProgram("versitygw", versitygw);
 
 async function goProgram(name: string, module: string): Promise<Toolchain> {
-  const program = join(toolsDirectory, name);
-  if (existsSync(program)) return { command: [program], reason: "" };
-  if (!isInstalled("go")) return missing(`go is not installed, so ${name} cannot be built`);
-  const problem = await goInstall(module);
-  return problem === null ? { command: [program], reason: "" } : missing(problem);
+  const folder = cachedFolder(name, module);
+  const problem = await installOnce(folder, async (GOBIN) =>
+    isInstalled("go")
+      ? fetchStep("go", ["install", module], { env: { GOBIN } })
+      : `go is not installed, so ${name} cannot be built`,
+  );
+  return problem === null ? { command: [join(folder, name)], reason: "" } : missing(problem);
 }
 
 /** Installs the dependencies of `examples` in that folder. Returns null on success, otherwise the error. */
@@ -72,74 +73,74 @@ export async function installExamples(): Promise<string | null> {
 /** Builds the Go program in `go` with newly generated stubs. */
 export async function buildGoClient(): Promise<Toolchain> {
   if (!isInstalled("go")) return missing("go is not installed");
-  const folder = join(cache, "go");
-  mkdirSync(folder, { recursive: true });
+  const folder = emptyBuildFolder("go-stubs");
   cpSync(join(root, "test", "interop", "go"), folder, { recursive: true });
-  for (const generator of goGenerators) {
-    const name = /([^/]+)@/.exec(generator)?.[1] ?? "";
-    const problem = existsSync(join(toolsDirectory, name)) ? null : await goInstall(generator);
-    if (problem !== null) return missing(problem);
-  }
-  const template = join(cache, "buf.gen.go.yaml");
   const packages = protos.map((proto) => `M${proto}=${goModule}/gen/${proto.replace(/\/[^/]+$/, "")}`);
-  const plugins = ["protoc-gen-go", "protoc-gen-go-grpc"].map((plugin) => ({
-    local: [join(toolsDirectory, plugin)],
-    out: join(folder, "gen"),
-    opt: ["paths=source_relative", ...packages],
-  }));
+  const plugins: object[] = [];
+  for (const [name, module] of Object.entries(goGenerators)) {
+    const { command, reason } = await goProgram(name, module);
+    if (command === null) return missing(reason);
+    plugins.push({ local: command, out: join(folder, "gen"), opt: ["paths=source_relative", ...packages] });
+  }
+  const template = join(folder, "buf.gen.yaml");
   // Every JSON document is also valid YAML.
   writeFileSync(template, JSON.stringify({ version: "v2", plugins }));
   const paths = protos.flatMap((proto) => ["--path", join("proto", proto)]);
-  const program = join(toolsDirectory, "go-client");
-  const problem =
-    (await step(join(root, "node_modules", ".bin", "buf"), ["generate", "--template", template, ...paths], {
-      cwd: root,
-    })) ?? (await fetchStep("go", ["build", "-o", program, "."], { cwd: folder }));
-  return problem === null ? { command: [program], reason: "" } : missing(problem);
+  const program = join(folder, "client");
+  const buf = join(root, "node_modules", ".bin", "buf");
+  await build(buf, ["generate", "--template", template, ...paths], { cwd: root });
+  const problem = await fetchStep("go", ["mod", "download"], { cwd: folder });
+  if (problem !== null) return missing(problem);
+  await build("go", ["build", "-buildvcs=false", "-o", program, "."], { cwd: folder });
+  return { command: [program], reason: "" };
 }
 
-/** The programs of a separate Python environment. */
-const pythonPrograms = join(cache, "python", "bin");
-const python = join(pythonPrograms, "python");
-
-/** Installs Python packages from PyPI into that environment. Returns null on success, otherwise the error. */
-async function pipInstall(...packages: readonly string[]): Promise<string | null> {
-  if (!isInstalled("python3")) return "python3 is not installed";
-  return (
-    // An interrupted installation leaves an environment without pip.
-    (existsSync(join(pythonPrograms, "pip")) ? null : await step("python3", ["-m", "venv", join(cache, "python")])) ??
-    (await fetchStep(python, ["-m", "pip", "install", "--quiet", ...packages]))
-  );
+/** A Python environment in the shared cache, with the packages that `pip install` installs for these arguments. */
+export async function pythonEnvironment(name: string, packages: readonly string[]): Promise<Found> {
+  const python = await run("python3", ["-c", "import sys; print(sys.executable, sys.version)"]);
+  if (python.code !== 0) return { folder: null, reason: `python3 does not run: ${python.output}` };
+  const folder = cachedFolder(name, python.stdout, ...packages);
+  const problem = await installOnce(folder, async (target) => {
+    const created = await run("python3", ["-m", "venv", target], { withinMs: stepMsMax });
+    if (created.code !== 0) return created.output;
+    return fetchStep(join(target, "bin", "pip"), ["install", "--quiet", ...packages]);
+  });
+  return problem === null ? { folder: join(folder, "bin"), reason: "" } : { folder: null, reason: problem };
 }
+
+/** The packages in a requirements file of pip. */
+export const requirementsIn = (file: string): string[] =>
+  readFileSync(file, "utf8")
+    .split("\n")
+    .filter((line) => line !== "" && !line.startsWith("#"));
 
 /** Installs schemathesis, which tests a server against its OpenAPI document. */
 export async function installSchemathesis(): Promise<Toolchain> {
-  const problem = await pipInstall(schemathesis);
-  return problem === null ? { command: [join(pythonPrograms, "schemathesis")], reason: "" } : missing(problem);
+  const { folder, reason } = await pythonEnvironment("schemathesis", [schemathesis]);
+  return folder === null ? missing(reason) : { command: [join(folder, "schemathesis")], reason: "" };
 }
 
 /** The Python program in `python` with newly generated stubs. */
 export async function buildPythonClient(): Promise<Toolchain> {
   const sources = join(root, "test", "interop", "python");
-  const stubs = join(cache, "python-stubs");
-  mkdirSync(stubs, { recursive: true });
+  const { folder, reason } = await pythonEnvironment("python-grpc", requirementsIn(join(sources, "requirements.txt")));
+  if (folder === null) return missing(reason);
+  const python = join(folder, "python");
+  const stubs = emptyBuildFolder("python-stubs");
   const protoRoot = join(root, "proto");
-  const problem =
-    (await pipInstall("--requirement", join(sources, "requirements.txt"))) ??
-    (await step(python, [
-      "-m",
-      "grpc_tools.protoc",
-      `--proto_path=${protoRoot}`,
-      `--python_out=${stubs}`,
-      `--grpc_python_out=${stubs}`,
-      ...protos.map((proto) => join(protoRoot, proto)),
-    ]));
-  if (problem !== null) return missing(problem);
+  await build(python, [
+    "-m",
+    "grpc_tools.protoc",
+    `--proto_path=${protoRoot}`,
+    `--python_out=${stubs}`,
+    `--grpc_python_out=${stubs}`,
+    ...protos.map((proto) => join(protoRoot, proto)),
+  ]);
   return {
     command: ["env", "PYTHONDONTWRITEBYTECODE=1", `PYTHONPATH=${stubs}`, python, join(sources, "client.py")],
     reason: "",
   };
 }
 
-/** A PATH that starts with the folder of the installed programs. */
+/** A PATH that starts with the folder of grpcurl. */
 export const pathWithTools = (): string => [toolsDirectory, process.env.PATH ?? ""].join(delimiter);

@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { temporaryDirectory } from "../../cluster/node-process.ts";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
+import { emptyBuildFolder } from "../cache.ts";
 import { runFetching } from "../fetching.ts";
 import { isInstalled, type RunOptions, type RunResult, root, run } from "../run.ts";
-import { type Toolchain, toolsDirectory } from "../toolchains.ts";
+import type { Toolchain } from "../toolchains.ts";
 
 const folder = join(root, "clients", "go");
 const compileMsMax = 1_800_000;
@@ -32,7 +33,7 @@ export async function buildGoDriver(): Promise<Toolchain> {
   const download = await runFetching("go", ["mod", "download"], { cwd: folder });
   if (download.code !== 0) return { command: null, reason: download.output };
   if (!(await hasRaceDetector())) console.log("NOT TESTED: data races in the Go client: cgo is not available");
-  const program = join(toolsDirectory, "go-driver");
+  const program = join(emptyBuildFolder("go-driver"), "driver");
   await go("build", ["-o", program, "./internal/driver"]);
   return { command: ["env", "GORACE=halt_on_error=1", program], reason: "" };
 }

@@ -20,7 +20,7 @@ interface Language {
 
 const typescriptDriver = fileURLToPath(new URL("typescript-driver.js", import.meta.url));
 
-const languages: Readonly<Record<string, Language>> = {
+const languages: Readonly<Record<"typescript" | "python" | "go", Language>> = {
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
   python: { driver: buildPythonDriver, checks: pythonChecks },
   go: { driver: buildGoDriver, checks: goChecks },
@@ -31,35 +31,30 @@ const scenarios = [...faultScenarios, ...connectionScenarios, ...lockScenarios];
 /** Scenarios mostly wait, so several run at a time. */
 const concurrency = 5;
 
-/** Runs the rules of one language or of all, and of these only the ones that contain `word`. */
-export async function runClients(report: Report, only?: string, word = ""): Promise<void> {
-  if (only !== undefined && !Object.hasOwn(languages, only)) {
-    throw new Error(`unknown language ${only}; use one of ${Object.keys(languages).join(", ")}`);
+/** Runs the rules of one language that contain `word`. */
+export async function runClient(report: Report, name: keyof typeof languages, word: string): Promise<void> {
+  const { driver, checks = {} } = languages[name];
+  const { command, reason } = await driver();
+  if (command === null) {
+    report.skip(`the scenarios of the ${name} client`, reason);
+    return;
   }
-  for (const [name, { driver, checks = {} }] of Object.entries(languages)) {
-    if (only !== undefined && name !== only) continue;
-    const { command, reason } = await driver();
-    if (command === null) {
-      report.skip(`the scenarios of the ${name} client`, reason);
-      continue;
-    }
-    const pending = scenarios.filter(({ rule }) => rule.includes(word));
-    const ownChecks = Object.entries(checks).filter(([rule]) => rule.includes(word));
-    if (pending.length + ownChecks.length === 0) throw new Error(`no rule of ${name} contains "${word}"`);
-    await withCluster({ size: 1 }, async (shared) => {
-      // The loops share one iterator, so each scenario runs once.
-      const queue = pending.values();
-      const runQueue = async () => {
-        for (const scenario of queue) {
-          const { rule, nodes: size } = scenario;
-          const run = (cluster: Cluster) => runScenario(scenario, command, cluster);
-          await report.rule(`${name}: ${rule}`, () => (size === undefined ? run(shared) : withCluster({ size }, run)));
-        }
-      };
-      await Promise.all(Array.from({ length: concurrency }, runQueue));
-      for (const [rule, check] of ownChecks) {
-        await report.rule(`${name}: ${rule}`, () => check(at(shared.sites, 0).grpc));
+  const pending = scenarios.filter(({ rule }) => rule.includes(word));
+  const ownChecks = Object.entries(checks).filter(([rule]) => rule.includes(word));
+  if (pending.length + ownChecks.length === 0) throw new Error(`no rule of ${name} contains "${word}"`);
+  await withCluster({ size: 1 }, async (shared) => {
+    // The loops share one iterator, so each scenario runs once.
+    const queue = pending.values();
+    const runQueue = async () => {
+      for (const scenario of queue) {
+        const { rule, nodes: size } = scenario;
+        const run = (cluster: Cluster) => runScenario(scenario, command, cluster);
+        await report.rule(`${name}: ${rule}`, () => (size === undefined ? run(shared) : withCluster({ size }, run)));
       }
-    });
-  }
+    };
+    await Promise.all(Array.from({ length: concurrency }, runQueue));
+    for (const [rule, check] of ownChecks) {
+      await report.rule(`${name}: ${rule}`, () => check(at(shared.sites, 0).grpc));
+    }
+  });
 }

@@ -2,56 +2,73 @@
 // current dependencies. Its own tests use the oldest dependencies that it supports.
 
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { at, withCluster } from "../../cluster/cluster.ts";
 import { temporaryDirectory } from "../../cluster/node-process.ts";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
-import { runFetching } from "../fetching.ts";
+import { emptyBuildFolder } from "../cache.ts";
 import { type RunOptions, type RunResult, root, run } from "../run.ts";
-import { type Toolchain, toolsDirectory } from "../toolchains.ts";
+import { pythonEnvironment, requirementsIn, type Toolchain } from "../toolchains.ts";
 
 const folder = join(root, "clients", "python");
-const environments = {
-  user: join(toolsDirectory, "..", "python-user"),
-  developer: join(toolsDirectory, "..", "python-developer"),
-};
-const python = join(environments.user, "bin", "python");
+
+/** What `buildPythonDriver` has installed, which the checks use. */
+const installed = { developerPrograms: "", python: "", client: "", mypyCache: "" };
 
 function outputOf({ code, output }: RunResult): string {
   assert.equal(code, 0, output);
   return output;
 }
 
-async function pipInstall(environment: string, ...args: readonly string[]): Promise<RunResult> {
-  const pip = join(environment, "bin", "pip");
-  if (!existsSync(pip)) {
-    const created = await run("python3", ["-m", "venv", environment]);
-    if (created.code !== 0) return created;
-  }
-  return runFetching(pip, ["install", "--quiet", ...args], { cwd: folder });
+/** The list of texts with this key in pyproject.toml. */
+async function declared(table: string, key: string): Promise<string[]> {
+  const program = `import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["${table}"]["${key}"], sep="\\n")`;
+  return outputOf(await run("python3", ["-c", program], { cwd: folder }))
+    .trim()
+    .split("\n");
 }
 
 async function develop(command: string, args: readonly string[], env: RunOptions["env"] = {}): Promise<string> {
-  const PATH = [join(environments.developer, "bin"), process.env.PATH].join(delimiter);
+  const PATH = [installed.developerPrograms, process.env.PATH].join(delimiter);
   return outputOf(await run(command, args, { cwd: folder, env: { PATH, ...env }, withinMs: 5 * patienceMs }));
 }
 
 export async function buildPythonDriver(): Promise<Toolchain> {
   const version = await run("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 11))"]);
   if (version.code !== 0) return { command: null, reason: "Python 3.11 or later is not installed" };
-  const tools = await pipInstall(environments.developer, "--requirement", "requirements-dev.txt");
-  if (tools.code !== 0) return { command: null, reason: tools.output };
-  outputOf(await pipInstall(environments.user, "."));
-  return { command: [python, join(folder, "tests", "driver.py")], reason: "" };
+  const tools = [
+    ...requirementsIn(join(folder, "requirements-dev.txt")),
+    ...(await declared("build-system", "requires")),
+  ];
+  const developer = await pythonEnvironment("python-developer", tools);
+  if (developer.folder === null) return { command: null, reason: developer.reason };
+  const user = await pythonEnvironment("python-user", await declared("project", "dependencies"));
+  if (user.folder === null) return { command: null, reason: user.reason };
+  installed.developerPrograms = developer.folder;
+  installed.python = join(user.folder, "python");
+  installed.client = emptyBuildFolder("python-client");
+  installed.mypyCache = temporaryDirectory();
+  // Other checkouts share the environments, so the wheel goes into a folder of this one.
+  await develop("pip", [
+    "install",
+    "--no-index",
+    "--no-deps",
+    "--no-build-isolation",
+    "--target",
+    installed.client,
+    ".",
+  ]);
+  const driver = join(folder, "tests", "driver.py");
+  return { command: ["env", `PYTHONPATH=${installed.client}`, installed.python, driver], reason: "" };
 }
 
 export const pythonChecks = {
   "ruff and mypy find nothing": async () => {
     await develop("ruff", ["format", "--no-cache", "--diff"]);
     await develop("ruff", ["check", "--no-cache"]);
-    await develop("mypy", ["--cache-dir", temporaryDirectory(), "src", "tests"]);
+    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests"]);
   },
   "the stubs match the schema": async () => {
     const fresh = temporaryDirectory();
@@ -81,13 +98,17 @@ async function runExamples(endpoint: string): Promise<void> {
   const page = readFileSync(join(root, "docs", "PYTHON.md"), "utf8").replaceAll("localhost:9090", endpoint);
   const blocks = blocksOf(page).filter(({ language }) => language === "python");
   assert.ok(blocks.length > 0, "the page has no programs");
-  const cache = temporaryDirectory();
+  const directory = temporaryDirectory();
+  const fileOf = (line: number) => join(directory, `line_${line}.py`);
   for (const { text, line } of blocks) {
-    const program = text.includes("import ")
-      ? text
-      : `import lockmgr\nclient = lockmgr.connect("${endpoint}")\n${text}`;
-    await develop("mypy", ["--cache-dir", cache, "--python-executable", python, "-c", program]);
-    const result = await run(python, ["-c", program]);
+    const beginning = text.includes("import ") ? "" : `import lockmgr\nclient = lockmgr.connect("${endpoint}")\n`;
+    writeFileSync(fileOf(line), beginning + text);
+  }
+  const { python, client, mypyCache } = installed;
+  const env = { PYTHONPATH: client };
+  await develop("mypy", ["--cache-dir", mypyCache, "--python-executable", python, directory], env);
+  for (const { text, line } of blocks) {
+    const result = await run(python, [fileOf(line)], { env });
     const [output, expected] = [outputOf(result), printsOf(text.replaceAll("# prints", "// prints"))];
     assert.ok(isShown(result.stdout, expected), `line ${line}: expected\n${expected}\nprinted\n${output}`);
   }

@@ -77,8 +77,7 @@ func main() {
 	}
 	// The scenarios run concurrently with separate locks, because some of them wait for a ttl.
 	scenarios := map[string]func(ctx context.Context, lock string, here, there *grpc.ClientConn){
-		"stateless": statelessRules, "leased": leaseRules, "heartbeat": heartbeatRules,
-		"native": sessionRules, "renewed": renewalRules, "election": electionRules,
+		"stateless": statelessRules, "leased": leaseRules, "heartbeat": heartbeatRules, "native": nativeRules,
 	}
 	var running sync.WaitGroup
 	for i, connection := range connections {

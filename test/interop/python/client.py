@@ -12,14 +12,21 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import grpc
-import native
 import reflected
 from com.geastalt.lock.grpc import lock_pb2 as stateless
 from com.geastalt.lock.grpc import lock_pb2_grpc as stateless_grpc
+from lockmgr.v1 import election_pb2 as election
+from lockmgr.v1 import election_pb2_grpc as election_grpc
+from lockmgr.v1 import lock_pb2 as native
+from lockmgr.v1 import lock_pb2_grpc as native_grpc
 from lowkey.v1 import lock_pb2 as leased
 from lowkey.v1 import lock_pb2_grpc as leased_grpc
-from native import LASTING_MS, RENEWED_MS, SECONDS
+from reflected import SECONDS
 
+# Long enough for renewals every third of it, even if a node or this client pauses for some seconds.
+RENEWED_MS = 10000
+# For leases that must not expire during the run, even on a slow machine.
+LASTING_MS = 300000
 # Lets gRPC retry calls that are UNAVAILABLE, which happens during elections. Request ids make this safe.
 RETRY_POLICY = {
     "methodConfig": [
@@ -138,15 +145,25 @@ def heartbeat_rules(_, here, __):
     )
 
 
+def native_rules(lock, here, there):
+    """Shows that generated stubs work with the native interface. The client in clients/python is tested in depth."""
+    one, other = native_grpc.LockServiceStub(here), native_grpc.LockServiceStub(there)
+    lease = one.OpenLease(native.OpenLeaseRequest(owner="python-native", ttl_ms=LASTING_MS), timeout=SECONDS)
+    rule("python: the native interface opens a lease", lease.lease_id > 0, lease)
+    campaign = election.CampaignRequest(election=lock, owner="python-native", lease_id=lease.lease_id, request_id=lock)
+    won = election_grpc.ElectionServiceStub(here).Campaign(campaign, timeout=SECONDS)
+    token = won.result.granted.token
+    rule("python: the only candidate wins an election", token > 0, won)
+    verified = other.Verify(native.VerifyRequest(lock=lock, token=token), timeout=SECONDS)
+    rule("python: any node verifies its token", verified.current and verified.holder.owner == "python-native", verified)
+
+
 # The names are part of the names of the locks.
 SCENARIOS = {
     "stateless": stateless_rules,
     "leased": lease_rules,
     "heartbeat": heartbeat_rules,
-    "native": lambda *where: native.session_rules(rule, *where),
-    "renewed": lambda *where: native.renewal_rules(rule, *where),
-    "expiring": lambda *where: native.expiry_rules(rule, *where),
-    "election": lambda *where: native.election_rules(rule, *where),
+    "native": native_rules,
     "reflected": lambda *where: reflected.reflection_rules(rule, *where),
 }
 

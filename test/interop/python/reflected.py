@@ -8,8 +8,9 @@ from pathlib import Path
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
-from native import SECONDS
 
+# The timeout for responses. It only ends runs that hang.
+SECONDS = 150
 SERVICES = [
     "com.geastalt.lock.grpc.LockService",
     "grpc.health.v1.Health",

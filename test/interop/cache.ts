@@ -1,0 +1,45 @@
+// Where tools are kept. Downloads go into the cache that all checkouts share, and never change there. Everything that is
+// built from the working tree stays in the checkout, and is built again in every run.
+
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { cacheDirectory } from "../../tools/releases.ts";
+import { root } from "./run.ts";
+
+/** The folder of a tool in the shared cache. `versions` are all texts that decide its content. */
+export function cachedFolder(name: string, ...versions: readonly string[]): string {
+  const digest = createHash("sha256").update(JSON.stringify(versions)).digest("hex");
+  return join(cacheDirectory, "interop", `${name}-${digest.slice(0, 12)}`);
+}
+
+/**
+ * Fills a folder of the shared cache, unless it exists. `install` returns null on success, otherwise the error. Other
+ * processes see only a complete installation. A Python environment cannot be moved, so `folder` is a link to it.
+ */
+export async function installOnce(
+  folder: string,
+  install: (target: string) => Promise<string | null>,
+): Promise<string | null> {
+  if (existsSync(folder)) return null;
+  console.log(`installing ${folder} (this may take minutes)`);
+  mkdirSync(dirname(folder), { recursive: true });
+  const target = mkdtempSync(`${folder}-`);
+  const problem = await install(target);
+  // Another process may have finished the same installation first.
+  if (problem !== null || existsSync(folder)) {
+    rmSync(target, { recursive: true, force: true });
+    return problem;
+  }
+  symlinkSync(basename(target), `${target}.link`);
+  renameSync(`${target}.link`, folder);
+  return null;
+}
+
+/** An empty folder in this checkout. Its path is the same in every run, which lets Go reuse compiled packages. */
+export function emptyBuildFolder(name: string): string {
+  const folder = join(root, "node_modules", ".cache", "interop", name);
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  return folder;
+}
