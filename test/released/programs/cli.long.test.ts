@@ -124,7 +124,7 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await watch.next();
   await watch.end("SIGINT");
   const waiters = await call("waiters a --limit 5");
-  await call("cancel", [waiters[0].request]);
+  await call("cancel", [waiters[0]?.request]);
   await waiter.end();
 
   const leader = start("elect e value --ttl 5m --owner one");
