@@ -11,7 +11,18 @@ import { type NodeProcess, spawnChild, temporaryDirectory } from "../../cluster/
 import { freePort } from "../../cluster/ports.ts";
 import { patienceMs } from "../../patience.ts";
 import { suite } from "../../suite.ts";
-import { b606a57, commandLineOf, differences, missing, parsed, released, runNode, today, withNode } from "./builds.ts";
+import {
+  b606a57,
+  commandLineOf,
+  differences,
+  type Ended,
+  missing,
+  parsed,
+  released,
+  runNode,
+  today,
+  withNode,
+} from "./builds.ts";
 
 const test = suite("released/programs/cli");
 
@@ -66,6 +77,15 @@ test("those of b606a57 stay, except for the documented default of --wait", async
 // biome-ignore lint/suspicious/noExplicitAny: the script reads single fields of the output
 type Json = any;
 
+/** A command tries to connect for 10 s, which a busy machine can exceed. It has done nothing then, and runs again. */
+async function runConnected(args: readonly string[], env: Readonly<Record<string, string>>): Promise<Ended> {
+  const giveUpAt = performance.now() + patienceMs;
+  for (;;) {
+    const ended = await runNode(args, env);
+    if (!ended.stderr.includes("no endpoint responds (gave up") || performance.now() > giveUpAt) return ended;
+  }
+}
+
 /** Runs the script, and returns the exit code and the output of each line. */
 async function runScript(build: string, { site }: NodeProcess): Promise<Record<string, object>> {
   const results: Record<string, object> = {};
@@ -85,7 +105,7 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   };
   /** With `values: false`, only the types of the output are compared. */
   const call = async (line: string, more: readonly unknown[] = [], { values = true } = {}): Promise<Json> => {
-    const { code, stdout, stderr } = await runNode(argsOf(line, more), env);
+    const { code, stdout, stderr } = await runConnected(argsOf(line, more), env);
     const [output, error] = [parsed(stdout), parsed(stderr)];
     note(line, { code, output: values ? output : typesOf(output), ...(typeof error === "object" && { error }) });
     return output;
@@ -104,8 +124,8 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
     };
   };
 
-  const { lease_id, token } = await call("acquire a b --ttl 5m --owner one --metadata m --delay 10m");
-  await call("acquire pool -n 2 --limit 4 --ttl 5m --owner one --hold-at-least 10m");
+  const { lease_id, token } = await call("acquire a b --ttl 1h --owner one --metadata m --delay 1h");
+  await call("acquire pool -n 2 --limit 4 --ttl 1h --owner one --hold-at-least 1h");
   await call("acquire a --shared --owner two");
   await call("check a");
   await call("verify a 1");
@@ -114,20 +134,20 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("top", [], { values: false });
   await call("lease ls --owner one");
   await call("status");
-  await call("run c --ttl 5m --grace 1s --owner two -- sh -c", ['echo "[\\"$LOCK_NAME\\", $LOCK_TOKEN]"; exit 3']);
+  await call("run c --ttl 1h --grace 1s --owner two -- sh -c", ['echo "[\\"$LOCK_NAME\\", $LOCK_TOKEN]"; exit 3']);
   await call("run a -w 0 -- true");
-  await call("run c --ttl 5m -- /no/such/command");
+  await call("run c --ttl 1h -- /no/such/command");
 
   const watch = start("watch a");
   await watch.next();
-  const waiter = start("run a --ttl 5m --owner two -- true");
+  const waiter = start("run a --ttl 1h --owner two -- true");
   await watch.next();
   await watch.end("SIGINT");
   const waiters = await call("waiters a --limit 5");
   await call("cancel", [waiters[0]?.request]);
   await waiter.end();
 
-  const leader = start("elect e value --ttl 5m --owner one");
+  const leader = start("elect e value --ttl 1h --owner one");
   await leader.next();
   const listener = start("elect -l e");
   await listener.next();
@@ -135,7 +155,7 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("force-release e --reason gone");
   await leader.end();
 
-  await call("yield a --reason please --grace 10m --force --token 1");
+  await call("yield a --reason please --grace 1h --force --token 1");
   await call("release a --token 99 --lease", [lease_id]);
   await call(`release a --token ${token} --lease`, [lease_id]);
   await call("lease revoke 9999");
@@ -162,7 +182,8 @@ function typesOf(value: unknown): unknown {
   return Array.isArray(value) ? entries.map(([, type]) => type) : Object.fromEntries(entries);
 }
 
-const script = (build: string, nodeBuild: string) => withNode(nodeBuild, (node) => runScript(build, node));
+const script = (build: string, nodeBuild: string) =>
+  withNode(nodeBuild, (node) => runScript(build, node), ["--lock-max-timeout-ms", "3600000"]);
 const [expected, ofToday, ofRelease] = await Promise.all([
   script(released, released),
   script(today, today),
