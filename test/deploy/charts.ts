@@ -44,7 +44,8 @@ async function checkCharts(kubernetes: Kubernetes): Promise<void> {
       equal(code, 0, output);
       texts.set(render.name, stdout);
       await submit(kubernetes, stdout, render);
-      if (render.golden) compareWithGolden(render.name, stdout);
+      // Helm 4 leaves an empty line after each object.
+      if (render.golden) compareWithGolden(render.name, stdout.replaceAll(/\n+(?=---\n|$)/g, "\n"));
     });
   }
   const bench = { report, kubernetes, texts };
