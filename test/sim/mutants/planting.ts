@@ -32,7 +32,7 @@ async function environmentOf(mutant: Mutant): Promise<NodeJS.ProcessEnv> {
     NO_COLOR: "1",
     MUTANT_URL: compiled(`src/${mutant.file}`).href,
     // Unlike tsc, esbuild keeps the extensions of imports.
-    MUTANT_CODE: code.replace(/(from "\.[^"]*\.c?)ts"/g, '$1js"'),
+    MUTANT_CODE: code.replace(/((?:from|import) "\.[^"]*\.c?)ts"/g, '$1js"'),
   };
 }
 
