@@ -224,14 +224,17 @@ test("storage reports two snapshots in one commit in the order in which they wer
   ];
   for (const { isOwnFirst, expected } of orders) {
     const node = await nodeWithLog(20);
-    for (const [at, chunk] of chunks.slice(0, -1).entries()) {
+    for (const [at, chunk] of chunks.slice(0, -2).entries()) {
       node.storage.receive(receive(chunk));
       await node.awaits("chunkReceived", at + 1);
     }
     const commits = Number(node.storage.inspect().snapshotCommits);
-    // Both snapshots are completed during this flush, so the next commit contains them.
+    // The commit of the last chunk but one waits for this flush. Both snapshots are completed in the meantime, so the
+    // next commit contains them.
     const hardState = { term: term(2), votedFor: null };
     node.storage.receive({ type: "append", hardState, entries: [], replacements: 0, release: [] });
+    node.storage.receive(receive(chunks.at(-2) as SnapshotChunk));
+    await new Promise(setImmediate);
     if (isOwnFirst) take(node, ownSlices(20, 1));
     node.storage.receive(receive(chunks.at(-1) as SnapshotChunk));
     if (!isOwnFirst) take(node, ownSlices(20, 1));

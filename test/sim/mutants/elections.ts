@@ -129,7 +129,7 @@ export const electionMutants: Mutants = {
     hunts: [
       {
         by: "readAtOnce",
-        at: 18,
+        at: 8,
         seeds: 20,
         says: /a read names the holder of a lock|a leader confirms nothing before/,
       },

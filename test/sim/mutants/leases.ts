@@ -91,7 +91,7 @@ export const leaseMutants: Mutants = {
     file: "actors/lease/expiry.ts",
     search: "timing.stalled = millis(timing.stalled + Math.max(between(runningAt, now), 0));",
     replace: "timing.stalled = millis(timing.stalled + Math.max(0 * between(runningAt, now), 0));",
-    hunts: [{ by: "leaseThreadStalls", seeds: 10, says: /a lease that is renewed in time does not end/ }],
+    hunts: [{ by: "leaseThreadStalls", at: 5, seeds: 10, says: /a lease that is renewed in time does not end/ }],
   },
   immortal: {
     bug: "a new lease has no timer",

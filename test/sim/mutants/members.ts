@@ -56,7 +56,7 @@ export const memberMutants: Mutants = {
     bug: "a node with an old list of members rejects a leader that it does not know",
     file: "transport/peers/handshake.ts",
     search: "      if (isNewer(theirs, ours)) return null;\n",
-    hunts: [{ by: "members", seeds: 20, says: /every log catches up/ }],
+    hunts: [{ by: "members", at: 9, seeds: 20, says: /every log catches up/ }],
   },
   "snapshot-without-members": {
     bug: "a snapshot does not contain the members",

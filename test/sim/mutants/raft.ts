@@ -167,7 +167,7 @@ export const raftMutants: Mutants = {
     bug: "a snapshot contains entries that are not yet durable in this node's log",
     file: "actors/raft/committed-entries.ts",
     search: "      if (state.durableIndex < state.sentToLock) break;\n",
-    hunts: [{ by: "seeds", seeds: 60, says: /a snapshot contains only entries that are durable in the log/ }],
+    hunts: [{ by: "seeds", at: 2, seeds: 60, says: /a snapshot contains only entries that are durable in the log/ }],
   },
   "read-before-applied": {
     bug: "a confirmed read does not wait until all committed entries are applied",
