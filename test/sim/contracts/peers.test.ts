@@ -28,13 +28,21 @@ const patient: PeerTimeouts = {
   closeMs: patienceMs,
 };
 
+/** A node rejects every stream until it has this message. */
+const noMembers = {
+  type: "members",
+  membership: null,
+  since: { index: logIndex(0), term: term(0) },
+  directory: null,
+} as const;
+
 async function start(node: "a" | "b", port: number, other: number, patience = patient) {
   const peer = { regionId: home, nodeId: nodeId(node === "a" ? "b" : "a"), host, port: other };
   const room = testContext<"peers">(
     settingsOf({ node, voters: ["a", "b"], regionAddress: { host, port }, peers: [peer] }),
   );
   const peers = await startPeers(room, patience);
-  peers.receive({ type: "members", membership: null, since: { index: logIndex(0), term: term(0) }, directory: null });
+  peers.receive(noMembers);
   return { room, peers };
 }
 
@@ -193,8 +201,10 @@ test("two nodes with a difference in any shared setting do not connect", async (
     const room: TestContext<"peers"> = testContext(
       settingsOf({ node: "b", regionAddress, peers: [peer], config: { ...config, cluster: other } }),
     );
-    const peers = await startPeers(room);
-    await until(() => Number(a.peers.inspect().streamsRefused) + Number(peers.inspect().streamsRefused) > 0, `${at}`);
+    const peers = await startPeers(room, patient);
+    peers.receive(noMembers);
+    const refused = (): number => Number(a.peers.inspect().streamsRefused) + Number(peers.inspect().streamsRefused);
+    await until(() => refused() > 0 || room.posted.length > 0, `${at}`);
     a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(1, 0) });
     peers.receive({ type: "send", to: nodeId("a"), message: numbered(1, 0) });
     await new Promise(setImmediate);

@@ -8,7 +8,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/receive.ts",
     search: "leases.startLease(keeper, opening, value)",
     replace: "leases.startLease(keeper, { ...opening, startedAt: keeper.now }, value)",
-    hunts: [{ by: "sdk", seeds: 60, says: /no two clients believe/ }],
+    hunts: [{ by: "sdk", at: 4, seeds: 60, says: /no two clients believe/ }],
   },
   "sdk-lease-from-welcome": {
     bug: "the deadline of the session's lease counts from the welcome",
@@ -95,7 +95,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/leases.ts",
     search: "afterRevision: lease.revision",
     replace: "afterRevision: 0n",
-    hunts: [{ by: "sdk", at: 5, seeds: 60, says: /a holder learns/ }],
+    hunts: [{ by: "sdk", at: 9, seeds: 60, says: /a holder learns/ }],
   },
   "sdk-gap-not-verified": {
     bug: "locks are not verified after events were missed",

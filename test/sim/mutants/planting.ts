@@ -24,12 +24,13 @@ export function mutated({ name, file, search, replace = "" }: Mutant): string {
 }
 
 /** The environment of a process that runs the mutant. Types are not checked, because a bug may break them. */
-async function environmentOf(mutant: Mutant): Promise<NodeJS.ProcessEnv> {
+async function environmentOf(mutant: Mutant, hunt: Hunt): Promise<NodeJS.ProcessEnv> {
   const { code } = await transform(mutated(mutant), { loader: "ts", target: "es2023", sourcefile: mutant.file });
   return {
     ...process.env,
     NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --import ${new URL("./preload.js", import.meta.url)}`,
     NO_COLOR: "1",
+    MUTANT_TESTS: hunt.says.source,
     MUTANT_URL: compiled(`src/${mutant.file}`).href,
     // Unlike tsc, esbuild keeps the extensions of imports.
     MUTANT_CODE: code.replace(/((?:from|import) "\.[^"]*\.c?)ts"/g, '$1js"'),
@@ -37,10 +38,15 @@ async function environmentOf(mutant: Mutant): Promise<NodeJS.ProcessEnv> {
 }
 
 /** Runs a program of the project with the mutant, until it ends or prints its `lastLine`. Returns its output. */
-async function outputOf(mutant: Mutant, [program, ...args]: [string, ...string[]], lastLine: RegExp): Promise<string> {
+async function outputOf(
+  mutant: Mutant,
+  hunt: Hunt,
+  [program, ...args]: [string, ...string[]],
+  lastLine: RegExp,
+): Promise<string> {
   const child = spawn(process.execPath, [fileURLToPath(compiled(program)), ...args], {
     cwd: root,
-    env: await environmentOf(mutant),
+    env: await environmentOf(mutant, hunt),
     stdio: ["ignore", "pipe", "pipe"],
     timeout: huntMsMax,
     killSignal: "SIGKILL",
@@ -63,10 +69,10 @@ async function outputOf(mutant: Mutant, [program, ...args]: [string, ...string[]
   });
 }
 
-async function runContract(mutant: Mutant, { test, says }: Contract): Promise<Report> {
-  const output = await outputOf(mutant, [test], /^ {2}Duration:/m);
+async function runContract(mutant: Mutant, hunt: Contract): Promise<Report> {
+  const output = await outputOf(mutant, hunt, [hunt.test], /^ {2}Duration:/m);
   const failed = [...output.matchAll(/FAIL .*?"(.*)"/g)].map(([, name]) => name as string);
-  const message = failed.find((name) => says.test(name));
+  const message = failed.find((name) => hunt.says.test(name));
   return message === undefined ? { isFound: false, message: output.trim() } : { isFound: true, message };
 }
 
@@ -75,7 +81,7 @@ export async function hunted(mutant: Mutant, hunt: Hunt): Promise<Report> {
   if ("test" in hunt) return runContract(mutant, hunt);
   const reportLine = /^report (.*)\n/m;
   const order = JSON.stringify({ ...hunt, says: hunt.says.source });
-  const output = await outputOf(mutant, ["test/sim/mutants/hunt.ts", order], reportLine);
+  const output = await outputOf(mutant, hunt, ["test/sim/mutants/hunt.ts", order], reportLine);
   const [, report] = reportLine.exec(output) ?? [];
   return report === undefined ? { isFound: false, message: output.trim() } : (JSON.parse(report) as Report);
 }
