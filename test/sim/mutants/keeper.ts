@@ -22,7 +22,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/leases.ts",
     search: "sentAt + Number(usableMs)",
     replace: "keeper.now + Number(usableMs)",
-    hunts: [{ by: "sdk", at: 32, seeds: 60, says: /no two clients believe/ }],
+    hunts: [{ by: "sdk", at: 34, seeds: 60, says: /no two clients believe/ }],
   },
   "sdk-renewal-assumed": {
     bug: "a renewal extends the deadline although it has no response",
