@@ -57,13 +57,18 @@ function resultOf(child, endMark) {
   return new Promise((resolve) => {
     const streams = [child.stdout, child.stderr];
     let output = "";
-    const limit = setTimeout(() => {
+    let limit = setTimeout(() => {
       output += `\nnot finished after ${fileMsMax / 60_000} minutes\n`;
       killGroup(child);
     }, fileMsMax);
     /** @param {string} text */
     const collect = (text) => {
       output += text;
+      // A failed test may leave a socket open, which would keep its process alive after the last test.
+      if (endMark === null && /^ +FAIL [\s\S]*^ {2}Duration: /m.test(output)) {
+        clearTimeout(limit);
+        limit = setTimeout(() => killGroup(child), 2_000);
+      }
       if (endMark === null || !output.includes(endMark)) return;
       output = output.replace(endMark, "");
       finish(0);
