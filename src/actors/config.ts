@@ -56,11 +56,16 @@ export interface NodeConfig {
   readonly incarnation: string;
   /** The id of the cluster if this node creates it: random, or that of the backup with which all its nodes start. */
   readonly newClusterUid: string;
+  /**
+   * When a node whose log defines no members may vote and campaign, and so help to create a cluster. `afterAsking`: while
+   * `peers` allows it. `atOnce` is for hosts that know that no cluster exists.
+   */
+  readonly founding: "afterAsking" | "never" | "atOnce";
   /** Different at every start, and unknown to clients. See `LargeMap`. */
   readonly hashSeed: number;
   /**
-   * Tokens and lease ids continue above this when the node becomes the leader. Only set in a cluster that was restored
-   * from a backup. See `counterAt`.
+   * Tokens and lease ids continue above this when the node becomes the leader. Set if even the first leader of the
+   * cluster begins with the time: after a restore, and with FIRST_TOKEN=clock. See `counterAt`.
    */
   readonly counter?: number;
   /** A follower starts an election when it has had no contact with a leader for a random span in this range. */

@@ -32,8 +32,8 @@ export interface Member {
   /** The address for other nodes, as host:port. Null if the other nodes have it in their settings. */
   readonly address: string | null;
   /**
-   * The id of its data directory. A node that returns with another one has lost its log and its vote, and is rejected.
-   * Null until it has been reached for the first time.
+   * The id of its data directory. A node that returns with another one has lost its log and its vote, and is replaced
+   * (see raft/directories.ts). Null until it has been reached for the first time.
    */
   readonly directory: string | null;
 }
@@ -44,6 +44,8 @@ export interface Introduction extends Pick<Member, "node" | "region" | "address"
   readonly version: string;
   /** The highest level that it understands. */
   readonly level: number;
+  /** Whether its settings rule out that it creates a cluster after it has lost its data. */
+  readonly neverFounds?: boolean;
 }
 
 /** A change that an operator or a new node requests. */

@@ -18,7 +18,7 @@ import type { LocalQuotas, Principal } from "./principals.ts";
 import type { LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts";
 import type * as region from "./region-messages.ts";
 import type { AlarmId, Command, Entry, HardState, RaftMessage, SnapshotChunk, StateDigest } from "./replication.ts";
-import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term } from "./scalars.ts";
+import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term, WallTime } from "./scalars.ts";
 import type { Timed } from "./timing-messages.ts";
 
 export type { RegionView } from "./members.ts";
@@ -183,6 +183,7 @@ export type RaftToGateway = {
   readonly leader: NodeId | null;
   /** The highest index that is known to be committed in the group. This node's own log may not reach it yet. */
   readonly committed: LogIndex;
+  readonly isLearner?: true;
 };
 
 /** The level of the cluster has changed. Initially it is `firstLevel`. */
@@ -258,6 +259,8 @@ export type StorageToRaft =
       readonly hardState: HardState;
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
+      /** The time of day, if this append has changed the term or the vote. Every election begins with such a one. */
+      readonly votedAt?: WallTime;
     }
   /** A snapshot that this node has taken is durable. */
   | { readonly type: "snapshotSaved"; readonly position: SnapshotPosition }
@@ -284,13 +287,23 @@ type LimitChanged = { readonly type: "limit"; readonly limit: Limit; readonly is
 export type PeersToRaft =
   | { readonly type: "received"; readonly from: NodeId; readonly message: RaftMessage }
   /**
-   * The members of another region by the settings of its nodes. Sent once, before any message from one of them. For
-   * this node's own region, an empty list means that a cluster exists already, so it must not create one. Raft ignores
-   * this message when the log defines the members.
+   * The members of another region by the settings of its nodes. Sent once, before any message from one of them. Raft
+   * ignores this message when the log defines the members.
    */
   | { readonly type: "founders"; readonly region: RegionId; readonly members: readonly NodeId[] }
+  /** Whether this node may help to create a cluster. See `NodeConfig.founding`. */
+  | { readonly type: "founding"; readonly isAllowed: boolean }
   /** Another node has connected. */
-  | { readonly type: "introduced"; readonly introduction: Introduction };
+  | { readonly type: "introduced"; readonly introduction: Introduction }
+  /** A member has been rejected only because it has this directory instead of the recorded one. */
+  | { readonly type: "returned"; readonly node: NodeId; readonly directory: string };
+
+/** For the log of the leader: a member has lost data, and is being replaced. */
+type DataLost = {
+  readonly type: "dataLost";
+  readonly node: NodeId;
+  readonly problem: "otherDirectory" | "forgotEntries";
+};
 
 /**
  * The members in the log, or null if it defines none yet. Sent when this node's log is loaded, and at every change.
@@ -455,7 +468,7 @@ export interface Channels {
   };
   raft: {
     storage: RaftToStorage;
-    peers: Envelope | Members;
+    peers: Envelope | Members | DataLost;
     lock: RaftToLock;
     lease: RaftToLease;
     gateway: RaftToGateway | LevelChanged | Results | LimitChanged;

@@ -12,6 +12,8 @@ export interface ClusterStatus {
   readonly leaderAddress: string | null;
   /** Whether requests can reach the leader: it is this node, or there is a connection to it. */
   readonly leaderReachable: boolean;
+  /** This node knows a leader, but cannot vote. So the cluster could not rely on it if another node stopped. */
+  readonly isLearner?: true;
 }
 
 /** The size of a node's lock table. */

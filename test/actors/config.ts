@@ -22,6 +22,7 @@ const node: NodeConfig = {
   incarnation: "i",
   level: 1,
   newClusterUid: "cluster",
+  founding: "atOnce",
   hashSeed: 1,
   electionMsMin: millis(500),
   electionMsMax: millis(1000),

@@ -1,13 +1,10 @@
 // Nodes join, leave and are replaced while clients work. Nothing that was acknowledged is lost.
 
-import { rmSync } from "node:fs";
 import { suite } from "uvu";
-import * as assert from "uvu/assert";
-import { statelessClient } from "./clients.ts";
 import { at, until } from "./cluster.ts";
 import { recordFault, recordPhase } from "./history.ts";
 import { checkHistory, startHistory } from "./history-check.ts";
-import { joining, membersOf, removeMember, untilVoters } from "./members.ts";
+import { joining, removeMember, untilVoters } from "./members.ts";
 import {
   kill,
   launch,
@@ -105,31 +102,6 @@ test("one region grows to three, and then the first one leaves, while clients wo
   recordPhase(history, "final");
   await checkAll(history, [second, third], locks);
   checkHistory(history);
-});
-
-test("a node that lost its data is rejected, and joins again after it was removed", async () => {
-  const [first, second, third] = (await planSites(3, directory)) as [Site, Site, Site];
-  for (const site of [first, second, third]) start(site);
-  await Promise.all([...running.values()].map(untilReady));
-  const isRecorded = async () => (await membersOf(first)).length === 3;
-  await until("the members are known", isRecorded);
-  await end(third);
-  rmSync(third.dataDir, { recursive: true });
-
-  const lost = start(third);
-  await until("the others reject it", () => /node-3 has lost its data/.test(at([...running.values()], 0).stdout()));
-  assert.not.match(lost.stdout(), /this node follows the leader/);
-  await end(third);
-  rmSync(third.dataDir, { recursive: true });
-
-  const joined = start(third, joining(third, [first, second]));
-  await until("it learns why", () => /If its data is lost, remove it first/.test(joined.stdout()));
-  await removeMember(first, "node-3");
-  await untilVoters(first, [first, second, third]);
-  await untilReady(joined);
-  const client = statelessClient(third.grpc);
-  assert.is((await client.acquire({ lock: "l", client: "c", timeoutMs: 1_000 })).status, "OK");
-  client.close();
 });
 
 test.run();

@@ -97,6 +97,7 @@ export function prepare(configuration: Configuration, bounds: Partial<Bounds> = 
           version: "explored",
           level: configuration.upgrades === true && starts > 1 ? 2 : 1,
           newClusterUid: "explored",
+          founding: "atOnce",
           incarnation: `${id}.${starts}`,
           hashSeed: 1,
           appendEntriesMax,

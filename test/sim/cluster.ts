@@ -2,9 +2,9 @@
 // outside. faults.ts and the scenarios call these operations.
 
 import type { Config } from "../../src/actors/config.ts";
+import { counterAt } from "../../src/actors/counters.ts";
 import { gateway } from "../../src/actors/gateway/receive.ts";
 import { lease } from "../../src/actors/lease/receive.ts";
-import { counterAt } from "../../src/actors/lock/backup.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
 import type { ActorName } from "../../src/actors/messages.ts";
 import { raft } from "../../src/actors/raft/receive.ts";

@@ -28,6 +28,7 @@ export interface Handshakes {
 /** What a process learns from a handshake. */
 export interface HandshakeListener {
   readonly onFounders: (node: NodeId, region: RegionId, members: readonly NodeId[]) => void;
+  readonly onReturned: (node: NodeId, member: NodeId, directory: string) => void;
   readonly onIntroduced: (node: NodeId, introduction: Introduction) => void;
 }
 
@@ -40,7 +41,10 @@ interface Process {
   readonly agreed: Map<Process, { readonly identity: Identity; readonly isAccepted: boolean }>;
 }
 
-export function createHandshakes(founders: Electorate, { onFounders, onIntroduced }: HandshakeListener): Handshakes {
+export function createHandshakes(
+  founders: Electorate,
+  { onFounders, onIntroduced, onReturned }: HandshakeListener,
+): Handshakes {
   const processes = new Map<NodeId, Process>();
 
   const settingsOf = (config: Config): HandshakeSettings => {
@@ -50,7 +54,7 @@ export function createHandshakes(founders: Electorate, { onFounders, onIntroduce
         .filter((node) => node !== config.node.nodeId)
         .map((nodeId) => ({ regionId, nodeId, host: nodeId, port: 1 })),
     );
-    return { config, peers, join: [], restoreId: null, grpcAddress: { port: 1 } };
+    return { config, peers, join: [], neverFounds: !isFounder, restoreId: null, grpcAddress: { port: 1 } };
   };
 
   const helloOf = ({ settings }: Process, identity: Identity, { cluster, node }: Config): Hello =>
@@ -72,7 +76,10 @@ export function createHandshakes(founders: Electorate, { onFounders, onIntroduce
     start: (node, config) => {
       const settings = settingsOf(config);
       const identity = (): Identity => (processes.get(node) as Process).identity as Identity;
-      const { check } = newAdmission(settings, identity, (region, members) => onFounders(node, region, members));
+      const { check } = newAdmission(settings, identity, {
+        onFounders: (region, members) => onFounders(node, region, members),
+        onReturned: (member, directory) => onReturned(node, member, directory),
+      });
       processes.set(node, { settings, check, identity: null, isRunning: true, agreed: new Map() });
     },
     stop: (node) => {

@@ -25,6 +25,8 @@ export const handshakesOf = (founders: Electorate, nodes: ReadonlyMap<NodeId, Si
   createHandshakes(founders, {
     onFounders: (node, region, members) =>
       post(nodes.get(node) as SimNode, "peers", "raft", { type: "founders", region, members }),
+    onReturned: (node, member, directory) =>
+      post(nodes.get(node) as SimNode, "peers", "raft", { type: "returned", node: member, directory }),
     onIntroduced: (node, introduction) =>
       post(nodes.get(node) as SimNode, "peers", "raft", { type: "introduced", introduction }),
   });

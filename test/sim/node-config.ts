@@ -51,6 +51,7 @@ export function configFor(plan: Plan, { electorate, founders, joining, upgraded 
       level: initialLevel(plan) + (upgraded.has(node.id) ? 1 : 0),
       incarnation: incarnationOf(node),
       newClusterUid: incarnationOf(node),
+      founding: "atOnce",
       hashSeed: node.epoch,
     },
   };

@@ -169,7 +169,7 @@ export interface Plan {
   /** The region that is not started before the clients stop; null if all are started at once. */
   readonly missing: number | null;
   readonly cluster: Pick<ClusterConfig, "clockRateErrorMax" | "clockAllowanceMs" | "retention" | "digestEntries">;
-  readonly node: Omit<NodeConfig, "nodeId" | "level" | "incarnation" | "newClusterUid" | "hashSeed">;
+  readonly node: Omit<NodeConfig, "nodeId" | "level" | "incarnation" | "newClusterUid" | "founding" | "hashSeed">;
   readonly pace: Pace;
   readonly disk: DiskPace;
   readonly weather: Weather;

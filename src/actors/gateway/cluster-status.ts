@@ -6,7 +6,7 @@ import type { GatewayEffect, GatewayState } from "./state.ts";
 
 /** `leaderAddress` is null while this node leads: the API servers know their own address. */
 function currentStatus({ clusterStatus, nodeId, links }: GatewayState): ClusterStatus {
-  const { role, term, leader } = clusterStatus;
+  const { role, term, leader, isLearner } = clusterStatus;
   const link = leader === null ? undefined : links.get(leader);
   return {
     role,
@@ -14,6 +14,7 @@ function currentStatus({ clusterStatus, nodeId, links }: GatewayState): ClusterS
     leader,
     leaderAddress: link?.clientAddress ?? null,
     leaderReachable: leader === nodeId || link?.up === true,
+    ...(isLearner && { isLearner }),
   };
 }
 
@@ -27,7 +28,8 @@ export function reportStatus(state: GatewayState): GatewayEffect[] {
     reportedStatus.term === clusterStatus.term &&
     reportedStatus.leader === clusterStatus.leader &&
     reportedStatus.leaderAddress === clusterStatus.leaderAddress &&
-    reportedStatus.leaderReachable === clusterStatus.leaderReachable
+    reportedStatus.leaderReachable === clusterStatus.leaderReachable &&
+    reportedStatus.isLearner === clusterStatus.isLearner
   ) {
     return [];
   }

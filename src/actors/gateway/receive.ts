@@ -156,12 +156,13 @@ function onCancelled(state: GatewayState, call: CallId, now: Instant): GatewayEf
 }
 
 function onClusterStatus(state: GatewayState, message: RaftToGateway, now: Instant): GatewayEffect[] {
-  const { role, term, leader } = message;
+  const { role, term, leader, isLearner } = message;
   const { clusterStatus } = state;
   const isChanged = role !== clusterStatus.role || term !== clusterStatus.term || leader !== clusterStatus.leader;
-  state.clusterStatus = { role, term, leader };
+  state.clusterStatus = { role, term, leader, ...(isLearner && { isLearner }) };
   updateCommitted(state, message.committed);
-  return isChanged ? [...reportStatus(state), ...rerouteAll(state, now)] : [];
+  if (isChanged) return [...reportStatus(state), ...rerouteAll(state, now)];
+  return isLearner === clusterStatus.isLearner ? [] : reportStatus(state);
 }
 
 /** From the lock actor, with the last applied index, or from the lease actor. */

@@ -148,7 +148,7 @@ export interface GatewayState {
   /** When the timer `resend` expires; null if it is not set. */
   resendAt: Instant | null;
 
-  clusterStatus: Pick<RaftToGateway, "role" | "term" | "leader">;
+  clusterStatus: Pick<RaftToGateway, "role" | "term" | "leader" | "isLearner">;
   readonly links: Map<NodeId, Link>;
   /** The last status that was reported to `clients`. */
   reportedStatus: ClusterStatus | null;

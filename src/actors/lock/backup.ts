@@ -2,8 +2,9 @@
 // The client reads one slice at a time, so a slow one costs no memory beyond the captured references.
 
 import { type Effect, send } from "../actor.ts";
+import { counterAt, perSecond } from "../counters.ts";
 import type { BackUp, CallId, SnapshotSlice } from "../messages.ts";
-import { fencingToken, leaseId, logIndex, type RequestId, type WallTime, wallTime } from "../scalars.ts";
+import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../scalars.ts";
 import { outcomeOf } from "./deduplication.ts";
 import { type Capture, capture, nextSlice, release } from "./snapshot.ts";
 import type { Table } from "./table.ts";
@@ -63,19 +64,6 @@ export function abandonBackup(state: BackupOwner): Effects {
 
 // New clusters. The old one may have issued tokens, lease ids and revisions after the backup, and a backup may be
 // restored several times. None of these numbers may occur again.
-
-/** 2025-01-01. */
-const countingSince = wallTime(1_735_689_600_000);
-const perSecond = 2 ** 16;
-/** The ids of implicit leases are the tokens plus 2^52, so half of the tokens below that remain for a cluster. */
-export const firstTokenMax = 2 ** 51;
-
-/**
- * A number above every token and lease id that was issued before `time`. Restored clusters begin with it. To reach it
- * again, they would have to issue 65,536 per second all the time.
- */
-export const counterAt = (time: WallTime): number =>
-  Math.min(Math.max(0, Math.floor(((time - countingSince) * perSecond) / 1000)), firstTokenMax);
 
 /** More than a cluster issues in years. For counters that do not follow the time. */
 const room = 2 ** 40;

@@ -3,6 +3,7 @@
 
 import type { RaftMessage } from "../messages.ts";
 import { type Instant, type NodeId, type Term, term } from "../scalars.ts";
+import { countsAsVoter } from "./directories.ts";
 import { becomeFollower, electionTimer } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import { lastIndex, lastTerm } from "./log.ts";
@@ -100,7 +101,7 @@ function onVote(
   { voter, granted }: { readonly voter: NodeId; readonly granted: boolean },
   now: Instant,
 ): RaftEffect[] {
-  role.votes.set(voter, granted);
+  role.votes.set(voter, granted && countsAsVoter(state, voter));
   if (mayLeadWith(state, (member) => role.votes.get(member) === true)) {
     return role.pre ? becomeCandidate(state, { pre: false, transfer: false }) : becomeLeader(state, now);
   }

@@ -13,6 +13,7 @@ import {
   canLead,
   envelope,
   hasRecentLeader,
+  mayVote,
   newFollower,
   ownRegion,
   type RaftEffect,
@@ -75,14 +76,11 @@ export function onPreVoteRequest(
   return [sendMessage(from, { type: "preVoteResponse", term: granted ? message.term : state.term, granted })];
 }
 
-/**
- * Whether the log of a candidate is complete enough (Raft §5.4.1). A node that waits for the log of an existing cluster
- * does not help other empty nodes to create a second one.
- */
+/** Whether this node may vote, and the log of the candidate is complete enough (Raft §5.4.1). */
 const isEligible = (
   state: RaftState,
   { lastIndex: index, lastTerm: term }: Message<"voteRequest" | "preVoteRequest">,
-): boolean => isUpToDate(state.log, { index, term }) && (index > 0 || ownRegion(state).length > 0);
+): boolean => mayVote(state) && isUpToDate(state.log, { index, term });
 
 /**
  * Whether this node should campaign before `from`. If two nodes with equal logs send each other pre-vote requests at

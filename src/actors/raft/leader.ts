@@ -2,14 +2,16 @@
 // reaches a quorum (CheckQuorum).
 
 import { cancelTimer, setTimer } from "../actor.ts";
+import { counterAt } from "../counters.ts";
 import { reachedByMajority, reachedByQuorum } from "../electorate.ts";
 import { invariant } from "../invariant.ts";
 import type { Command, RaftMessage } from "../messages.ts";
 import { between, type Instant, type LogIndex, logIndex, millis, type NodeId } from "../scalars.ts";
 import { sendToLock } from "./committed-entries.ts";
+import { distrust, hasForgotten } from "./directories.ts";
 import { becomeFollower } from "./follower.ts";
 import { lastIndex, lastIndexWithin, termAt } from "./log.ts";
-import { foundingMembership, maintainMembership, updateFollowers, upgraded } from "./membership.ts";
+import { firstMembership, maintainMembership, updateFollowers } from "./membership.ts";
 import { type Progress, probeAt, recordMatch } from "./progress.ts";
 import { beginRoundIfDue, settleRounds } from "./reads.ts";
 import { announce, appendCommands, appendMembership, replicate, sendHeartbeats } from "./replication.ts";
@@ -28,6 +30,9 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
     type: "leader",
     followers: new Map(),
     firstIndex: next,
+    electedAt: now,
+    sendsHeartbeats: false,
+    forgetful: new Set(),
     elapsedAt: now,
     proposals: [],
     regionIndex: logIndex(0),
@@ -41,15 +46,24 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
   state.role = leader;
   state.leader = state.self;
   state.committedByLeader = null;
-  const heartbeat = updateFollowers(state, leader, now);
   // Raft §8: the leader learns what is committed by committing an entry of its own term. This entry also contains the
   // members, so that no node has a newer list than the leader (see `isNewer` in handshake.ts).
-  const { counter } = state.config.node;
-  const members =
-    state.membership === null ? foundingMembership(state) : (upgraded(state, leader, now) ?? state.membership);
+  const counter = counterOf(state);
+  const members = firstMembership(state, leader, now);
+  const heartbeat = updateFollowers(state, leader, now);
   const noop: Command = { type: "noop", ...(counter !== undefined && { counter }) };
   const first = appendMembership(state, leader, members, noop);
   return [cancelTimer("election"), ...heartbeat, ...first];
+}
+
+/**
+ * Above which number tokens and lease ids continue. This log may lack grants if a disk has lost them, but the time of the
+ * election is later than all of them. Only the first leader of a cluster that counts from 1 has no such number.
+ */
+function counterOf({ membership, votedAt, config }: RaftState): number | undefined {
+  const { counter } = config.node;
+  if (votedAt === null || (membership === null && counter === undefined)) return counter;
+  return Math.max(counterAt(votedAt), counter ?? 0);
 }
 
 /**
@@ -122,6 +136,7 @@ export function onAppendResponse(
 ): RaftEffect[] {
   const follower = recordContact(leader, from, now);
   if (follower === null) return [];
+  if (hasForgotten(follower, message)) return distrust(leader, from);
   if (message.round > follower.round) follower.round = message.round;
   follower.canLead = message.canLead;
   const effects = settleRounds(state, leader);

@@ -25,6 +25,7 @@ import {
   term,
   votersMax,
 } from "../scalars.ts";
+import { isTrusted, replacementsDue, withFoundersDirectories } from "./directories.ts";
 import { hasOnlyFirstEntries, lastIndex } from "./log.ts";
 import { newProgress, type Progress } from "./progress.ts";
 import { appendMembership } from "./replication.ts";
@@ -79,18 +80,50 @@ function useElectorate(state: RaftState, electorate: Electorate): RaftEffect[] {
   ];
 }
 
-/** Tracks the progress of every member, and of no other node. */
+/** Another node has connected. */
+export function onIntroduced(state: RaftState, introduction: Introduction, now: Instant): RaftEffect[] {
+  const { node, directory } = introduction;
+  state.introductions.set(node, introduction);
+  if (state.role.type !== "leader") return [];
+  const follower = state.role.followers.get(node);
+  if (follower !== undefined) follower.matchIndexAtConnection = follower.matchIndex;
+  const effects = updateFollowers(state, state.role, now);
+  return directory === null || isTrusted(state, state.role, node)
+    ? effects
+    : [...effects, ...onReturned(state, { node, directory }, now)];
+}
+
+/** A member asks to come back with this data directory. */
+export function onReturned(
+  { returned }: RaftState,
+  { node, directory }: { readonly node: NodeId; readonly directory: string },
+  now: Instant,
+): RaftEffect[] {
+  returned.set(node, { directory, at: now });
+  return [];
+}
+
+/** Tracks the progress of every member that can be trusted, and of no other node. */
 export function updateFollowers(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   const { followers } = leader;
-  const hadFollowers = followers.size > 0;
   const next = logIndex(lastIndex(state.log) + 1);
-  for (const peer of state.peers) if (!followers.has(peer)) followers.set(peer, newProgress(next, now));
-  for (const follower of followers.keys()) if (!state.peers.includes(follower)) followers.delete(follower);
-  return hadFollowers || followers.size === 0 ? [] : [setTimer("heartbeat", state.config.node.heartbeatMs)];
+  const trusted = state.peers.filter((peer) => isTrusted(state, leader, peer));
+  for (const peer of trusted) if (!followers.has(peer)) followers.set(peer, newProgress(next, now));
+  for (const follower of followers.keys()) if (!trusted.includes(follower)) followers.delete(follower);
+  if (leader.sendsHeartbeats || state.peers.length === 0) return [];
+  leader.sendsHeartbeats = true;
+  return [setTimer("heartbeat", state.config.node.heartbeatMs)];
+}
+
+/** The members in the first entry of a leader. */
+export function firstMembership(state: RaftState, leader: Leader, now: Instant): Membership {
+  const { membership, isFounding } = state;
+  if (membership === null) return foundingMembership(state);
+  return upgraded(state, leader, now) ?? (isFounding ? withFoundersDirectories(state, membership) : membership);
 }
 
 /** The first membership of a new cluster: the founders. */
-export const foundingMembership = (state: RaftState): Membership => ({
+const foundingMembership = (state: RaftState): Membership => ({
   uid: state.config.node.newClusterUid,
   level: Math.min(
     ...[...state.founders.values()].flat().map((node) => state.introductions.get(node)?.level ?? firstLevel),
@@ -173,7 +206,11 @@ function afterChange(
   if (members.some((member) => member !== known && member.address === address)) return "addressInUse";
   if (known !== undefined) {
     if (known.region !== region) return "otherRegion";
-    if (directory !== null && known.directory !== null && known.directory !== directory) return "lostData";
+    if (directory !== null && known.directory !== null && known.directory !== directory) {
+      // It may have a new address, at which no member calls it. It asks again until it has been replaced.
+      onReturned(state, { node, directory }, now);
+      return "lostData";
+    }
     return known.address === address ? membership : withMember(membership, { ...known, address });
   }
   const inRegion = members.filter((member) => member.region === region).length;
@@ -207,6 +244,12 @@ function canCommitWith({ self, config }: RaftState, leader: Leader, membership: 
 export function maintainMembership(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   const { membership } = state;
   if (membership === null || leader.memberRequests.length > 0 || !mayChange(state, leader)) return [];
+  for (const { member, take } of replacementsDue(state, leader, now)) {
+    const next = withMember(membership, member);
+    // The others must be a quorum also while the member still counts.
+    if (!canCommitWith(state, leader, membership, now) || !canCommitWith(state, leader, next, now)) continue;
+    return [...take(), ...appendMembership(state, leader, next)];
+  }
   const next =
     withFounders(state, membership) ??
     withIntroductions(state, leader, now) ??
@@ -215,11 +258,18 @@ export function maintainMembership(state: RaftState, leader: Leader, now: Instan
   return next === null ? [] : appendMembership(state, leader, next);
 }
 
-/** Adds the members of a region that has been reached for the first time. It could not take part in a quorum before. */
+/**
+ * Adds the members of a region that has been reached for the first time. They begin as learners, because another leader
+ * may have added them before they lost their data.
+ */
 function withFounders(state: RaftState, membership: Membership): Membership | null {
   const region = membership.awaited.find((awaited) => (state.founders.get(awaited) ?? []).length > 0);
   if (region === undefined) return null;
-  const founders = (state.founders.get(region) ?? []).map((node) => founder(state, region, node));
+  const founders = (state.founders.get(region) ?? []).map((node) => ({
+    ...founder(state, region, node),
+    isVoter: false,
+    directory: null,
+  }));
   return {
     ...membership,
     members: [...membership.members, ...founders],
@@ -257,7 +307,7 @@ function withIntroductions(state: RaftState, leader: Leader, now: Instant): Memb
 }
 
 /** Raises the level when the last member has been upgraded. */
-export function upgraded(state: RaftState, leader: Leader, now: Instant): Membership | null {
+function upgraded(state: RaftState, leader: Leader, now: Instant): Membership | null {
   const membership = state.membership as Membership;
   const levels = membership.members.map(
     ({ node }) => currentIntroduction(state, leader, node, now)?.level ?? membership.level,

@@ -11,6 +11,8 @@ export interface Progress {
   nextIndex: LogIndex;
   /** The follower's log is durable and equal to the leader's up to here. */
   matchIndex: LogIndex;
+  /** `matchIndex` when the follower last connected. */
+  matchIndexAtConnection: LogIndex;
   /** The last index of each append request in flight, oldest first. */
   inflight: LogIndex[];
   /** Probing: a request is in flight. The next one waits for its response, or for the response to a heartbeat. */
@@ -49,6 +51,7 @@ export const newProgress = (nextIndex: LogIndex, now: Instant): Progress => ({
   mode: "probing",
   nextIndex,
   matchIndex: logIndex(0),
+  matchIndexAtConnection: logIndex(0),
   inflight: [],
   probed: false,
   quota: Number.POSITIVE_INFINITY,
@@ -78,8 +81,8 @@ const quotaAfterConflict = 64;
 export function probeAt(progress: Progress, nextIndex: LogIndex): boolean {
   // Requests that were already in flight get the same response.
   if (progress.mode === "probing" && progress.probed && nextIndex >= progress.nextIndex) return false;
-  // A follower that lacks entries it once had was restarted with an empty disk. The entries no longer count for a
-  // quorum, and are sent again. If the response was an outdated one, the next response corrects this.
+  // Entries that the follower may lack do not count for a quorum, and are sent again. If the response was an outdated
+  // one, the next response corrects this.
   if (progress.matchIndex >= nextIndex) progress.matchIndex = logIndex(nextIndex - 1);
   progress.quota = Math.min(progress.quota, quotaAfterConflict);
   progress.mode = "probing";

@@ -44,7 +44,15 @@ import {
   propose,
 } from "./leader.ts";
 import { append, emptyLog, lastIndex, logBytes, termAt } from "./log.ts";
-import { onFounders, onMemberRequest, reportMembers, serveMemberRequests, updateMembership } from "./membership.ts";
+import {
+  onFounders,
+  onIntroduced,
+  onMemberRequest,
+  onReturned,
+  reportMembers,
+  serveMemberRequests,
+  updateMembership,
+} from "./membership.ts";
 import { awaitRound, onConfirmTimeout, settleRounds } from "./reads.ts";
 import { onChunkRead } from "./snapshot-transfer.ts";
 import {
@@ -54,6 +62,7 @@ import {
   isAlone,
   isVoter,
   type Leader,
+  mayVote,
   type RaftEffect,
   type RaftState,
   sameHardState,
@@ -81,8 +90,11 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
     case "founders":
       return onFounders(state, message);
     case "introduced":
-      state.introductions.set(message.introduction.node, message.introduction);
-      return [];
+      return onIntroduced(state, message.introduction, now);
+    case "returned":
+      return onReturned(state, message, now);
+    case "founding":
+      return onFounding(state, message.isAllowed, now);
     case "memberRequest":
       return asLeader(state, (leader) => onMemberRequest(state, leader, message, now));
     case "persisted":
@@ -163,6 +175,12 @@ function onLoaded(state: RaftState, message: Extract<StorageToRaft, { type: "loa
   return [...members, ...(election.length > 0 ? election : [electionTimer(state)]), ...applying];
 }
 
+function onFounding(state: RaftState, isAllowed: boolean, now: Instant): RaftEffect[] {
+  state.mayFound = isAllowed && state.config.node.founding !== "never";
+  if (mayVote(state)) return electAlone(state);
+  return state.role.type === "candidate" ? becomeFollower(state, { term: state.term, leader: null }, now) : [];
+}
+
 /** A node that is a quorum by itself elects itself as soon as it can serve clients. */
 const electAlone = (state: RaftState): RaftEffect[] =>
   state.loaded && isVoter(state) && isAlone(state) && canLead(state) && state.role.type === "follower"
@@ -175,6 +193,7 @@ function onPersisted(
   now: Instant,
 ): RaftEffect[] {
   state.durableHardState = message.hardState;
+  state.votedAt = message.votedAt ?? state.votedAt;
   const effects = onHardStateDurable(state, now);
   // Entries or the whole log may have been replaced since this append. The message then says nothing about the current
   // log.
@@ -289,8 +308,18 @@ function reportStatus(state: RaftState, effects: RaftEffect[], now: Instant): vo
   // Without the commit index, a gateway whose lock table is far behind would give new requests a `committedAtArrival`
   // that is too old.
   const isCurrent = last?.committed === committed || between(state.reportedStatusAt, now) < statusIntervalMsMin;
-  if (last?.role === role.type && last.term === term && last.leader === leader && isCurrent) return;
-  const clusterStatus: RaftToGateway = { type: "clusterStatus", role: role.type, term, leader, committed };
+  const isLearner = (leader !== null && role.type === "follower" && !isVoter(state)) || undefined;
+  const isSame =
+    last?.role === role.type && last.term === term && last.leader === leader && last.isLearner === isLearner;
+  if (isSame && isCurrent) return;
+  const clusterStatus: RaftToGateway = {
+    type: "clusterStatus",
+    role: role.type,
+    term,
+    leader,
+    committed,
+    ...(isLearner && { isLearner }),
+  };
   state.reportedStatus = clusterStatus;
   state.reportedStatusAt = now;
   effects.push(send("gateway", clusterStatus));
@@ -312,6 +341,7 @@ function inspect(state: RaftState): Inspection {
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),
     voters: state.peers.length + 1,
+    membersReplaced: state.membersReplaced,
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };
 }

@@ -26,6 +26,7 @@ import {
   type RequestId,
   type Term,
   term,
+  type WallTime,
 } from "../scalars.ts";
 import { emptyLog, type Log, type MembershipChange } from "./log.ts";
 import type { Progress } from "./progress.ts";
@@ -59,6 +60,11 @@ export interface Leader {
   readonly followers: Map<NodeId, Progress>;
   /** The index of the first entry of this term. No query is executed before it is committed (thesis §6.4). */
   readonly firstIndex: LogIndex;
+  readonly electedAt: Instant;
+  /** False while this node has been the only member. */
+  sendsHeartbeats: boolean;
+  /** Members that have lost entries which they had acknowledged. They are not among `followers`. */
+  readonly forgetful: Set<NodeId>;
   /** When the last `elapsed` entry of this term was appended, or the term began. */
   elapsedAt: Instant;
   /** Commands that arrived during a flush. They are appended together when it ends. */
@@ -102,16 +108,24 @@ export interface RaftState {
   memberChange: MembershipChange | null;
   /** Whether other members may still replace it, because this node does not know whether a cluster exists. */
   isFounding: boolean;
+  /** Whether this node may vote and campaign while the log defines no members. */
+  mayFound: boolean;
   /** The voters of `membership`, or else the founders. */
   electorate: Electorate;
   /** All members but this node, including learners. */
   peers: readonly NodeId[];
   /** What other nodes have said about themselves since this one started. */
   readonly introductions: Map<NodeId, Introduction>;
+  /** Members that have asked to come back with another data directory, and when they last did. */
+  readonly returned: Map<NodeId, { readonly directory: string; readonly at: Instant }>;
+  /** How many voters this node has replaced because they had lost data. */
+  membersReplaced: number;
   /** False until storage has loaded the log. Until then all messages from other nodes are dropped. */
   loaded: boolean;
   term: Term;
   votedFor: NodeId | null;
+  /** The time of day at which term or vote last became durable. Null before that. */
+  votedAt: WallTime | null;
   /** The hard state that was last sent to storage, and the last one that is durable. */
   writtenHardState: HardState;
   durableHardState: HardState;
@@ -166,12 +180,16 @@ export function start(config: Config): RaftState {
     membership: null,
     memberChange: null,
     isFounding: true,
+    mayFound: config.node.founding === "atOnce",
     electorate: founders,
     peers: config.cluster.voters.filter((voter) => voter !== config.node.nodeId),
     introductions: new Map(),
+    returned: new Map(),
+    membersReplaced: 0,
     loaded: false,
     term: term(0),
     votedFor: null,
+    votedAt: null,
     writtenHardState: blank,
     durableHardState: blank,
     log: emptyLog(),
@@ -208,6 +226,9 @@ export const ownRegion = ({ electorate, config }: RaftState): readonly NodeId[] 
 export const mayLeadWith = (state: RaftState, has: (member: NodeId) => boolean): boolean =>
   isQuorum(state.electorate, has) && isMajority(ownRegion(state), has);
 
+/** A node without the log of a cluster may have lost it, and with it its votes. It only votes to create a cluster. */
+export const mayVote = ({ membership, mayFound }: RaftState): boolean => membership !== null || mayFound;
+
 /**
  * Whether this node may campaign. Learners, removed nodes and new ones may not. The log of a node that joins again
  * after it lost its data begins with lists in which it is a voter with its former data directory. They do not count,
@@ -219,7 +240,7 @@ export function isVoter(state: RaftState): boolean {
   // Only founders vote before the log contains their data directories.
   const isSame =
     directory === null ? config.cluster.voters.length > 0 : directory === introductions.get(self)?.directory;
-  return isSame && ownRegion(state).includes(self);
+  return isSame && mayVote(state) && ownRegion(state).includes(self);
 }
 
 /** Whether this node is a quorum by itself. */

@@ -95,7 +95,7 @@ function accessMessage(result: AboutAccess): string {
 const memberProblems: Readonly<Record<MemberProblem, string>> = {
   otherRegion: "the node is a member in another region: remove it first",
   lostData:
-    "a member has this NODE_ID and other data. If it runs elsewhere, choose another NODE_ID. If its data is lost, remove it first, and it will join again",
+    "a member has this NODE_ID and other data. If it runs elsewhere, choose another NODE_ID. If its data is lost, the leader replaces it in a few seconds",
   addressInUse: "another member has this address",
   tooMany: `a region can have ${votersMax} members, and a cluster ${regionsMax} regions`,
   lastVoter: "the last voter cannot be removed",

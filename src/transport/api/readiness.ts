@@ -1,7 +1,7 @@
 // Whether this node can serve clients. One region: while it can reach a leader. Several regions: once it has reached a
 // leader, or QUORUM_TIMEOUT_MS after it first campaigned, and from then on until it stops. Otherwise a load balancer
 // would remove all nodes of a cluster without a quorum, and no client would receive QUORUM_FAILED. A node campaigns
-// only after it has loaded its data, so a rolling restart waits for that.
+// only after it has loaded its data, so a rolling restart waits for that. It also waits until a new node is a voter.
 
 import type { ClusterStatus } from "../../actors/operations.ts";
 import type { Millis } from "../../actors/scalars.ts";
@@ -41,7 +41,7 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange }: ReadinessOp
     problem: () => problem,
     update: (clusterStatus) => {
       if (isSettled) return;
-      const next = leaderProblem(clusterStatus);
+      const next = leaderProblem(clusterStatus) ?? (clusterStatus.isLearner ? "this node is not a voter yet" : null);
       if (hasRegions() && next === null) return settle(null);
       if (hasRegions() && clusterStatus.role === "candidate") waiting ??= setTimeout(() => settle(null), leaderWaitMs);
       setProblem(next);

@@ -27,6 +27,7 @@ import { event, localQuery, visible } from "./overview.ts";
 import { chunk, commands, entry, hardState, membership, position, raftMessage, since, slice } from "./replication.ts";
 import {
   type Codec,
+  constant,
   either,
   flag,
   integer,
@@ -135,7 +136,9 @@ const introduction = record<Introduction>({
   directory: nullable(text),
   version: text,
   level: integer,
+  neverFounds: optional(flag),
 });
+const isLearner = optional(constant<true>(true));
 const regionView = record<RegionView>({
   region: text,
   nodes: list(text),
@@ -204,6 +207,7 @@ export const channelCodecs: ChannelCodecs = {
           leader: nullable(text),
           leaderAddress: nullable(text),
           leaderReachable: flag,
+          isLearner,
         }),
       },
     }),
@@ -241,6 +245,7 @@ export const channelCodecs: ChannelCodecs = {
     }),
     peers: localUnion("message", {
       send: envelope,
+      dataLost: { node: text, problem: oneOf("problem", { otherDirectory: 0, forgotEntries: 1 }) },
       members: { membership: nullable(membership), since, directory: nullable(text) },
     }),
     lock: localUnion("message", {
@@ -250,7 +255,7 @@ export const channelCodecs: ChannelCodecs = {
     }),
     lease: localUnion<Leadership>("message", leadership),
     gateway: localUnion("message", {
-      clusterStatus: { role, term: integer, leader: nullable(text), committed: integer },
+      clusterStatus: { role, term: integer, leader: nullable(text), committed: integer, isLearner },
       level: { level: integer },
       results: { results },
       limit,
@@ -263,7 +268,7 @@ export const channelCodecs: ChannelCodecs = {
   storage: {
     raft: localUnion("message", {
       loaded: { directory: text, hardState, snapshot: nullable(position), entries: list(entry) },
-      persisted: { replacements: integer, hardState, lastIndex: integer, lastTerm: integer },
+      persisted: { replacements: integer, hardState, lastIndex: integer, lastTerm: integer, votedAt: optional(real) },
       snapshotSaved: { position },
       chunkRead: { to: text, chunk: nullable(chunk) },
       chunkReceived: { from: text, position, next: nullable(integer) },
@@ -277,7 +282,9 @@ export const channelCodecs: ChannelCodecs = {
     raft: localUnion("message", {
       received: { from: text, message: raftMessage },
       founders: { region: text, members: list(text) },
+      founding: { isAllowed: flag },
       introduced: { introduction },
+      returned: { node: text, directory: text },
     }),
     gateway: localUnion("message", {
       forwarded: { from: text, requests: forwardedRequests },

@@ -2,7 +2,7 @@
 // is frozen. Everything that depends on the process, such as its environment, is an argument.
 
 import { retention } from "../../actors/config.ts";
-import { counterAt } from "../../actors/lock/backup.ts";
+import { counterAt } from "../../actors/counters.ts";
 import { formatLevel } from "../../actors/members.ts";
 import { memberId, millis, type NodeId, regionId, type WallTime } from "../../actors/scalars.ts";
 import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
@@ -156,8 +156,10 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
         level: formatLevel,
         incarnation: own.incarnation,
         newClusterUid: restoreId ?? own.incarnation,
+        // A restore asks for a new cluster.
+        founding: isJoining || (values.CREATE_CLUSTER === "false" && restoreId === null) ? "never" : "afterAsking",
         hashSeed: own.hashSeed,
-        ...(restoreId !== null && { counter: counterAt(own.startedAt) }),
+        ...((restoreId !== null || values.FIRST_TOKEN === "clock") && { counter: counterAt(own.startedAt) }),
         electionMsMin: millis(values.RAFT_ELECTION_TIMEOUT_MS),
         electionMsMax: millis(2 * values.RAFT_ELECTION_TIMEOUT_MS),
         heartbeatMs: millis(values.RAFT_HEARTBEAT_INTERVAL_MS),
@@ -182,6 +184,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
     ...securityOf(values),
     peers: peersOf(values, memberOf),
     join: values.JOIN,
+    neverFounds: isJoining || values.CREATE_CLUSTER === "false",
     dataDir: values.DATA_DIR,
     restoreId,
     logLevel: values.LOG_LEVEL,

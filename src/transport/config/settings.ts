@@ -48,6 +48,8 @@ export interface Settings {
   readonly peers: readonly Peer[];
   /** The gRPC addresses of a cluster that this node joins. Empty if it does not join one. */
   readonly join: readonly Address[];
+  /** Whether this node creates no cluster if its directory is empty. */
+  readonly neverFounds: boolean;
   readonly joinTokenFile: string | null;
   readonly dataDir: string;
   /**

@@ -94,6 +94,16 @@ export const table = {
   RAFT_PEERS: row(peers, "", "the other nodes of this region in a new cluster; empty: a cluster of one node"),
   REGION_PEERS: row(regionPeers, "", "all nodes of all other regions in a new cluster; empty: a single region"),
   JOIN: row(addresses, "", "gRPC addresses of members of an existing cluster, which a new node joins"),
+  CREATE_CLUSTER: row(
+    oneOf("true", "false"),
+    "true",
+    "false: without data, this node waits for an existing cluster and never creates one; set it once the cluster exists",
+  ),
+  FIRST_TOKEN: row(
+    oneOf("1", "clock"),
+    "1",
+    "clock: a new cluster counts tokens and lease ids from the time, so it repeats none of a cluster whose data were lost",
+  ),
   JOIN_TOKEN_FILE: row(path, "", "file with the token that this node sends to JOIN; empty: only its certificate"),
   REGION_ADDRESS: row(
     peerAddress,

@@ -18,6 +18,7 @@ import {
   messageBytesMax,
   type PeerItem,
   type Rejection,
+  type RejectionCode,
 } from "./protocol.ts";
 import { keepAlive, type PeerTimeouts, readMessages } from "./stream.ts";
 
@@ -52,7 +53,12 @@ interface LinkOptions {
   /** The other node uses this stream as well if it has none of its own. */
   readonly onItems: (from: NodeId, items: readonly PeerItem[]) => void;
   readonly onDown: () => void;
+  /** An attempt has shown whether a cluster is at this address, or that nothing can be reached there. */
+  readonly onAsked: (isRejectedByCluster: boolean) => void;
 }
+
+/** Why a connection has ended: the code with which it was rejected, or what this node has found. */
+type Ending = RejectionCode | "notAccepted" | "unreachable";
 
 const redialMs = { min: 50, max: 1_000, afterRejection: 5_000 } as const;
 /** A stream that has lasted this long resets the backoff. */
@@ -61,7 +67,7 @@ const steadyMs = 5_000;
 const restMs = 60_000;
 
 export function openLink(options: LinkOptions): Link {
-  const { address, name, certificates, hello, check, timeouts, log, onUp, onItems, onDown } = options;
+  const { address, name, certificates, hello, check, timeouts, log, onUp, onItems, onDown, onAsked } = options;
   /** The current attempt to connect, or the connection. Null between two attempts. */
   let socket: Socket | null = null;
   /** When the handshake succeeded, if it has. */
@@ -80,11 +86,11 @@ export function openLink(options: LinkOptions): Link {
     const attempt = openConnection(certificates, target, () => attempt.write(encodeHello(hello())));
     socket = attempt;
     let reason = "the peer closed the connection";
-    let isRejection = false;
+    let ending: Ending = "unreachable";
 
-    function fail(why: string, isByHandshake = false): void {
+    function fail(why: string, how: Ending = "unreachable"): void {
       reason = why;
-      isRejection = isByHandshake;
+      ending = how;
       attempt.destroy();
     }
 
@@ -97,7 +103,7 @@ export function openLink(options: LinkOptions): Link {
       // A newer stream is probably another link of this node, which closes this one as soon as it is up. Until then,
       // the other node counts as connected.
       if (rejection.code === "replaced") reason = rejection.reason;
-      else fail(rejection.reason, rejection.code === "configurationDiffers");
+      else fail(rejection.reason, rejection.code);
     }
 
     function receive(message: Buffer): void {
@@ -110,7 +116,7 @@ export function openLink(options: LinkOptions): Link {
       const answer = decodeAnswer(message);
       if (answer.type === "rejection") return onRejection(answer);
       const difference = check(answer.hello, certificatesOf(attempt));
-      if (difference !== null) return fail(difference, true);
+      if (difference !== null) return fail(difference, "notAccepted");
       clearTimeout(handshakeTimer);
       keepAlive(attempt, timeouts);
       from = answer.hello.nodeId;
@@ -121,17 +127,17 @@ export function openLink(options: LinkOptions): Link {
     readMessages(attempt, {
       bytesMax: () => (from === null ? helloBytesMax : messageBytesMax),
       onMessage: receive,
-      onError: ({ message }) => fail(message, true),
+      onError: ({ message }) => fail(message, "configurationDiffers"),
     });
     attempt.on("error", (error) => {
       // If a name has several addresses, there is an error for each.
       reason = error instanceof AggregateError ? error.errors.join(", ") : error.message;
-      if (isTlsError(error)) isRejection = true;
+      if (isTlsError(error)) ending = "configurationDiffers";
     });
     attempt.on("end", () => attempt.destroy());
     attempt.on("close", () => {
       clearTimeout(handshakeTimer);
-      disconnected(reason, isRejection);
+      disconnected(reason, ending);
     });
   }
 
@@ -141,9 +147,12 @@ export function openLink(options: LinkOptions): Link {
     lastProblem = null;
     log.info({ peer: name, nodeId: theirs.nodeId }, "peer connected");
     onUp(theirs);
+    onAsked(false);
   }
 
-  function disconnected(reason: string, isRejection: boolean): void {
+  function disconnected(reason: string, ending: Ending): void {
+    const isRejected = ending === "configurationDiffers" || ending === "hasCluster";
+    const isRejection = isRejected || ending === "notAccepted";
     socket = null;
     outgoing.use(null);
     if (upAt !== null) {
@@ -152,6 +161,8 @@ export function openLink(options: LinkOptions): Link {
       onDown();
     }
     if (closed) return;
+    // A node that is still starting does not know yet whether it has a cluster.
+    if (ending !== "noHandshake") onAsked(ending === "hasCluster");
     if (resting) return dialAfter(restMs);
     // An unreachable peer is logged once, although the reason can differ between attempts.
     const problem = isRejection ? reason : "unreachable";
@@ -159,7 +170,8 @@ export function openLink(options: LinkOptions): Link {
       log.warn({ peer: name, reason }, isRejection ? "peer handshake failed" : "peer unreachable");
     lastProblem = problem;
     const backoffMs = Math.min(redialMs.max, redialMs.min * 2 ** failures++) * (1 + Math.random() / 4);
-    dialAfter(isRejection ? redialMs.afterRejection : Math.min(redialMs.max, backoffMs));
+    // A node that this one does not accept may start again without its data, and must then be called before it grants.
+    dialAfter(isRejected ? redialMs.afterRejection : Math.min(redialMs.max, backoffMs));
   }
 
   function dialAfter(delayMs: number): void {

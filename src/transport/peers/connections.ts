@@ -56,6 +56,7 @@ interface ConnectionsOptions {
   readonly onItems: (from: NodeId, items: readonly PeerItem[]) => void;
   readonly onUp: (node: NodeId, clientAddress: string) => void;
   readonly onDown: (node: NodeId) => void;
+  readonly onAsked: (target: Target, isRejectedByCluster: boolean) => void;
 }
 
 const sameTarget = (a: Target, b: Target): boolean =>
@@ -65,7 +66,7 @@ const droppedBy = (routes: readonly Route[]): number =>
   routes.reduce((total, { link }) => total + link.inspect().dropped, 0);
 
 export function openConnections(options: ConnectionsOptions): Connections {
-  const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown } = options;
+  const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown, onAsked } = options;
   /** All open streams to each node, the preferred one first. */
   const ways = new Map<NodeId, readonly Way[]>();
   let routes: readonly Route[] = [];
@@ -100,6 +101,7 @@ export function openConnections(options: ConnectionsOptions): Connections {
       timeouts,
       log,
       onItems,
+      onAsked: (isRejectedByCluster) => onAsked(target, isRejectedByCluster),
       onUp: (theirs) => {
         route.node = theirs.nodeId;
         addWay(theirs, link, { host, isOwn: true });

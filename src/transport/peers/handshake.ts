@@ -18,6 +18,7 @@ export interface HandshakeSettings {
   readonly grpcAddress: { readonly port: number };
   readonly peers: Settings["peers"];
   readonly join: Settings["join"];
+  readonly neverFounds: boolean;
   readonly restoreId: string | null;
   readonly otlpProtocol?: Settings["otlpProtocol"];
 }
@@ -32,7 +33,7 @@ export interface Identity {
 /** The handshake of this node for `node`. `node` is null if only its region is known. */
 export function helloTo(
   { regionId: toRegionId, nodeId: toNodeId }: { readonly regionId: RegionId; readonly nodeId: NodeId | null },
-  { config, grpcAddress, restoreId, peers, join, otlpProtocol = null }: HandshakeSettings,
+  { config, grpcAddress, restoreId, peers, join, neverFounds, otlpProtocol = null }: HandshakeSettings,
   { membership, since, directory }: Identity,
 ): Hello {
   const { cluster, node } = config;
@@ -58,6 +59,7 @@ export function helloTo(
     level: node.level,
     hosts: hostsIn(membership, { peers, join }),
     isTracing: otlpProtocol !== null,
+    neverFounds,
   };
 }
 
@@ -80,13 +82,22 @@ export function hostsIn(
 }
 
 /** What the other node has said about itself. */
-export const introductionOf = ({ nodeId, regionId, address, directory, software, level }: Hello): Introduction => ({
+export const introductionOf = ({
+  nodeId,
+  regionId,
+  address,
+  directory,
+  software,
+  level,
+  neverFounds,
+}: Hello): Introduction => ({
   node: nodeId,
   region: regionId,
   address,
   directory,
   version: software,
   level,
+  ...(neverFounds !== undefined && { neverFounds }),
 });
 
 const mustBeEqual = [
@@ -132,16 +143,20 @@ export const isNewer = (theirs: Pick<Hello, "since">, ours: Pick<Hello, "since">
   (theirs.since.term === ours.since.term && theirs.since.index > ours.since.index);
 
 /** Why the log's members exclude this node; null if they include it. */
-function memberProblem({ level, members }: Membership, theirs: Hello): string | null {
+function memberProblem(
+  { level, members }: Membership,
+  theirs: Hello,
+  onReturned: AdmissionListener["onReturned"],
+): string | null {
   const { nodeId, regionId, directory } = theirs;
   if (theirs.level < level) return `${nodeId} has an older version than the other members: upgrade it`;
   const member = members.find(({ node }: Member) => node === nodeId);
   if (member === undefined)
     return `${nodeId} is not a member: start it with --join if it is new, or stop it if it was removed`;
   if (member.region !== regionId) return `${nodeId} is a member of region ${member.region}, not of ${regionId}`;
-  if (member.directory !== null && member.directory !== directory)
-    return `${nodeId} has lost its data: remove it with \`lockmgr member remove ${nodeId}\`, and start it with --join and an empty DATA_DIR`;
-  return null;
+  if (member.directory === null || member.directory === directory) return null;
+  if (directory !== null) onReturned(nodeId, directory);
+  return `${nodeId} has another data directory than before: the leader replaces it as soon as the other members are a quorum, unless another node runs with this NODE_ID`;
 }
 
 const foreignProblem = (theirs: Hello, ours: Hello): string =>
@@ -161,14 +176,17 @@ export interface Admission {
   readonly check: (theirs: Hello, ours: Hello) => string | null;
 }
 
-/**
- * `onFounders` is called with the members of each other region. The first valid handshake determines them until this
- * node stops.
- */
+export interface AdmissionListener {
+  /** The members of another region. The first valid handshake determines them until this node stops. */
+  readonly onFounders: (region: RegionId, members: readonly NodeId[]) => void;
+  /** A member is rejected only because it has another data directory. */
+  readonly onReturned: (node: NodeId, directory: string) => void;
+}
+
 export function newAdmission(
   { config, peers }: HandshakeSettings,
   identity: () => Identity,
-  onFounders: (region: RegionId, members: readonly NodeId[]) => void,
+  { onFounders, onReturned }: AdmissionListener,
 ): Admission {
   const { regionId, regions, voters } = config.cluster;
   const known = new Map([[regionId, voters]]);
@@ -205,7 +223,7 @@ export function newAdmission(
       if (theirs.uid !== null && ours.uid !== null && theirs.uid !== ours.uid) return foreignProblem(theirs, ours);
       if (isNewer(theirs, ours)) return null;
       if (membership === null || membership.awaited.includes(theirs.regionId)) return founderProblem(theirs);
-      return memberProblem(membership, theirs);
+      return memberProblem(membership, theirs, onReturned);
     },
   };
 }

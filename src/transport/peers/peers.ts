@@ -4,12 +4,13 @@
 import type { Logger } from "pino";
 import type { AttemptResult, ForwardedRequest } from "../../actors/messages.ts";
 import type { NodeId, RegionId } from "../../actors/scalars.ts";
-import { addressIn } from "../config/kinds.ts";
+import { addressIn, addressText } from "../config/kinds.ts";
 import type { Settings } from "../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../host/io-actor.ts";
 import { type Certificates, openCertificates } from "../security/certificates.ts";
 import type { Chain } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
+import { newFounding } from "./founding.ts";
 import { helloTo, type Identity, introductionOf, newAdmission } from "./handshake.ts";
 import { newHostCheck } from "./hosts.ts";
 import { joinCluster } from "./join.ts";
@@ -50,6 +51,15 @@ function openPeerCertificates({ tls, peerTls }: Settings, log: Logger): Certific
   return peerTls === null ? null : openCertificates(peerTls, setting, log);
 }
 
+/** The place at which a node without peers asks for a cluster. */
+const ownPort = "REGION_PORT";
+
+const lossMessages = {
+  otherDirectory: "a member has lost its data: it is replaced, and votes again when it has received the log",
+  forgotEntries:
+    "the data of a member are damaged: it has forgotten entries that it had acknowledged. It is replaced, and votes again when it has received the log. Never restore a DATA_DIR from a copy, and check that its disk honours flushes",
+} as const;
+
 const outdated = (cause: Error): Error =>
   new Error(`${cause.message}; this node needs a newer version of lockmgr`, { cause });
 
@@ -89,34 +99,37 @@ export async function startPeers(
   /** Null until raft has loaded the log. */
   let identity: Identity | null = null;
 
-  const admission = newAdmission(settings, () => identity as Identity, founderReport(context));
+  const admission = newAdmission(settings, () => identity as Identity, {
+    onFounders: founderReport(context),
+    onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
+  });
   const certificates = openPeerCertificates(settings, log);
   const hosts = certificates === null ? null : newHostCheck(settings, () => identity?.membership ?? null);
   const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => helloTo(target, settings, identity as Identity);
 
-  /** While this node has no cluster: the nodes that have one. */
-  const inCluster = new Set<NodeId>();
+  const places = settings.peers.length > 0 ? settings.peers.map(addressText) : [ownPort];
+  const founding = newFounding({
+    places,
+    restoreId: settings.restoreId,
+    onAllowed: () => post("raft", { type: "founding", isAllowed: true }),
+    onClusterFound: (where) => {
+      post("raft", { type: "founding", isAllowed: false });
+      if (identity?.membership === null) log.info({ peer: where }, "a cluster exists: waiting for its log");
+    },
+  });
+  let listening: NodeJS.Timeout | undefined;
 
   /** Whether each node exports spans, by its last handshake. */
   const isTracing = new Map<NodeId, boolean>();
 
-  /** While another node has a cluster, this one must not create another. */
-  function noteCluster({ nodeId, uid }: Hello): void {
-    const had = inCluster.size;
-    if (uid === null) inCluster.delete(nodeId);
-    else inCluster.add(nodeId);
-    if (inCluster.size === had) return;
-    const { regionId: region, voters } = settings.config.cluster;
-    post("raft", { type: "founders", region, members: inCluster.size > 0 ? [] : voters });
-  }
-
   function check(theirs: Hello, chain: Chain, target: Pick<Target, "regionId" | "nodeId"> = theirs): string | null {
+    // Before the host is checked: an empty node may know no hosts, and this only prevents a second cluster.
+    founding.onHello(theirs);
     const problem = hosts?.problemOf(theirs, chain) ?? admission.check(theirs, hello(target));
     if (problem !== null) return problem;
     hosts?.learn(theirs);
     isTracing.set(theirs.nodeId, theirs.isTracing);
     post("raft", { type: "introduced", introduction: introductionOf(theirs) });
-    if (hello(target).uid === null) noteCluster(theirs);
     return null;
   }
 
@@ -129,6 +142,7 @@ export async function startPeers(
     responseTo: (theirs, chain) => check(theirs, chain) ?? hello(theirs),
     isAcquainted: (theirs, chain) =>
       theirs.uid !== null && theirs.uid === identity?.membership?.uid && !hosts?.problemOf(theirs, chain),
+    hasCluster: () => identity?.membership != null,
     onItems: (from, items) => deliver(context, from, items),
     onUp: (theirs, stream) => connections.use(theirs, stream),
     onDown: (node, stream) => connections.leave(node, stream),
@@ -143,6 +157,10 @@ export async function startPeers(
     check,
     onItems: (from, items) => deliver(context, from, items),
     ...linkReports(context),
+    onAsked: (target, isRejectedByCluster) => {
+      if (isRejectedByCluster) founding.onRejectedByCluster(addressText(target));
+      founding.onAsked(addressText(target));
+    },
   });
 
   let stopJoining = (): void => undefined;
@@ -153,6 +171,11 @@ export async function startPeers(
       stopJoining = joinCluster(context, next.directory ?? "");
     if (next.membership !== null) stopJoining();
     if (identity === null) warnAboutStrangers(next);
+    if (identity === null && next.membership === null) {
+      if (settings.config.node.founding === "never" && settings.join.length === 0)
+        log.info("no data, and CREATE_CLUSTER=false: waiting for the log of an existing cluster");
+      listening = setTimeout(() => founding.onAsked(ownPort), timeouts.listenMs);
+    }
     const size = identity?.membership?.members.length ?? 0;
     if (size < 2) warnAboutFounder(next);
     const former = identity === null ? [] : targetsOf(settings, identity);
@@ -177,14 +200,16 @@ export async function startPeers(
     log.warn({ peers: strangers }, `RAFT_PEERS lists nodes that are not members: ${remedy}`);
   }
 
-  /** Without its data, a node that knows no others creates a cluster, and grants locks that the others have granted. */
+  /** Without its data, a node that knows no others creates a cluster, unless one of them calls it in time. */
   function warnAboutFounder({ membership }: Identity): void {
-    if ((membership?.members.length ?? 0) < 2 || settings.peers.length > 0 || settings.join.length > 0) return;
-    log.warn("other nodes have joined this one: set JOIN, so that it creates no second cluster if it loses its data");
+    if ((membership?.members.length ?? 0) < 2 || settings.peers.length > 0 || settings.neverFounds) return;
+    const remedy = "set CREATE_CLUSTER=false, so that it creates no second cluster if it loses its data";
+    log.warn(`other nodes have joined this one: ${remedy}`);
   }
 
   function receive(message: IoMessage<"peers">): void {
     if (message.type === "members") return onMembers(message);
+    if (message.type === "dataLost") return log.warn({ member: message.node }, lossMessages[message.problem]);
     const way = connections.to(message.to);
     switch (message.type) {
       case "send":
@@ -212,6 +237,7 @@ export async function startPeers(
     stop: async () => {
       stopJoining();
       clearTimeout(leaving);
+      clearTimeout(listening);
       const links = connections.links();
       await Promise.all(links.map((link) => link.close()));
       server.close();

@@ -9,6 +9,7 @@ import { attemptResult, forwardedRequest, regionMessage } from "../codec/channel
 import { MalformedError } from "../codec/errors.ts";
 import { raftMessage, since } from "../codec/replication.ts";
 import {
+  added,
   type Codec,
   checked,
   decode,
@@ -69,6 +70,8 @@ export interface Hello {
   readonly hosts: readonly KnownHost[];
   /** Whether it exports spans. Only then does it get `tracedRequest`, which earlier versions cannot read. */
   readonly isTracing: boolean;
+  /** See `Introduction`. Absent if its version does not know this field, nor the rejection `hasCluster`. */
+  readonly neverFounds?: boolean;
 }
 
 const knownHost = record<KnownHost>({ host: text, regionId: nullable(text), nodeId: nullable(text) });
@@ -94,20 +97,22 @@ const helloFields = {
   level: integer,
   hosts: list(knownHost),
 };
-const plainHello = record<Omit<Hello, "isTracing">>(helloFields);
+const plainHello = record<Omit<Hello, "isTracing" | "neverFounds">>(helloFields);
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
-  shape: record<Hello>({ ...helloFields, isTracing: flag }).shape,
+  shape: record<Hello>({ ...helloFields, isTracing: flag, neverFounds: added(flag) }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
     flag.write(writer, hello.isTracing);
+    if (hello.neverFounds !== undefined) flag.write(writer, hello.neverFounds);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
     const isTracing = !reader.isAtEnd && flag.read(reader);
+    const later = reader.isAtEnd ? {} : { neverFounds: flag.read(reader) };
     reader.skipAll();
-    return { ...hello, isTracing };
+    return { ...hello, isTracing, ...later };
   },
 };
 
@@ -120,11 +125,18 @@ export interface Rejection {
   readonly reason: string;
 }
 
-export type RejectionCode = "configurationDiffers" | "noHandshake" | "malformed" | "replaced";
+/** `hasCluster`: as `configurationDiffers`, and the node that rejects belongs to a cluster. */
+export type RejectionCode = "configurationDiffers" | "noHandshake" | "malformed" | "replaced" | "hasCluster";
 
 // Later versions must be able to read a rejection, so only new codes may be added.
 const rejection = {
-  code: oneOf<RejectionCode>("rejection", { configurationDiffers: 0, noHandshake: 1, malformed: 2, replaced: 3 }),
+  code: oneOf<RejectionCode>("rejection", {
+    configurationDiffers: 0,
+    noHandshake: 1,
+    malformed: 2,
+    replaced: 3,
+    hasCluster: 4,
+  }),
   reason: text,
 };
 export const answerCodec = union<Answer>("response to the handshake", {

@@ -47,6 +47,8 @@ interface PeerServerOptions {
   readonly responseTo: (theirs: Hello, certificates: Chain) => Hello | string;
   /** Whether the other node belongs, or has belonged, to this cluster. */
   readonly isAcquainted: (theirs: Hello, certificates: Chain) => boolean;
+  /** Whether this node belongs to a cluster. Everyone may know this, so that no node creates another. */
+  readonly hasCluster: () => boolean;
   readonly onItems: (from: NodeId, items: readonly PeerItem[]) => void;
   /** A stream was accepted, and ended. This node can also send on it. */
   readonly onUp: (theirs: Hello, stream: Stream) => void;
@@ -73,7 +75,7 @@ const configurationDiffers = "the cluster configuration differs; see the log of 
 
 export async function openServer(options: PeerServerOptions): Promise<PeerServer> {
   const { address, certificates, timeouts, log } = options;
-  const { isReady, responseTo, isAcquainted, onItems, onUp, onDown, onUnreadableEntry } = options;
+  const { isReady, responseTo, isAcquainted, hasCluster, onItems, onUp, onDown, onUnreadableEntry } = options;
   /** The newest stream of each node. */
   const streams = new Map<NodeId, { readonly theirs: Hello; readonly socket: Socket; readonly reject: Reject }>();
   /** Connections without a valid handshake, by their addresses. The oldest is the first. */
@@ -82,6 +84,8 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
   const logStranger = limitLines(log);
   const told = (theirs: Hello, socket: Socket, reason: string): string =>
     isAcquainted(theirs, certificatesOf(socket)) ? reason : configurationDiffers;
+  const codeFor = (theirs: Hello): RejectionCode =>
+    hasCluster() && theirs.neverFounds !== undefined ? "hasCluster" : "configurationDiffers";
 
   function accept(socket: Socket): void {
     const peer = addressOf(socket);
@@ -104,7 +108,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
       if (isOver) return;
       end();
       refused++;
-      const isStranger = from === null && code !== "configurationDiffers";
+      const isStranger = from === null && code !== "configurationDiffers" && code !== "hasCluster";
       const details = { peer: from, from: peer, reason: logged.slice(0, reasonShown) };
       if (isStranger) logStranger(details, "peer connection rejected");
       else log.warn(details, "peer connection rejected");
@@ -118,7 +122,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
       if (!isReady()) return reject("noHandshake", "this node is starting");
       const theirs = decodeHello(message);
       const ours = responseTo(theirs, certificatesOf(socket));
-      if (typeof ours === "string") return reject("configurationDiffers", told(theirs, socket, ours), ours);
+      if (typeof ours === "string") return reject(codeFor(theirs), told(theirs, socket, ours), ours);
       clearTimeout(timer);
       strangers.delete(peer);
       socket.write(encodeAnswer({ type: "hello", hello: ours }));
@@ -178,7 +182,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     recheck: (check) => {
       for (const { theirs, socket, reject } of [...streams.values()]) {
         const reason = check(theirs, certificatesOf(socket));
-        if (reason !== null) reject("configurationDiffers", told(theirs, socket, reason), reason);
+        if (reason !== null) reject(codeFor(theirs), told(theirs, socket, reason), reason);
       }
     },
     inspect: () => ({ open: streams.size, refused }),

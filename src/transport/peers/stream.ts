@@ -15,10 +15,18 @@ export interface PeerTimeouts {
   readonly responseMs: number;
   /** How long a clean stop, and the disconnection of a removed node, wait for the last messages. */
   readonly closeMs: number;
+  /** How long a node without data and without peers waits for the call of a cluster. Members call every second. */
+  readonly listenMs: number;
 }
 
 /** With these values, a broken connection is detected within three seconds. */
-export const defaultTimeouts: PeerTimeouts = { helloMs: 2_000, idleMs: 1_000, responseMs: 2_000, closeMs: 500 };
+export const defaultTimeouts: PeerTimeouts = {
+  helloMs: 2_000,
+  idleMs: 1_000,
+  responseMs: 2_000,
+  closeMs: 500,
+  listenMs: 1_200,
+};
 
 export const protocolName = Buffer.from("lockmgr\n");
 /** The size of the length before each message. */

@@ -4,7 +4,7 @@ import type { Inspection } from "../../actors/actor.ts";
 import { emptyHistogram, record } from "../../actors/histogram.ts";
 import { invariant } from "../../actors/invariant.ts";
 import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../../actors/messages.ts";
-import { type LogIndex, logIndex } from "../../actors/scalars.ts";
+import { type LogIndex, logIndex, wallTime } from "../../actors/scalars.ts";
 import type { ActorContext } from "../host/io-actor.ts";
 import { commitInGroups } from "./group-commit.ts";
 import type { Stored } from "./load.ts";
@@ -82,7 +82,9 @@ export function openLogStore(
     const append = jobs.findLast((job) => job.type === "append");
     if (append === undefined) return;
     const { replacements } = append.message;
-    post("raft", { type: "persisted", replacements, hardState, lastIndex: last.index, lastTerm: last.term });
+    const hasVoted = jobs.some((job) => job.type === "append" && job.message.hardState !== null);
+    const time = hasVoted && { votedAt: wallTime(Math.max(0, Date.now())) };
+    post("raft", { type: "persisted", replacements, hardState, lastIndex: last.index, lastTerm: last.term, ...time });
   }
 
   return {

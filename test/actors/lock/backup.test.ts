@@ -3,7 +3,8 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Effect } from "../../../src/actors/actor.ts";
-import { counterAt, firstTokenMax, forNewCluster } from "../../../src/actors/lock/backup.ts";
+import { counterAt, firstTokenMax } from "../../../src/actors/counters.ts";
+import { forNewCluster } from "../../../src/actors/lock/backup.ts";
 import { allOutcomes } from "../../../src/actors/lock/deduplication.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import type { SnapshotSlice } from "../../../src/actors/messages.ts";

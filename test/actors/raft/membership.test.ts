@@ -239,18 +239,6 @@ test("a node that joins again after it lost its data is no voter of the members 
   }
 });
 
-test("a node that was removed may return with another data directory", () => {
-  const state = leader({ term: 2, log: [2], commitIndex: 1 });
-  const c = { node: nodeId("c"), region: here, address: "c:1", directory: "old", version: "1", level: 1 };
-  raft.receive(state, { type: "introduced", introduction: c }, at(0));
-  request(state, remove("c"));
-  replicate(state, ["b"]);
-  request(state, add("c"), "again");
-  replicate(state, ["b"]);
-  beat(state, 50);
-  assert.is(state.membership?.members.find(({ node }) => node === "c")?.directory, null);
-});
-
 test("a node that joins an awaited region begins it", () => {
   const state = leader({ term: 2, log: [2], commitIndex: 1 });
   const there = regionId("there");
@@ -268,9 +256,9 @@ test("a removed node gets nothing from the leader, and its late responses are ig
   assert.is(state.commitIndex, 1);
 });
 
-test("the leader records what it learns about members: addresses and data directories", () => {
+test("the leader records what it learns about members: their addresses", () => {
   const state = leader({ term: 2, log: [2], commitIndex: 1 });
-  const b = { node: nodeId("b"), region: here, address: "b:2", directory: "of b", version: "1", level: 1 };
+  const b = { node: nodeId("b"), region: here, address: "b:2", directory: null, version: "1", level: 1 };
   raft.receive(state, { type: "introduced", introduction: b }, at(0));
   beat(state, 50);
   assert.equal(state.membership?.members[1], {
@@ -278,7 +266,7 @@ test("the leader records what it learns about members: addresses and data direct
     region: "here",
     isVoter: true,
     address: "b:2",
-    directory: "of b",
+    directory: null,
   });
   replicate(state, ["b"], 60);
   beat(state, 100);

@@ -22,6 +22,7 @@ const home = regionId("default");
 const { helloMs } = defaultTimeouts;
 /** Timeouts for slow machines: links break only where a test breaks them. */
 const patient: PeerTimeouts = {
+  listenMs: 0,
   helloMs: patienceMs,
   idleMs: patienceMs,
   responseMs: patienceMs,

@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt } from "../../../src/actors/lock/backup.ts";
+import { counterAt } from "../../../src/actors/counters.ts";
 import { wallTime } from "../../../src/actors/scalars.ts";
 import type { Settings } from "../../../src/transport/config/settings.ts";
 import { flagOf, type Variable, variables } from "../../../src/transport/config/table.ts";
@@ -29,6 +29,7 @@ const defaults = {
       version: "1.2.3",
       level: 2,
       newClusterUid: "i",
+      founding: "afterAsking",
       incarnation: "i",
       hashSeed: 1,
       electionMsMin: 500,
@@ -61,6 +62,7 @@ const defaults = {
   audit: "manage",
   peers: [],
   join: [],
+  neverFounds: false,
   joinTokenFile: null,
   dataDir: "./data",
   restoreId: null,

@@ -24,11 +24,7 @@ const theirs = helloTo(
   settingsOf({ node: "b", voters: ["a", "b"] }),
   identity,
 );
-const admission = newAdmission(
-  ofA,
-  () => identity,
-  () => undefined,
-);
+const admission = newAdmission(ofA, () => identity, { onFounders: () => undefined, onReturned: () => undefined });
 
 /** A server that responds to every handshake with `response`, and reads everything else. */
 async function listen(response: Hello, port = 0) {
@@ -69,6 +65,7 @@ function dial(port: number) {
     hello: () => ours,
     check: (hello) => admission.check(hello, ours),
     onItems: () => undefined,
+    onAsked: () => undefined,
     timeouts: longTimeouts,
     log: pino({ level: "silent" }),
     onUp: () => events.push("up"),

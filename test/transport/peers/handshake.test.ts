@@ -36,11 +36,7 @@ function problems(a: Identity, b: Identity): readonly (string | null)[] {
   const fromA = helloTo({ regionId: region, nodeId: nodeId("b") }, ofA, a);
   const fromB = helloTo({ regionId: region, nodeId: nodeId("a") }, ofB, b);
   const check = (settings: typeof ofA, own: Identity) =>
-    newAdmission(
-      settings,
-      () => own,
-      () => undefined,
-    ).check;
+    newAdmission(settings, () => own, { onFounders: () => undefined, onReturned: () => undefined }).check;
   return [check(ofA, a)(fromB, fromA), check(ofB, b)(fromA, fromB)];
 }
 
@@ -66,7 +62,7 @@ test("founders that have committed nothing accept each other and the cluster, wh
 
 test("a founder that has committed nothing rejects a node that has lost its data", () => {
   const founder = identity(membership(["a/of a", "b/of b", "c"]), [0, 0], "of a");
-  assert.match(String(problems(founder, identity(null, [0, 0], "new"))[0]), /b has lost its data/);
+  assert.match(String(problems(founder, identity(null, [0, 0], "new"))[0]), /b has another data directory/);
 });
 
 test("nodes of two clusters reject each other", () => {
@@ -85,11 +81,10 @@ test("a node that has joined accepts the first nodes of an awaited region", () =
   const theirs = helloTo({ regionId: region, nodeId: nodeId("d") }, founder, blank);
   const ours = helloTo({ regionId: there, nodeId: nodeId("e") }, joined, own);
   const founders: string[] = [];
-  const { check } = newAdmission(
-    joined,
-    () => own,
-    (_, members) => founders.push(...members),
-  );
+  const { check } = newAdmission(joined, () => own, {
+    onFounders: (_, members) => founders.push(...members),
+    onReturned: () => undefined,
+  });
   assert.is(check(theirs, ours), null);
   assert.equal(founders, ["e"]);
 });

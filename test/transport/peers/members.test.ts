@@ -7,9 +7,8 @@ import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts
 import type { Settings } from "../../../src/transport/config/settings.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
-import { freePort } from "../../cluster/ports.ts";
 import { settingsOf } from "../actor-context.ts";
-import { configurationDiffers, encodedHello, foreignClient, host, rejections, start, until } from "../streams.ts";
+import { configurationDiffers, encodedHello, foreignClient, host, rejections, start } from "../streams.ts";
 
 const test = suite("transport/peers members");
 
@@ -45,15 +44,15 @@ test("a member accepts only members, with the data directory and the region that
   accepted.close();
   const cases: [RegExp, Partial<Hello>][] = [
     [/z is not a member: start it with --join if it is new, or stop it if it was removed/, { nodeId: nodeId("z") }],
-    [/b has lost its data: remove it with `lockmgr member remove b`/, { directory: "new" }],
-    [/b has lost its data/, { directory: "new", uid: null }],
+    [/b has another data directory than before: the leader replaces it/, { directory: "new" }],
+    [/b has another data directory/, { directory: "new", uid: null }],
     [/b has an older version than the other members: upgrade it/, { level: 1 }],
     [/b belongs to cluster another, and a to cluster/, { uid: "another", since }],
   ];
   for (const [expected, changes] of cases) {
     const { ended, close } = foreignClient(a.port, helloOfB({ level: 2, ...changes }));
     const rejection = await ended;
-    assert.is(rejection?.code, "configurationDiffers");
+    assert.is(rejection?.code, "hasCluster");
     assert.match(rejections(a).at(-1) ?? "", expected);
     const isAcquainted = (changes.uid ?? "cluster") === "cluster" && changes.uid !== null;
     assert.is(rejection?.reason, isAcquainted ? rejections(a).at(-1) : toStrangers);
@@ -111,24 +110,6 @@ test("a node that was restored rejects nodes that were not, or that come from an
     assert.match(rejections(a).at(-1) ?? "", expected);
     close();
   }
-  await a.peers.stop();
-});
-
-test("an empty node that meets one with a cluster does not create another cluster", async () => {
-  const a = await start(
-    settings("a", { peers: [{ regionId: region, nodeId: nodeId("b"), host, port: await freePort() }] }),
-  );
-  const { accepted, close } = foreignClient(a.port, encodedHello(settings("b", { restoreId: "1f" }), "a"));
-  await accepted();
-  assert.equal(await a.room.message("raft", "founders"), { type: "founders", region: "default", members: [] });
-  close();
-  await until(() => a.peers.inspect().streamsOpen === 0);
-  const emptied = foreignClient(a.port, encodedHello(settings("b"), "a"));
-  await emptied.accepted();
-  const { members } = await a.room.message("raft", "founders");
-  assert.equal(members, ["a", "b"], "the other one has lost its cluster, so both create a new one");
-  emptied.close();
-  await until(() => a.peers.inspect().streamsOpen === 0);
   await a.peers.stop();
 });
 

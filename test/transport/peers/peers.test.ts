@@ -114,7 +114,10 @@ test("nodes with different configurations exchange no messages", async () => {
   assert.equal(await ended, configurationDiffers);
   assert.match(rejections(a)[0] ?? "", "the members of region default are a, b, c on b and a, b on others");
   close();
-  assert.equal([...a.room.posted, ...b.room.posted], []);
+  assert.equal(
+    [...a.room.posted, ...b.room.posted].filter(({ message }) => message.type !== "founding"),
+    [],
+  );
   await stop();
 });
 

@@ -22,7 +22,7 @@ test("many items are divided into messages of limited size, and an item above th
   assert.equal(messages.take(), []);
 });
 
-test("the handshake of an earlier version ends before `isTracing`, and means that the node exports no spans", () => {
+test("the handshakes of earlier versions end before `neverFounds` or `isTracing`", () => {
   const identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
   const hello = helloTo(
     { regionId: regionId("default"), nodeId: null },
@@ -32,7 +32,9 @@ test("the handshake of an earlier version ends before `isTracing`, and means tha
   // Without the name of the protocol, and the length.
   const bytes = encodeHello(hello).subarray(protocolName.length + 4);
   assert.equal(decodeHello(bytes), { ...hello, isTracing: true });
-  assert.equal(decodeHello(bytes.subarray(0, -1)), { ...hello, isTracing: false });
+  const { neverFounds: _, ...earlier } = hello;
+  assert.equal(decodeHello(bytes.subarray(0, -1)), earlier);
+  assert.equal(decodeHello(bytes.subarray(0, -2)), { ...earlier, isTracing: false });
 });
 
 test.run();

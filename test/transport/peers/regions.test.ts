@@ -54,8 +54,10 @@ async function linkOf({ room }: Node): Promise<readonly [string, boolean]> {
 }
 
 /** The types of the messages that an actor has received. */
-const posted = ({ room }: Node, to: string): string[] =>
-  room.posted.flatMap((each) => (each.to === to ? [each.message.type] : []));
+/** What a node has learned from others. Whether it may create a cluster is a matter of founding.test.ts. */
+const learned = ({ room }: Node) => room.posted.filter(({ message }) => message.type !== "founding");
+const posted = (node: Node, to: string): string[] =>
+  learned(node).flatMap((each) => (each.to === to ? [each.message.type] : []));
 
 /** A stream to a node of eu that starts with this handshake of us/1. */
 const connectWith = (port: number, changes: Partial<Hello> = {}) =>
@@ -107,7 +109,7 @@ test("a node rejects a handshake with different settings, learns nothing from it
     assert.is(rejections(inEu).at(-1), expected);
     close();
   }
-  assert.equal(inEu.room.posted, []);
+  assert.equal(learned(inEu), []);
   await inEu.peers.stop();
 });
 
@@ -143,7 +145,7 @@ test("a node is rejected if its region has fewer members than REGION_PEERS lists
   const reason =
     "the members of region us are us/1 on us/1, but REGION_PEERS lists 2 nodes here: correct RAFT_PEERS there, or list each node once";
   assert.equal(rejections(inEu), [reason]);
-  assert.equal(inEu.room.posted, []);
+  assert.equal(learned(inEu), []);
   close();
   await inEu.peers.stop();
 });
@@ -155,7 +157,7 @@ test("a node does not use an address that leads to another region than configure
   const astray = await start(settings("eu/1", [elsewhere.port, own], { regions, ...listeningOn(own) }));
   const refused = ({ peers }: Node): number => Number(peers.inspect().streamsRefused);
   await until(() => refused(elsewhere) > 0 && refused(astray) > 0);
-  assert.equal([...astray.room.posted, ...elsewhere.room.posted], []);
+  assert.equal([...learned(astray), ...learned(elsewhere)], []);
   await Promise.all([astray.peers.stop(), elsewhere.peers.stop()]);
 });
 

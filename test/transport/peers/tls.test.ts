@@ -109,7 +109,11 @@ test("a node that was away learns from a member which host a new member has", as
   const newer = { since: { index: logIndex(9), term: term(2) }, uid: known.uid };
   const ofNew = authority.issue({ dns: ["new.example"] });
   const early = greet(a.port, ofNew, { ...newer, nodeId: nodeId("c") });
-  assert.equal(await early.ended, configurationDiffers, "it knows the id of the cluster, but has not proved its own");
+  assert.equal(
+    await early.ended,
+    { ...configurationDiffers, code: "hasCluster" },
+    "it knows the id of the cluster, but has not proved its own",
+  );
   assert.match(rejections(a).at(-1) ?? "", /^c is unknown/);
   const hosts = [{ host: "new.example", regionId: region, nodeId: nodeId("c") }];
   const b = greet(a.port, ofB, { ...newer, hosts });

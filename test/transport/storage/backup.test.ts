@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync,
 import { dirname, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt } from "../../../src/actors/lock/backup.ts";
+import { counterAt } from "../../../src/actors/counters.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import type { Command, SnapshotSlice } from "../../../src/actors/messages.ts";
 import { wallTime } from "../../../src/actors/scalars.ts";

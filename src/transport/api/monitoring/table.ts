@@ -113,6 +113,11 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     counter("raft_leader_changes_total", "clients.leaderChanges", "Leaders that this node has seen after its first."),
     gauge("raft_term", "raft.term", "The current term, which grows with every election."),
     gauge("raft_voters", "raft.voters", "Voters that this node knows, including itself."),
+    counter(
+      "raft_members_replaced_total",
+      "raft.membersReplaced",
+      "Voters with lost data that this node has replaced.",
+    ),
     gauge("raft_transferring", "raft.transferring", "1 while this node transfers its leadership, otherwise 0."),
     gauge("raft_behind_max", "raft.behindMax", "On the leader: log entries that the slowest follower lacks."),
     gauge("raft_last_index", "raft.lastIndex", "The last entry of the log."),

@@ -2,7 +2,8 @@
 // when it starts. Every node gets the same contents from the same file, whenever and wherever this runs.
 
 import { createHash } from "node:crypto";
-import { firstTokenMax, forNewCluster } from "../../../actors/lock/backup.ts";
+import { firstTokenMax } from "../../../actors/counters.ts";
+import { forNewCluster } from "../../../actors/lock/backup.ts";
 import { emptySlice } from "../../../actors/records.ts";
 import { wallTime } from "../../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../codec/replication.ts";
