@@ -28,7 +28,7 @@ export function newSharedProcess() {
   return {
     /** @param {string} file */
     run: (file) => {
-      if (child === null || child.exitCode !== null || child.signalCode !== null) {
+      if (child === null || hasEnded(child)) {
         child = start([compiled("test/shared-process.ts"), endMark], "pipe");
         // The end of the process is reported as the result.
         child.stdin?.on("error", () => undefined);
@@ -36,9 +36,17 @@ export function newSharedProcess() {
       child.stdin?.write(`${compiled(file)}\n`);
       return resultOf(child, `${endMark}\n`);
     },
-    end: () => child === null || killGroup(child),
+    /** Lets the process exit, so that it removes its temporary files. */
+    end: async () => {
+      if (child === null || hasEnded(child)) return;
+      child.stdin?.end();
+      await resultOf(child, null);
+    },
   };
 }
+
+/** @param {import("node:child_process").ChildProcess} child */
+const hasEnded = (child) => child.exitCode !== null || child.signalCode !== null;
 
 /**
  * @param {string[]} args

@@ -1,5 +1,5 @@
-// Runs the test files. Pure tests share one process per core. Every other file gets a process of its own, and since
-// these mostly wait, they run beside the pure ones. Leaves no process behind.
+// Runs the test files. Pure tests share one process per core. The others often wait, so they run beside these: in
+// further shared processes if they only open sockets and files, and otherwise alone. Leaves no process behind.
 //
 //   npm test                 the quick files, `NAME.test.ts`
 //   npm run test:long        the files `NAME.long.test.ts`
@@ -21,6 +21,10 @@ const tierOf = (path) => /\.(long|nightly)\.test\.ts$/.exec(path)?.[1] ?? "quick
 /** Tests without sockets, threads or child processes. */
 const isPure = (path) =>
   /^test\/(actors|console|explorer|paper|sim(?!\/contracts)|traces|transport\/(codec|config))\//.test(path);
+/** Tests of one module with sockets or files. Those that replace parts of Node.js or end processes are left out. */
+const mayShare = (path) =>
+  isPure(path) ||
+  (/^test\/(client|sim|transport)\//.test(path) && !/\/(host\/|telemetry|watchdog|write-ahead-log)/.test(path));
 /** These start first, because a slow file that starts last runs alone at the end. */
 const isSlow = (path) => /^test\/(cluster|docs|explorer|packages|released|sim)\//.test(path);
 
@@ -46,7 +50,7 @@ let passed = 0;
 let failed = 0;
 
 if (process.stdout.isTTY) setInterval(showRunning, 1_000);
-await Promise.all(Array.from({ length: cores }, () => [workOnPure(), work(otherQueue, runAlone)]).flat());
+await Promise.all(Array.from({ length: cores }, () => [work(pureQueue, otherQueue), work(otherQueue, pureQueue)]).flat());
 if (files.length === 0) console.log(`no test file matches ${parts.join(" ")}`);
 summarize();
 process.exit(failed > 0 || files.length === 0 ? 1 : 0);
@@ -61,23 +65,23 @@ function parseArguments() {
   }
 }
 
-async function workOnPure() {
+/** Runs the files of the first queue, and then helps with the second. */
+async function work(first, second) {
   const shared = newSharedProcess();
-  await work(pureQueue, shared.run);
-  shared.end();
-  await work(otherQueue, runAlone);
-}
-
-async function work(queue, runFile) {
-  for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
+  const next = () => first.shift() ?? second.shift();
+  for (let file = next(); file !== undefined; file = next()) {
     const start = performance.now();
     running.set(file, start);
-    const { code, output } = await runFile(file);
+    const { code, output } = await (mayShare(file) ? shared.run(file) : runAlone(file));
     running.delete(file);
     const seconds = secondsSince(start);
     durations.push({ file, seconds });
+    const failedBefore = failed;
     report({ file, seconds, code, output });
+    // What a failed test has left behind must not affect the next file.
+    if (failed > failedBefore) await shared.end();
   }
+  await shared.end();
 }
 
 function report({ file, seconds, code, output }) {

@@ -16,3 +16,4 @@ for await (const path of createInterface({ input: process.stdin })) {
   await exec();
   process.stdout.write(`\n${endMark}\n`);
 }
+process.exit();

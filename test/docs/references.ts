@@ -95,6 +95,6 @@ function leads(from: string, link: string, page: string): boolean {
 
 /** A flag is a key of the options of some program, or the name of a setting. */
 const isFlag = (flag: string): boolean =>
-  new RegExp(`--${flag}\\b|["']${flag}["']: |\\b${flag}: \\{|\\b${flag.toUpperCase().replaceAll("-", "_")}: `).test(
+  new RegExp(`--${flag}\\b|["']${flag}["']: |\\b${flag}: [{"]|\\b${flag.toUpperCase().replaceAll("-", "_")}: `).test(
     sources,
   );
