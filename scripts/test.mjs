@@ -50,7 +50,9 @@ let passed = 0;
 let failed = 0;
 
 if (process.stdout.isTTY) setInterval(showRunning, 1_000);
-await Promise.all(Array.from({ length: cores }, () => [work(pureQueue, otherQueue), work(otherQueue, pureQueue)]).flat());
+await Promise.all(
+  Array.from({ length: cores }, () => [work(pureQueue, otherQueue), work(otherQueue, pureQueue)]).flat(),
+);
 if (files.length === 0) console.log(`no test file matches ${parts.join(" ")}`);
 summarize();
 process.exit(failed > 0 || files.length === 0 ? 1 : 0);

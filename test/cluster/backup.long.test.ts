@@ -56,7 +56,7 @@ test("restored clusters have every lock that was acknowledged before the backup,
     const locks = Array.from({ length: 6 }, (_, number) => `lock-${number}`);
     const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const options = { history, locks, sites: cluster.sites, clients: 6, withinMs: 3_000, attemptsMax: 400 };
-    const workload = startWorkload(options);
+    const workload = startWorkload({ ...options, pauseMs: 40 });
     const file = directoryOf(cluster, 0, "first.backup");
     recordFault(history, "load", "none");
     const held = await hold(cluster, "before", 20);

@@ -50,7 +50,15 @@ test("one node grows to three, and then every node is replaced, while clients wo
   await untilReady(start(first, alone));
   const locks = Array.from({ length: 6 }, (_, n) => `lock-${n}`);
   const history = startHistory({ locks: locks.length, nodes: 6, ttlMs: 300_000 });
-  const workload = startWorkload({ history, locks, sites, clients: 6, withinMs: 3_000, attemptsMax: 1_000 });
+  const workload = startWorkload({
+    history,
+    locks,
+    sites,
+    clients: 6,
+    withinMs: 3_000,
+    attemptsMax: 1_000,
+    pauseMs: 40,
+  });
   const served = (since: string) =>
     until(`clients are served after ${since}`, () => successesAfter(history, since) >= 100);
   recordPhase(history, "faults");
@@ -86,7 +94,15 @@ test("one region grows to three, and then the first one leaves, while clients wo
   await untilReady(start(first, alone));
   const locks = Array.from({ length: 4 }, (_, n) => `lock-${n}`);
   const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
-  const workload = startWorkload({ history, locks, sites, clients: 4, withinMs: 3_000, attemptsMax: 1_000 });
+  const workload = startWorkload({
+    history,
+    locks,
+    sites,
+    clients: 4,
+    withinMs: 3_000,
+    attemptsMax: 1_000,
+    pauseMs: 40,
+  });
   const served = (since: string) =>
     until(`clients are served after ${since}`, () => successesAfter(history, since) >= 50);
   recordPhase(history, "faults");

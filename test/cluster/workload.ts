@@ -21,6 +21,8 @@ export interface WorkloadOptions {
   readonly withinMs: number;
   /** How many attempts a request gets, each under the same request id. */
   readonly attemptsMax: number;
+  /** A pause after each round. It leaves the processors to the nodes in tests that start many. */
+  readonly pauseMs?: number;
   /** If given, every holder of a lock writes to it. */
   readonly resource?: Resource;
 }
@@ -67,7 +69,10 @@ export function startWorkload(options: WorkloadOptions): Workload {
       proc: newProc(),
       home: number % stubs.length,
     };
-    while (running) await round(worker);
+    while (running) {
+      await round(worker);
+      if (options.pauseMs !== undefined) await pause(options.pauseMs);
+    }
   });
   return {
     failures,

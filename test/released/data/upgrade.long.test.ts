@@ -21,7 +21,15 @@ test("old and new nodes work together, and a node can go back until the last one
   const cluster = { ...started, nodes };
   const locks = Array.from({ length: 4 }, (_, n) => `lock-${n}`);
   const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
-  const workload = startWorkload({ history, locks, sites, clients: 4, withinMs: 3_000, attemptsMax: 1_000 });
+  const workload = startWorkload({
+    history,
+    locks,
+    sites,
+    clients: 4,
+    withinMs: 3_000,
+    attemptsMax: 1_000,
+    pauseMs: 40,
+  });
 
   const untilServed = async (step: string): Promise<void> => {
     recordFault(history, step, "one");
