@@ -6,7 +6,11 @@
 // writer thread marks a transaction as committed only after LMDB has flushed data and meta page (lmdb's src/writer.cpp,
 // `Write`). The promise of a batch then resolves after the flush, or rejects with nothing changed.
 
-import { type Database, type Key, open, type RootDatabase } from "lmdb";
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { crc32 } from "node:zlib";
+import { ABORT, type Database, type Key, open, type RootDatabase } from "lmdb";
+import { MalformedError } from "../codec/errors.ts";
 import { withChecksum } from "./checksum.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { prepareDatabaseFile } from "./file-check.ts";
@@ -44,6 +48,8 @@ export interface StorageDatabase {
   readonly commit: (collect: (transaction: Transaction) => void) => Promise<void>;
   /** The used part of the file, without free pages. */
   readonly usedBytes: () => number;
+  /** Uses every structure of the file, and changes nothing. */
+  readonly rehearse: () => void;
   readonly close: () => Promise<void>;
 }
 
@@ -69,10 +75,45 @@ export function openDatabase(
     tables,
     commit: (collect) => commit(root, tables, collect),
     usedBytes: () => usedBytes(tables),
+    rehearse: () => rehearse(root, tables),
     close: async () => {
       await root.close();
     },
   };
+}
+
+const probeProgram = fileURLToPath(new URL("./database-probe.js", import.meta.url));
+const crashSignals: ReadonlySet<unknown> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
+
+/**
+ * Rejects with a `MalformedError` if LMDB cannot use the file. Only our records have checksums. LMDB trusts its own
+ * structures, and ends the process with a signal if they are damaged. So another process tries them first.
+ */
+export function probeDatabase({ databasePath }: Pick<DataDirectory, "databasePath">): Promise<void> {
+  // Options such as --inspect or --require are meant for the node.
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  return new Promise((resolve, reject) => {
+    execFile(process.execPath, [probeProgram, databasePath], { env }, (error, problem) => {
+      const damage = crashSignals.has(error?.signal) ? `LMDB ends with ${error?.signal}` : problem;
+      if (damage !== "") reject(new MalformedError(`the database file cannot be used: ${damage}`));
+      else if (error === null) resolve();
+      else reject(Object.assign(error, { syscall: error.syscall ?? "spawn" }));
+    });
+  });
+}
+
+function rehearse(root: RootDatabase<Uint8Array>, tables: Tables): void {
+  root.transactionSync(() => {
+    for (const table of Object.values(tables) as AnyTable[]) {
+      const keys = Array.from(table.getRange({}), ({ key, value }) => {
+        crc32(value);
+        return key;
+      });
+      for (const key of keys) table.removeSync(key);
+      table.putSync("probe", new Uint8Array(64 << 10));
+    }
+    return ABORT;
+  });
 }
 
 interface Stats {

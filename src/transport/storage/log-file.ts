@@ -4,6 +4,7 @@
 //
 // After a power failure, some sectors of the last batch may still contain zeros. Nothing depends on that batch yet, and
 // it is dropped. Everything else that cannot be read is damage, because it may have been part of an acknowledged write.
+// So is a file that was cut short: it has its full size before a batch is written, and says whether another one follows.
 
 import { randomBytes } from "node:crypto";
 import { open, rename } from "node:fs/promises";
@@ -13,12 +14,15 @@ import { MalformedError } from "../codec/errors.ts";
 
 /** The unit that a disk writes completely or not at all. */
 const sectorBytes = 512;
-/** The size of a new file. A batch that is larger extends it. */
+/** The size of a new file. It is extended for a batch that is larger. */
 export const logFileBytes = 1 << 20;
 /** The file id: random bytes, so that no client can send bytes that look like a batch of this file. */
 const idBytes = 16;
 /** Before each body: its length, its checksum, and the checksum of these two, the file id and the position. */
 const headerBytes = 12;
+
+/** Written to the first sector when the next file has a durable batch. Release 9e4d005c neither writes nor reads it. */
+export const continuedMark = { at: 32, bytes: Buffer.from("continued") } as const;
 
 /** The position of the first batch. */
 export const firstBatchAt = sectorBytes;
@@ -31,6 +35,8 @@ export interface LogFileContents {
   readonly end: number;
   /** Whether a batch that was not written completely follows. */
   readonly isTorn: boolean;
+  /** Whether the next file is known to have had a batch. */
+  readonly isContinued: boolean;
 }
 
 /** Creates a file. Returns its id when the file is durable. */
@@ -73,7 +79,8 @@ const headerChecksum = (header: Buffer, id: Uint8Array, at: number): number =>
 /** Reads the batches of a file. Throws a `MalformedError` if it is damaged. */
 export function readLogFile(bytes: Buffer): LogFileContents {
   const id = bytes.subarray(0, idBytes);
-  if (bytes.length < sectorBytes || crc32(id) !== bytes.readUInt32LE(idBytes)) {
+  if (bytes.length < logFileBytes) throw cutShort(bytes, logFileBytes);
+  if (crc32(id) !== bytes.readUInt32LE(idBytes)) {
     throw new MalformedError("the first sector is damaged");
   }
   const bodies: Uint8Array[] = [];
@@ -82,12 +89,19 @@ export function readLogFile(bytes: Buffer): LogFileContents {
     bodies.push(body);
     end += sizeOnDisk(body.length);
   }
+  const announced = lengthAt(bytes, id, end);
+  if (announced !== null && end + sizeOnDisk(announced) > bytes.length)
+    throw cutShort(bytes, end + sizeOnDisk(announced));
   const isTorn = !isZero(bytes.subarray(end));
   if (isTorn && (hasBatchAfter(bytes, id, end) || isComplete(bytes, id, end))) {
     throw new MalformedError(`the batch at byte ${end} is damaged`);
   }
-  return { id, bodies, end, isTorn };
+  const { at, bytes: mark } = continuedMark;
+  return { id, bodies, end, isTorn, isContinued: mark.equals(bytes.subarray(at, at + mark.length)) };
 }
+
+const cutShort = ({ length }: Buffer, expected: number): MalformedError =>
+  new MalformedError(`it was cut short: it has ${length} bytes, and had at least ${expected}`);
 
 /** The length of the body at `at`; null if there is no intact header. */
 function lengthAt(bytes: Buffer, id: Uint8Array, at: number): number | null {

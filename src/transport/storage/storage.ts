@@ -11,7 +11,7 @@ import type { Settings } from "../config/settings.ts";
 import { type ActorContext, exitCodes, type IoActor, type IoMessage, StartError } from "../host/io-actor.ts";
 import { importBackup } from "./backup/import.ts";
 import { type DataDirectory, howToRejoin, openDataDirectory } from "./data-directory.ts";
-import { type Change, openDatabase, type StorageDatabase } from "./database.ts";
+import { type Change, openDatabase, probeDatabase, type StorageDatabase } from "./database.ts";
 import { watchDiskSpace } from "./disk-space.ts";
 import { commitInGroups } from "./group-commit.ts";
 import { type Loaded, loadSnapshot, type StoredSnapshot, withLog } from "./load.ts";
@@ -34,6 +34,7 @@ export async function startStorage(context: ActorContext<"storage">): Promise<Io
   const compressor = openCompressor(isSealed(settings));
   let database: StorageDatabase | null = null;
   try {
+    if (directory.inUse) await probeDatabase(directory);
     database = openDatabase(directory, { mapBytes: settings.mapBytes });
     if (!directory.inUse) {
       await createLog(directory.logPath, await importBackup(database, directory.restoredPath));
@@ -144,7 +145,9 @@ function runStorage(
     (isLow) => {
       context.log.warn(
         { isLow },
-        isLow ? "disk space is low: new locks and leases are rejected" : "disk space is sufficient again",
+        isLow
+          ? "disk space is low: as the leader, this node hands over, or rejects new locks and leases"
+          : "disk space is sufficient again",
       );
       post("gateway", { type: "limit", limit: "disk-full", isReached: isLow });
     },

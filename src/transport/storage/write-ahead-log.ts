@@ -5,6 +5,8 @@ import {
   closeSync,
   fdatasync,
   fdatasyncSync,
+  fstatSync,
+  ftruncateSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -20,6 +22,7 @@ import { MalformedError, UnknownKindError } from "../codec/errors.ts";
 import { entry, hardState } from "../codec/replication.ts";
 import { decode, encode, flag, integer, list, record } from "../codec/schema.ts";
 import {
+  continuedMark,
   createLogFile,
   firstBatchAt,
   type LogFileContents,
@@ -131,6 +134,8 @@ export function readLog(directory: string, isSealed = false): StoredLog {
     if (bodies.length > 0 || file.isTorn) files.push({ ...file, number, last });
   }
   if (newest === null) throw new MalformedError("the log with term and vote is missing");
+  const lastFile = files.at(-1) as StoredFile;
+  if (lastFile.isContinued) throw new MalformedError(`log file ${lastFile.number + 1} is missing or empty`);
   return { hardState: newest, entries, last, batches, files };
 }
 
@@ -187,12 +192,20 @@ export function openLog(directory: string, stored: Pick<StoredLog, "batches" | "
     const body = encode(logBatch, { ...batch, number: ++batches });
     const former = { number, last };
     if (end > firstBatchAt && end + sizeOnDisk(body.length) > logFileBytes) await startNextFile();
+    const size = end + sizeOnDisk(body.length);
+    if (size > logFileBytes && size > fstatSync(file).size) {
+      ftruncateSync(file, size);
+      await withinTime(flush(file));
+    }
     writeAt(file, sectorsOf(body, id, end), end);
     await withinTime(flush(file));
     end += sizeOnDisk(body.length);
     ({ last } = batch);
     // Only now does the next file have a batch, so that the former one may be deleted.
-    if (number !== former.number) closed.push(former);
+    if (number !== former.number) {
+      markContinued(pathOf(directory, former.number));
+      closed.push(former);
+    }
     if (batch.isRestart) compact(logIndex(Number.MAX_SAFE_INTEGER));
   };
 
@@ -212,6 +225,16 @@ export function openLog(directory: string, stored: Pick<StoredLog, "batches" | "
       closeSync(file);
     },
   };
+}
+
+/** Needs no flush: without the mark, only the loss of the next file would go unnoticed. */
+function markContinued(path: string): void {
+  const file = openSync(path, "r+");
+  try {
+    writeAt(file, continuedMark.bytes, continuedMark.at);
+  } finally {
+    closeSync(file);
+  }
 }
 
 function writeAt(file: number, bytes: Uint8Array, position: number): void {

@@ -75,8 +75,10 @@ test("only the lock table may begin to restore before the log has been verified"
 test("term, vote and log survive a restart", async () => {
   const dataDir = freshDirectory();
   const first = await startIn(dataDir);
+  const before = Date.now();
   first.storage.receive(append(entries(1, 5), voted));
-  const persisted = await first.room.message("raft", "persisted");
+  const { votedAt = 0, ...persisted } = await first.room.message("raft", "persisted");
+  assert.ok(before <= votedAt && votedAt <= Date.now());
   assert.equal(persisted, { type: "persisted", replacements: 0, hardState: voted, lastIndex: 5, lastTerm: 1 });
   await first.storage.stop();
   const second = await startIn(dataDir);
@@ -140,6 +142,23 @@ test("a node does not start if its database file is not a database", async () =>
   for (const junk of [Buffer.alloc(100), Buffer.alloc(8192), Buffer.alloc(20_000, 7)]) {
     writeFileSync(join(dataDir, "snapshots.mdb"), junk);
     assert.is((await startError(dataDir)).exitCode, exitCodes.damagedData);
+  }
+});
+
+test("damage to LMDB's own structures is reported with the remedy, and does not end the process", async () => {
+  const dataDir = freshDirectory();
+  await (await startIn(dataDir)).storage.stop();
+  const file = join(dataDir, "snapshots.mdb");
+  const whole = readFileSync(file);
+  const pageBytes = whole.readUInt32LE(48);
+  const otherVersion = Buffer.from(whole).fill(9, 28, 29);
+  const otherPages = Buffer.from(whole).fill(0xfe, 2 * pageBytes);
+  for (const damaged of [otherVersion, otherPages]) {
+    writeFileSync(file, damaged);
+    const { exitCode, message } = await startError(dataDir);
+    assert.is(exitCode, exitCodes.damagedData);
+    assert.match(message, /is damaged: the database file cannot be used.*Nothing was changed/s);
+    assert.ok(readFileSync(file).equals(damaged));
   }
 });
 

@@ -188,6 +188,29 @@ test("a log of several files is read in order, also with batches that are larger
   }
 });
 
+test("a log that was cut short is damage: within a file, within a large batch, and by whole files", async () => {
+  const log = newPath();
+  await createLog(log, newHardState);
+  const running = openLog(log, readLog(log));
+  for (const [index, bytes] of [100, 2 * logFileBytes].entries()) {
+    const entries = [entry(index + 1, 1, bytes)];
+    await running.write({ hardState: newHardState, isRestart: false, entries, last: logIndex(index + 1) });
+  }
+  await running.close();
+  const [, second, third] = filesIn(log) as [string, string, string];
+  for (const [cut, problem] of [
+    [(copy: string) => fs.truncateSync(join(copy, second), 8_000), /log file 2: it was cut short: it has 8000 bytes/],
+    [(copy: string) => fs.truncateSync(join(copy, second), logFileBytes + 512), /log file 2: it was cut short/],
+    [(copy: string) => [second, third].map((name) => rmSync(join(copy, name))), /log file 2 is missing or empty/],
+  ] as const) {
+    const copy = newPath();
+    cpSync(log, copy, { recursive: true });
+    cut(copy);
+    assert.throws(() => readLog(copy), problem);
+  }
+  assert.is(readLog(log).entries.length, 2);
+});
+
 test("a file is deleted only when the next one has a durable batch, and after a restart of the log", async () => {
   const log = newPath();
   await createLog(log, newHardState);

@@ -12,7 +12,7 @@ import { emptySlice } from "../../../actors/records.ts";
 import { instant } from "../../../actors/scalars.ts";
 import { checkedBody } from "../checksum.ts";
 import { openStoppedDirectory } from "../data-directory.ts";
-import { openDatabase, type Tables } from "../database.ts";
+import { openDatabase, probeDatabase, type Tables } from "../database.ts";
 import { loadSnapshot, type SnapshotRecord, withLog } from "../load.ts";
 import { decodeSlice, unpack } from "../snapshot/compression-job.ts";
 import { readLog } from "../write-ahead-log.ts";
@@ -33,6 +33,7 @@ export async function saveStopped(directory: string, file: string): Promise<Back
 }
 
 async function readTable(databasePath: string, logPath: string): Promise<Table> {
+  await probeDatabase({ databasePath });
   const database = openDatabase({ databasePath }, { mapBytes: statSync(databasePath).size });
   try {
     const { stored, entries } = withLog(loadSnapshot(database.tables), readLog(logPath));

@@ -1,0 +1,18 @@
+// The program that tries a database before a node opens it; see `probeDatabase`. It reads everything, and makes the
+// changes of a new snapshot without committing them. It changes no data.
+
+import { statSync } from "node:fs";
+import { openDatabase } from "./database.ts";
+
+const databasePath = process.argv[2] as string;
+try {
+  // The map must have room for the changes.
+  const database = openDatabase({ databasePath }, { mapBytes: statSync(databasePath).size + (64 << 20) });
+  database.rehearse();
+  await database.close();
+} catch (error) {
+  // The node reports the errors of the system itself.
+  const { syscall, code, message } = error as NodeJS.ErrnoException;
+  const isOfSystem = syscall !== undefined || Number(code) > 0;
+  if (!isOfSystem) process.stdout.write(message);
+}
