@@ -461,7 +461,7 @@ export interface Channels {
   clients: { gateway: ClientsToGateway; region: region.ListLinks };
   gateway: {
     clients: GatewayToClients;
-    raft: GatewayToRaft;
+    raft: GatewayToRaft | LimitChanged;
     lease: GatewayToLease;
     lock: GatewayToLock;
     peers: GatewayToPeers;

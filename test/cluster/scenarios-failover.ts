@@ -145,7 +145,7 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     assert.equal(served, [0, 1, 2, 3]);
     assert.equal(
       tokens,
-      served.map((index) => at(tokens, 0) + index),
+      [...new Set(tokens)].sort((one, other) => one - other),
     );
     for (const name of ["m/1", "m/2", "m/3"]) await untilIdle(at(clients, 0), name);
   });

@@ -82,7 +82,7 @@ function receive(state: GatewayState, message: Inbox<"gateway">, now: Instant): 
     case "limit":
       if (message.isReached) state.limits.add(message.limit);
       else state.limits.delete(message.limit);
-      return [];
+      return [send("raft", message)];
     case "quorum":
       state.isQuorumReachable = message.isReachable;
       state.hasRegions = message.regions > 1;

@@ -2,8 +2,8 @@
 // The client reads one slice at a time, so a slow one costs no memory beyond the captured references.
 
 import { type Effect, send } from "../actor.ts";
-import { counterAt, perSecond } from "../counters.ts";
-import type { BackUp, CallId, SnapshotSlice } from "../messages.ts";
+import { counterAt, headStartUnit, perSecond } from "../counters.ts";
+import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../scalars.ts";
 import { outcomeOf } from "./deduplication.ts";
 import { type Capture, capture, nextSlice, release } from "./snapshot.ts";
@@ -68,11 +68,14 @@ export function abandonBackup(state: BackupOwner): Effects {
 /** More than a cluster issues in years. For counters that do not follow the time. */
 const room = 2 ** 40;
 
+/** How far a counter may be ahead of the clock of the node that has saved it. */
+const tolerance = 16 * perSecond;
+
 /** Where a counter of a backup continues. */
-function raised(counter: number, { savedAt, firstToken }: Beginning): number {
-  const time = counterAt(savedAt);
+function raised(counter: number, { savedAt, firstToken, headStart = 0 }: Beginning): number {
+  const time = headStart + counterAt(savedAt);
   // Otherwise a clock is wrong, or an earlier `firstToken` was high. Then later times may not be above the counter.
-  const followsTime = time > 0 && counter <= time + 16 * perSecond;
+  const followsTime = time > 0 && counter <= time + tolerance;
   return Math.max(followsTime ? counter : counter + room, time, firstToken - 1);
 }
 
@@ -81,6 +84,18 @@ interface Beginning {
   readonly savedAt: WallTime;
   /** No lower token is issued. */
   readonly firstToken: number;
+  /** That of the cluster from which the backup was taken, if it has one. See `headStartUnit`. */
+  readonly headStart?: number;
+}
+
+/** The head start with which the time is above the counters of the new cluster. So every restore gives new tokens. */
+export function headStartFor(
+  { fencingToken, leaseId }: Pick<SnapshotCounters, "fencingToken" | "leaseId">,
+  beginning: Beginning,
+): number {
+  const highest = Math.max(raised(fencingToken, beginning), raised(leaseId, beginning));
+  const ahead = highest - counterAt(beginning.savedAt) - tolerance;
+  return Math.max(Math.ceil(ahead / headStartUnit), 0) * headStartUnit;
 }
 
 /**
@@ -95,7 +110,7 @@ export function forNewCluster(slice: SnapshotSlice, beginning: Beginning): Snaps
   return {
     ...slice,
     // No leader can raise the index.
-    position: { ...position, index: logIndex(raised(position.index, beginning) + room) },
+    position: { ...position, index: logIndex(raised(position.index, { ...beginning, headStart: 0 }) + room) },
     counters: {
       ...counters,
       fencingToken: fencingToken(raised(counters.fencingToken, beginning)),

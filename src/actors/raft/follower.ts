@@ -10,11 +10,11 @@ import { compareDigest, sendToLock, startApplying } from "./committed-entries.ts
 import { append, emptyLog, firstIndexOfTerm, isUpToDate, lastIndex, lastTerm, termAt } from "./log.ts";
 import { chunksMax } from "./snapshot-transfer.ts";
 import {
-  canLead,
   envelope,
   hasRecentLeader,
   mayVote,
   newFollower,
+  offersToLead,
   ownRegion,
   type RaftEffect,
   type RaftState,
@@ -219,7 +219,7 @@ const accept = (state: RaftState, message: Message<"appendRequest">, matchIndex:
   type: "appendResponse",
   term: state.term,
   round: message.round,
-  canLead: canLead(state),
+  canLead: offersToLead(state),
   matchIndex,
   conflictTerm: term(0),
   conflictIndex: logIndex(0),
@@ -232,7 +232,7 @@ function conflict(state: RaftState, message: Message<"appendRequest">): RaftMess
     type: "appendResponse",
     term: state.term,
     round: message.round,
-    canLead: canLead(state),
+    canLead: offersToLead(state),
     matchIndex: null,
     conflictTerm: at ?? term(0),
     conflictIndex:
@@ -246,7 +246,7 @@ export const respondStale = (state: RaftState, from: NodeId): RaftEffect =>
     type: "appendResponse",
     term: state.term,
     round: 0,
-    canLead: canLead(state),
+    canLead: offersToLead(state),
     matchIndex: null,
     conflictTerm: term(0),
     conflictIndex: logIndex(lastIndex(state.log) + 1),

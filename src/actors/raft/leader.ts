@@ -2,7 +2,7 @@
 // reaches a quorum (CheckQuorum).
 
 import { cancelTimer, setTimer } from "../actor.ts";
-import { counterAt } from "../counters.ts";
+import { counterOf } from "../counters.ts";
 import { reachedByMajority, reachedByQuorum } from "../electorate.ts";
 import { invariant } from "../invariant.ts";
 import type { Command, RaftMessage } from "../messages.ts";
@@ -17,7 +17,7 @@ import { beginRoundIfDue, settleRounds } from "./reads.ts";
 import { announce, appendCommands, appendMembership, replicate, sendHeartbeats } from "./replication.ts";
 import { beginSnapshot, keepSendingSnapshot, onChunkStored } from "./snapshot-transfer.ts";
 import { type Leader, mayLeadWith, ownRegion, type RaftEffect, type RaftState } from "./state.ts";
-import { transferIfReady } from "./transfer.ts";
+import { handOverAtLimit, transferIfReady } from "./transfer.ts";
 
 type Message<Type extends RaftMessage["type"]> = Extract<RaftMessage, { type: Type }>;
 
@@ -31,6 +31,7 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
     followers: new Map(),
     firstIndex: next,
     electedAt: now,
+    handedOverAt: now,
     sendsHeartbeats: false,
     forgetful: new Set(),
     elapsedAt: now,
@@ -48,7 +49,7 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
   state.committedByLeader = null;
   // Raft §8: the leader learns what is committed by committing an entry of its own term. This entry also contains the
   // members, so that no node has a newer list than the leader (see `isNewer` in handshake.ts).
-  const counter = counterOf(state);
+  const counter = firstCounter(state);
   const members = firstMembership(state, leader, now);
   const heartbeat = updateFollowers(state, leader, now);
   const noop: Command = { type: "noop", ...(counter !== undefined && { counter }) };
@@ -60,10 +61,10 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
  * Above which number tokens and lease ids continue. This log may lack grants if a disk has lost them, but the time of the
  * election is later than all of them. Only the first leader of a cluster that counts from 1 has no such number.
  */
-function counterOf({ membership, votedAt, config }: RaftState): number | undefined {
+function firstCounter({ membership, votedAt, config }: RaftState): number | undefined {
   const { counter } = config.node;
   if (votedAt === null || (membership === null && counter === undefined)) return counter;
-  return Math.max(counterAt(votedAt), counter ?? 0);
+  return Math.max(counterOf(membership?.uid ?? config.node.newClusterUid, votedAt), counter ?? 0);
 }
 
 /**
@@ -115,7 +116,7 @@ export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instan
     follower.quota = Number.POSITIVE_INFINITY;
     effects.push(...replicate(state, leader, to, follower), ...keepSendingSnapshot(state, to, follower, now));
   }
-  effects.push(...maintainMembership(state, leader, now));
+  effects.push(...maintainMembership(state, leader, now), ...handOverAtLimit(state, leader, now));
   return effects;
 }
 

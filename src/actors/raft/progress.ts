@@ -24,7 +24,7 @@ export interface Progress {
   quota: number;
   /** The last confirmation round that the follower has responded to. */
   round: number;
-  /** Whether it could lead, according to its last response: its lock table must be restored. */
+  /** Whether it could lead, according to its last response: see `offersToLead`. */
   canLead: boolean;
   lastContactAt: Instant;
   /** The snapshot transfer, in mode "snapshot". */

@@ -70,7 +70,7 @@ import {
   start,
   write,
 } from "./state.ts";
-import { beginTransfer, onTransferTimeout } from "./transfer.ts";
+import { beginTransfer, moveLeadership, onTransferTimeout } from "./transfer.ts";
 
 type Received = Extract<PeersToRaft, { type: "received" }>;
 
@@ -118,7 +118,11 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
     case "transferLeadership":
       return asLeader(state, (leader) => beginTransfer(state, leader, state.peers, now));
     case "transfer":
-      return asLeader(state, (leader) => beginTransfer(state, leader, message.to, now));
+      return asLeader(state, (leader) => moveLeadership(state, leader, message.to, now));
+    case "limit":
+      if (!message.isReached) state.limits.delete(message.limit);
+      else if (!state.limits.has(message.limit)) state.limits.set(message.limit, now);
+      return [];
     case "timeout":
       return onTimeout(state, message.timer, now);
   }

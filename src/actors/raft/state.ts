@@ -17,6 +17,7 @@ import type {
   SnapshotPosition,
   StateDigest,
 } from "../messages.ts";
+import type { Limit } from "../operations.ts";
 import {
   type Instant,
   instant,
@@ -61,6 +62,8 @@ export interface Leader {
   /** The index of the first entry of this term. No query is executed before it is committed (thesis §6.4). */
   readonly firstIndex: LogIndex;
   readonly electedAt: Instant;
+  /** When it last tried to hand over because of a limit, or else when it was elected. */
+  handedOverAt: Instant;
   /** False while this node has been the only member. */
   sendsHeartbeats: boolean;
   /** Members that have lost entries which they had acknowledged. They are not among `followers`. */
@@ -132,6 +135,8 @@ export interface RaftState {
   log: Log;
   /** Whether the log has reached its memory limit. */
   isLogFull: boolean;
+  /** The limits of disk and memory that this node has reached, and since when. */
+  readonly limits: Map<Limit, Instant>;
   /** The log is durable up to here. */
   durableIndex: LogIndex;
   commitIndex: LogIndex;
@@ -194,6 +199,7 @@ export function start(config: Config): RaftState {
     durableHardState: blank,
     log: emptyLog(),
     isLogFull: false,
+    limits: new Map(),
     durableIndex: logIndex(0),
     commitIndex: logIndex(0),
     committedByLeader: null,
@@ -252,6 +258,13 @@ export const isAlone = ({ electorate, self }: RaftState): boolean => isQuorum(el
  */
 export const canLead = ({ chunksInStorage, sentToLock }: RaftState): boolean =>
   chunksInStorage === 0 && sentToLock !== null;
+
+/**
+ * What a follower tells its leader about `canLead`. A voter at a limit of its disk or memory would reject all new work,
+ * so it must not be chosen. A learner's limit does not keep it from becoming a voter.
+ */
+export const offersToLead = (state: RaftState): boolean =>
+  canLead(state) && (state.limits.size === 0 || !isVoter(state));
 
 export const hardState = (state: RaftState): HardState => ({ term: state.term, votedFor: state.votedFor });
 

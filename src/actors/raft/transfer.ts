@@ -3,14 +3,15 @@
 
 import { setTimer } from "../actor.ts";
 import { isMajority } from "../electorate.ts";
-import { type Instant, type LogIndex, logIndex, type NodeId } from "../scalars.ts";
+import { between, type Instant, type LogIndex, logIndex, type NodeId } from "../scalars.ts";
 import { lastIndex } from "./log.ts";
 import { beginRoundIfDue } from "./reads.ts";
 import { type Leader, type RaftEffect, type RaftState, sendMessage } from "./state.ts";
 
 /**
  * Starts a transfer to one of `candidates`. It prefers a region that has a majority without this node, which may be
- * about to stop; then `leaderRegions`; then the most complete log. A follower that needs a snapshot is no candidate,
+ * about to stop; then a node that can lead; then `leaderRegions`;
+ * then the most complete log. A follower that needs a snapshot is no candidate,
  * because the transfer would take too long.
  */
 export function beginTransfer(
@@ -28,7 +29,9 @@ export function beginTransfer(
   const majorityWithoutSelf = regions.flatMap(([, members]) => (isMajority(members, isActive) ? members : []));
   const preferred = regions.flatMap(([region, members]) => (leaderRegions.includes(region) ? members : []));
   const rank = (member: NodeId): number =>
-    2 * Number(majorityWithoutSelf.includes(member)) + Number(preferred.includes(member));
+    4 * Number(majorityWithoutSelf.includes(member)) +
+    2 * Number(leader.followers.get(member)?.canLead === true) +
+    Number(preferred.includes(member));
   const voters = regions.flatMap(([, members]) => members);
   const [to] = candidates
     .filter(
@@ -41,6 +44,32 @@ export function beginTransfer(
   leader.rounds.length = 0;
   leader.proposals.length = 0;
   return [setTimer("transfer", state.config.node.electionMsMax), ...transferIfReady(state, leader)];
+}
+
+/** The region actor wants the leader among `preferred`. It does not go to a node that would have to hand over again. */
+export function moveLeadership(
+  state: RaftState,
+  leader: Leader,
+  preferred: readonly NodeId[],
+  now: Instant,
+): RaftEffect[] {
+  const keepsIt = (node: NodeId): boolean => leader.followers.get(node)?.canLead === true;
+  return beginTransfer(state, leader, preferred.filter(keepsIt), now);
+}
+
+/** A limit that all replicas have, such as a full lock table, is known from all of them by then. */
+const limitMsMin = 1_000;
+/** A transfer suspends all requests, so one that has failed is not repeated at once. */
+const handOverIntervalMs = 5_000;
+
+/** A leader at a limit of its disk or memory rejects all new work. So it hands over to a voter that has room. */
+export function handOverAtLimit(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
+  if (state.limits.size === 0 || between(leader.handedOverAt, now) < handOverIntervalMs) return [];
+  if (![...state.limits.values()].some((since) => between(since, now) >= limitMsMin)) return [];
+  const withRoom = state.peers.filter((node) => leader.followers.get(node)?.canLead);
+  const effects = beginTransfer(state, leader, withRoom, now);
+  if (effects.length > 0) leader.handedOverAt = now;
+  return effects;
 }
 
 /** The transferee campaigns once its log is complete. */

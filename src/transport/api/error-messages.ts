@@ -49,6 +49,10 @@ function lastKnownLeader(clusterStatus: ClusterStatus | null): string {
     : `the last known leader is at ${clusterStatus.leaderAddress}`;
 }
 
+/** Only the limits of the leader reject requests. */
+const onLeader = (clusterStatus: ClusterStatus | null): string =>
+  clusterStatus?.leader == null ? "" : ` on the leader ${clusterStatus.leader}`;
+
 export function refusalMessage(refusal: Refusal, clusterStatus: ClusterStatus | null): string {
   switch (refusal) {
     case "no-leader":
@@ -63,11 +67,11 @@ export function refusalMessage(refusal: Refusal, clusterStatus: ClusterStatus | 
     case "waiting-full":
       return "too many requests are waiting for locks on this node (WAITING_BYTES_MAX); try again later";
     case "disk-full":
-      return "the disk is nearly full: new locks and leases are rejected, existing ones can be renewed and released";
+      return `the disk is nearly full${onLeader(clusterStatus)}: new locks and leases are rejected, existing ones can be renewed and released`;
     case "log-full":
-      return "the log is full until the next snapshot is saved (LOG_BYTES_MAX); try again later";
+      return `the log is full until the next snapshot is saved (LOG_BYTES_MAX)${onLeader(clusterStatus)}; try again later`;
     case "lock-table-full":
-      return "the lock table is full (LOCK_TABLE_BYTES_MAX); release locks, end leases, or raise the limit";
+      return `the lock table is full (LOCK_TABLE_BYTES_MAX)${onLeader(clusterStatus)}; release locks, end leases, or raise the limit`;
     case "no-quorum":
       return "no majority of regions could be reached in time, and nothing was changed; try again later";
     case "stopping":

@@ -214,6 +214,7 @@ export const channelCodecs: ChannelCodecs = {
     raft: localUnion("message", {
       ...proposals,
       memberRequest: { requestId: text, change: nullable(memberChange) },
+      limit,
     }),
     lease: localUnion("message", {
       renew: { renewals: list(record<Renewal>({ requestId: text, lease: integer, by })) },

@@ -142,6 +142,7 @@ export function leader(
       state.peers.map((peer) => {
         const progress = newProgress(logIndex(last + 1), at(0));
         progress.mode = "replicating";
+        progress.canLead = true;
         progress.matchIndex = logIndex(options.matched?.[peer] ?? last);
         progress.nextIndex = logIndex(progress.matchIndex + 1);
         return [peer, progress];
@@ -149,6 +150,7 @@ export function leader(
     ),
     firstIndex: logIndex(options.firstIndex ?? 1),
     electedAt: at(0),
+    handedOverAt: at(0),
     sendsHeartbeats: state.peers.length > 0,
     forgetful: new Set(),
     elapsedAt: at(0),

@@ -5,10 +5,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync,
 import { dirname, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt } from "../../../src/actors/counters.ts";
+import { counterAt, counterOf } from "../../../src/actors/counters.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import type { Command, SnapshotSlice } from "../../../src/actors/messages.ts";
-import { wallTime } from "../../../src/actors/scalars.ts";
+import { emptySlice } from "../../../src/actors/records.ts";
+import { fencingToken, wallTime } from "../../../src/actors/scalars.ts";
 import { MalformedError } from "../../../src/transport/codec/errors.ts";
 import { slice as sliceCodec } from "../../../src/transport/codec/replication.ts";
 import { encode } from "../../../src/transport/codec/schema.ts";
@@ -222,6 +223,20 @@ test("all nodes get the same data and restore id from a backup, and others with 
   assert.is(new Set([one, higher, empty, await restore(null, 5_001)].map(({ restoreId }) => restoreId)).size, 4);
   const tooHigh = await refusal(() => restore(file, 2 ** 53 - 1));
   assert.match(tooHigh.message, /is too high: the limit is 2251799813685248 \(2\^51\)/);
+});
+
+test("every restore of a backup begins above the earlier ones, also if its tokens are far ahead of the time", async () => {
+  const high = 1_800_000_000_000_000;
+  const at = (seconds: number) => wallTime(header.savedAt + seconds * 1_000);
+  const withTokens = (token: number) =>
+    fileOf(bytesOf([{ ...emptySlice, counters: { ...emptySlice.counters, fencingToken: fencingToken(token) } }]));
+  const restore = (file: string, firstToken = 0) => restoreBackup({ file, directory: freshDirectory(), firstToken });
+  for (const restored of [await restore(withTokens(high)), await restore(withTokens(5), high)]) {
+    const [first, second] = [60, 61].map((seconds) => counterOf(restored.restoreId as string, at(seconds)));
+    assert.ok((first as number) > Math.max(restored.fencingToken, high));
+    assert.is(second, (first as number) + 2 ** 16);
+  }
+  assert.match((await restore(withTokens(5))).restoreId as string, /^[0-9a-f]{16}$/, "as release 9e4d005c makes it");
 });
 
 test("the backup of a stopped node contains its snapshot and all entries of its log", async () => {

@@ -2,8 +2,8 @@
 // when it starts. Every node gets the same contents from the same file, whenever and wherever this runs.
 
 import { createHash } from "node:crypto";
-import { firstTokenMax } from "../../../actors/counters.ts";
-import { forNewCluster } from "../../../actors/lock/backup.ts";
+import { firstTokenMax, headStartOf, withHeadStart } from "../../../actors/counters.ts";
+import { forNewCluster, headStartFor } from "../../../actors/lock/backup.ts";
 import { emptySlice } from "../../../actors/records.ts";
 import { wallTime } from "../../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../codec/replication.ts";
@@ -11,7 +11,7 @@ import { encode } from "../../codec/schema.ts";
 import { exitCodes, StartError } from "../../host/io-actor.ts";
 import { openEmptyDirectory } from "../data-directory.ts";
 import { pack } from "../snapshot/compression-job.ts";
-import { type Backup, newBackupEncoder, readBackup } from "./format.ts";
+import { type Backup, type BackupHeader, newBackupEncoder, readBackup } from "./format.ts";
 import { createBackup } from "./new-file.ts";
 import { type BackupSummary, summaryOf } from "./summary.ts";
 
@@ -29,13 +29,13 @@ export async function restoreBackup({ file, directory, firstToken }: RestoreOpti
     const limit = `${firstTokenMax} (2^51)`;
     throw new StartError(`--first-token ${firstToken} is too high: the limit is ${limit}`, exitCodes.usage);
   }
-  if (file !== null) summaryOf(file);
+  const headStart = file === null ? 0 : newHeadStart(summaryOf(file), firstToken);
   const { restoredPath, release } = await openEmptyDirectory(directory);
   try {
     return await createBackup(restoredPath, (append) =>
       file === null
-        ? writeRaised(noBackup, firstToken, append)
-        : readBackup(file, (backup) => writeRaised(backup, firstToken, append)),
+        ? writeRaised(noBackup, { firstToken, headStart }, append)
+        : readBackup(file, (backup) => writeRaised(backup, { firstToken, headStart }, append)),
     );
   } finally {
     release();
@@ -48,12 +48,24 @@ const noBackup: Backup = {
   slices: [{ slice: emptySlice, body: encode(sliceCodec, emptySlice) }],
 };
 
-function writeRaised({ header, slices }: Backup, firstToken: number, append: (bytes: Uint8Array) => void): void {
+const beginningOf = ({ savedAt, restoreId }: BackupHeader, firstToken: number) => ({
+  savedAt,
+  firstToken,
+  headStart: headStartOf(restoreId),
+});
+
+const newHeadStart = (summary: BackupSummary, firstToken: number): number =>
+  headStartFor(summary, beginningOf(summary, firstToken));
+
+function writeRaised(
+  { header, slices }: Backup,
+  { firstToken, headStart }: { readonly firstToken: number; readonly headStart: number },
+  append: (bytes: Uint8Array) => void,
+): void {
   const encoder = newBackupEncoder();
-  const { id, savedAt } = header;
-  append(encoder.begin({ ...header, restoreId: restoreIdOf(id, firstToken) }));
+  append(encoder.begin({ ...header, restoreId: withHeadStart(restoreIdOf(header.id, firstToken), headStart) }));
   for (const { slice } of slices) {
-    append(encoder.slice(pack(encode(sliceCodec, forNewCluster(slice, { savedAt, firstToken })))));
+    append(encoder.slice(pack(encode(sliceCodec, forNewCluster(slice, beginningOf(header, firstToken))))));
   }
 }
 

@@ -1,0 +1,34 @@
+// The first entry of a leader raises tokens and lease ids to the time of its election.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { counterAt } from "../../../src/actors/counters.ts";
+import { raft } from "../../../src/actors/raft/receive.ts";
+import { logIndex, term, wallTime } from "../../../src/actors/scalars.ts";
+import { a, at, config, noop } from "./build.ts";
+import { loaded, membershipOf } from "./members.ts";
+
+const test = suite("actors/raft: counters");
+
+const votedAt = wallTime(1_800_000_000_000);
+const now = counterAt(votedAt);
+const earlier = [{ index: logIndex(1), term: term(0), command: noop, membership: membershipOf(["a"]) }];
+
+for (const [name, entries, configured, expected] of [
+  ["the first leader of a cluster counts from 1", [], {}, noop],
+  ["every later leader continues from its election", earlier, {}, { ...noop, counter: now }],
+  ["with FIRST_TOKEN=clock the first leader does too", [], { counter: now - 9 }, { ...noop, counter: now }],
+  ["a clock that was set back lowers nothing", [], { counter: now + 9 }, { ...noop, counter: now + 9 }],
+] as const) {
+  test(name, () => {
+    const { cluster, node } = config(["a"]);
+    const state = raft.start({ cluster, node: { ...node, ...configured } });
+    raft.receive(state, { ...loaded, entries }, at(0));
+    raft.receive(state, { type: "restored", index: logIndex(0) }, at(0));
+    const durable = { hardState: { term: term(1), votedFor: a }, lastIndex: logIndex(0), lastTerm: term(0) };
+    raft.receive(state, { type: "persisted", replacements: 0, ...durable, votedAt }, at(1));
+    assert.equal([state.role.type, state.log.entries.at(-1)?.command], ["leader", expected]);
+  });
+}
+
+test.run();
