@@ -107,6 +107,13 @@ groups:
         annotations:
           summary: "a follower lacks {{ $value }} log entries of the leader {{ $labels.node }}"
           runbook: "Find the follower with lockmgr member list, and check its disk and its network."
+      - alert: LockmgrMemberReplaced
+        expr: sum by (job) (increase(lockmgr_raft_members_replaced_total[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "a member of {{ $labels.job }} had lost its data, and was replaced"
+          runbook: "The log of the leader names the member. Find out why its DATA_DIR was empty or old."
       - alert: LockmgrFrequentElections
         expr: max by (job) (increase(lockmgr_raft_leader_changes_total[10m])) > 5
         labels:

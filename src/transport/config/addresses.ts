@@ -1,7 +1,7 @@
 // The addresses that a node listens on. A port that authenticates its clients is open to other machines by default. Any
 // other port is open to this machine only, unless OPEN_ACCESS=true.
 
-import { addressText, listenAddress } from "./kinds.ts";
+import { addressText, listenAddress, unquoted } from "./kinds.ts";
 import type { Address, Settings } from "./settings.ts";
 import { type AddressFlag, addressFlags, type Draft, flagOf, type Values, type Variable } from "./table.ts";
 
@@ -16,7 +16,7 @@ export function readAddresses(given: ReadonlyMap<string, string>, draft: Draft, 
   const listening: { name: string; address: Address }[] = [];
   const read = (flag: AddressFlag): Address => {
     const { port } = addressFlags[flag];
-    const text = given.get(flag)?.trim();
+    const text = unquoted(given.get(flag)?.trim() ?? "");
     if (!text) {
       const address = { host: values.LISTEN_HOST || defaultHost(port, values), port: values[port] };
       if (!wrong.has(port) && !wrong.has("LISTEN_HOST")) listening.push({ name: nameOf(port), address });
@@ -118,9 +118,9 @@ export function ownAddress(
   return addressText({ host: isEverywhere({ host, port }) ? hostname : host, port });
 }
 
-const isLoopback = (host: string): boolean => host === "localhost" || host === "::1" || /^127(\.\d+){3}$/.test(host);
+export const isLoopback = (host: string): boolean => /^(localhost|::1|127(\.\d+){3})$/i.test(host);
 
-const isEverywhere = ({ host }: Address): boolean => host === "0.0.0.0" || host === "::";
+export const isEverywhere = ({ host }: Address): boolean => host === "0.0.0.0" || host === "::";
 
 /** Port 0 never collides: the operating system chooses a free port. */
 const collides = (a: Address, b: Address): boolean =>

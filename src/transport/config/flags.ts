@@ -1,6 +1,8 @@
 // Parses the command line into flags. It knows which flags exist and which take a value, but not what the values mean.
 
 import { parseArgs } from "node:util";
+import { oneOf, printable } from "./kinds.ts";
+import { nearestOf } from "./near-misses.ts";
 import { addressFlags, flagOf, otherFlags, retiredVariables, variables } from "./table.ts";
 
 export interface Flags {
@@ -12,6 +14,7 @@ export interface Flags {
 const bare = Object.entries(otherFlags).flatMap(([flag, { takes }]) => (takes === null ? [flag] : []));
 const valued = [...[...variables, ...retiredVariables].map(flagOf), ...Object.keys(addressFlags), "join"];
 const known = new Set([...valued, ...bare]);
+const nearestFlag = nearestOf([...known], 4);
 
 const options = Object.fromEntries([
   ...valued.map((flag) => [flag, { type: "string" as const }] as const),
@@ -29,8 +32,7 @@ export function readFlags(argv: readonly string[]): Flags {
   for (const token of tokens) {
     if (token.kind === "option-terminator") continue;
     if (token.kind === "positional") {
-      if (token.index !== unknownAt + 1)
-        problems.push(`${printable(token.value)}: unexpected argument; every setting is a --flag`);
+      if (token.index !== unknownAt + 1) problems.push(unexpectedArgument(token.value));
       continue;
     }
     const { name } = token;
@@ -40,9 +42,9 @@ export function readFlags(argv: readonly string[]): Flags {
     } else if (given.has(name)) {
       problems.push(`--${name}: set more than once`);
     } else if (bare.includes(name)) {
-      const value = token.value ?? "true";
-      if (value === "true") given.set(name, "");
-      else if (value !== "false") problems.push(`--${name}: takes no value`);
+      const read = oneOf("true", "false").parse(token.value ?? "true");
+      if ("problem" in read) problems.push(`--${name}: takes no value`);
+      else if (read.value === "true") given.set(name, "");
     } else if (token.value === undefined || (!token.inlineValue && /^-\D/.test(token.value))) {
       problems.push(`--${name}: needs a value: --${name}=…`);
     } else {
@@ -54,25 +56,13 @@ export function readFlags(argv: readonly string[]): Flags {
 
 function unknownFlag(argument: string): string {
   const [flag = ""] = argument.split("=", 1);
-  const name = flag.replace(/^-+/, "").toLowerCase().replaceAll("_", "-");
-  const [nearest] = [...known].map((other) => ({ other, edits: edits(name, other) })).sort((a, b) => a.edits - b.edits);
-  const isClose = nearest !== undefined && nearest.edits <= Math.max(1, Math.floor(nearest.other.length / 4));
-  return `${printable(flag)}: unknown flag; ${isClose ? `did you mean --${nearest.other}?` : "--help lists all flags"}`;
+  const meant = nearestFlag(flag);
+  return `${printable(flag)}: unknown flag; ${meant ? `did you mean --${meant}?` : "--help lists all flags"}`;
 }
 
-/** The text on one line, without control characters. */
-const printable = (text: string): string => text.slice(0, 80).replace(/\p{C}/gu, "?");
-
-/** The Levenshtein distance between `to` and the first 40 characters of `from`. */
-function edits(from: string, to: string): number {
-  let above = Array.from({ length: to.length + 1 }, (_, column) => column);
-  for (const [row, character] of [...from.slice(0, 40)].entries()) {
-    const line = [row + 1];
-    for (let column = 1; column <= to.length; column += 1) {
-      const replaced = (above[column - 1] ?? 0) + (character === to[column - 1] ? 0 : 1);
-      line.push(Math.min(replaced, (above[column] ?? 0) + 1, (line[column - 1] ?? 0) + 1));
-    }
-    above = line;
-  }
-  return above[to.length] ?? 0;
+/** It may be a variable behind the command, or a flag whose dashes a word processor has changed. */
+function unexpectedArgument(argument: string): string {
+  const meant = nearestFlag(argument.split("=", 1)[0] ?? "");
+  const remedy = meant ? `did you mean --${meant}?` : "every setting is a --flag";
+  return `${printable(argument)}: unexpected argument; ${remedy}`;
 }

@@ -21,6 +21,18 @@ type Parsed<Value> = { readonly value: Value } | { readonly problem: string };
 
 export const quoted = (text: string): string => JSON.stringify(text.length > 80 ? `${text.slice(0, 77)}…` : text);
 
+/** The text on one line, with `?` for control characters and invisible ones. */
+export const printable = (text: string): string => text.slice(0, 80).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "?");
+
+/** The text without a pair of quotes around it, which `docker --env-file` and others leave in a value. */
+export function unquoted(text: string): string {
+  const parts = /^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)$/.exec(text);
+  return parts === null ? text : parts.slice(1).join("").trim();
+}
+
+/** The items of a comma-separated list. */
+const itemsOf = (text: string): string[] => text.split(",").flatMap((part) => unquoted(part.trim()) || []);
+
 const kind = <Value>(accepts: string, read: (text: string) => Value | null): PlainKind<Value> => ({
   accepts,
   parse: (text) => {
@@ -29,14 +41,22 @@ const kind = <Value>(accepts: string, read: (text: string) => Value | null): Pla
   },
 });
 
+interface Range {
+  readonly min: number;
+  readonly max: number;
+  /** What the text is if it can be read. */
+  readonly noun?: string;
+}
+
 /** A number from `min` to `max`. */
-const ranged = (what: string, { min, max }: { min: number; max: number }, read: (text: string) => number | null) => {
+const ranged = (what: string, { min, max, noun = "a number" }: Range, read: (text: string) => number | null) => {
   const accepts = `${what} from ${min} to ${max}`;
   const parse: PlainKind<number>["parse"] = (text) => {
     const value = read(text);
-    if (value === null) return { problem: `${quoted(text)} is not a number; it must be ${accepts}` };
-    if (value < min || value > max) return { problem: `${quoted(text)} is out of range; it must be ${accepts}` };
-    return { value };
+    if (value === null) return { problem: `${quoted(text)} is not ${noun}; it must be ${accepts}` };
+    if (value >= min && value <= max) return { value };
+    const converted = value === Number(text) ? "" : ` (${value})`;
+    return { problem: `${quoted(text)}${converted} is out of range; it must be ${accepts}` };
   };
   return { accepts, parse };
 };
@@ -44,19 +64,47 @@ const ranged = (what: string, { min, max }: { min: number; max: number }, read: 
 const readInteger = (text: string): number | null => (/^[+-]?\d+$/.test(text) ? Number(text) : null);
 export const integer = (min: number, max: number): Kind<number> => ranged("a whole number", { min, max }, readInteger);
 
-const readFraction = (text: string): number | null => (/^[+-]?(\d+(\.\d*)?|\.\d+)$/.test(text) ? Number(text) : null);
+function readFraction(text: string): number | null {
+  const parts = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+)) ?(%)?$/.exec(text);
+  // A division could round differently, and nodes compare this number.
+  return parts === null ? null : Number(parts[2] ? `${parts[1]}e-2` : parts[1]);
+}
 export const fraction = (min: number, max: number): Kind<number> => ranged("a number", { min, max }, readFraction);
+
+const timeUnits: readonly (readonly [names: RegExp, ms: number])[] = [
+  [/^(ms|msecs?|millis|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1_000],
+  [/^(m|mins?|minutes?)$/i, 60_000],
+  [/^(h|hrs?|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
+];
+
+/** Whole milliseconds, from a number without a unit, or from parts with units such as "1.5s" and "1m 30s". */
+function readDuration(text: string): number | null {
+  const parts = [...text.matchAll(/(\d+(?:\.\d+)?|\.\d+) ?([a-z]+) ?/giy)];
+  if (parts.length === 0 || parts.map(([part]) => part).join("") !== text) return readInteger(text);
+  let sum = 0;
+  for (const [, amount, unit = ""] of parts)
+    sum += Number(amount) * (timeUnits.find(([names]) => names.test(unit))?.[1] ?? Number.NaN);
+  return Math.abs(sum - Math.round(sum)) < 1e-6 ? Math.round(sum) : null;
+}
+export const duration = (min: number, max: number): Kind<number> =>
+  ranged("a duration (such as 30s) or a whole number of milliseconds", { min, max, noun: "a duration" }, readDuration);
 
 export const kibi = 1024;
 export const mebi = kibi ** 2;
 export const gibi = kibi ** 3;
-const factors: Readonly<Record<string, number>> = { "": 1, k: kibi, m: kibi ** 2, g: kibi ** 3, t: kibi ** 4 };
+
+/** As in Kubernetes, M and MB are 1000², and Mi and MiB are 1024². A fraction needs one of these units. */
 function readBytes(text: string): number | null {
-  const parts = /^(\d+) ?(?:([kmgt])i(?:b)?)?$/i.exec(text);
-  return parts === null ? null : Number(parts[1]) * (factors[(parts[2] ?? "").toLowerCase()] ?? 1);
+  const parts = /^(\d+(?:\.\d+)?|\.\d+) ?(?:([kmgt])(i)?)?b?$/i.exec(text);
+  if (parts === null) return null;
+  const [, amount = "", prefix, binary] = parts;
+  if (prefix === undefined) return readInteger(amount);
+  return Math.round(Number(amount) * (binary ? kibi : 1_000) ** ("kmgt".indexOf(prefix.toLowerCase()) + 1));
 }
 export const bytes = (min: number, max: number): PlainKind<number> =>
-  ranged("a number of bytes (Ki, Mi, Gi, Ti may follow)", { min, max }, readBytes);
+  ranged("a size (such as 64MB or 1.5Gi) or a number of bytes", { min, max, noun: "a size" }, readBytes);
 
 /** A number of bytes, or a percentage of the heap. */
 export function bytesOfHeap(min: number, max: number): Kind<number> {
@@ -73,13 +121,27 @@ export function bytesOfHeap(min: number, max: number): Kind<number> {
   };
 }
 
-export const oneOf = <Word extends string>(...words: readonly Word[]): Kind<Word> =>
-  kind(`one of ${words.join(", ")}`, (text) => words.find((word) => word === text) ?? null);
+/** Other words for the same thing. Each counts only for a setting that has the word which it stands for. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  true: ["yes", "on", "1"],
+  false: ["no", "off", "0"],
+  // YAML reads `off` as false.
+  off: ["false"],
+  warn: ["warning"],
+};
+
+/** One of some words, in any case. */
+export const oneOf = <Word extends string>(...words: readonly Word[]): PlainKind<Word> =>
+  kind(`one of ${words.join(", ")}`, (text) => {
+    const given = text.toLowerCase();
+    return words.find((word) => word === given || synonyms[word]?.includes(given)) ?? null;
+  });
 
 const isId = (text: string): boolean => /^[A-Za-z0-9._-]{1,64}$/.test(text);
 const idAccepts = "1 to 64 characters of A-Z a-z 0-9 . _ -";
 export const id: Kind<string> = kind(idAccepts, (text) => (isId(text) ? text : null));
 
+/** See paths.ts for quotes and `~`. */
 export const path: Kind<string> = kind("a path", (text) => (text.includes("\0") ? null : text));
 
 /** A host name, an IPv4 or an IPv6 address. Brackets around an IPv6 address are removed. */
@@ -105,8 +167,8 @@ function readAddress(text: string, { hostWhenNone, portMin }: { hostWhenNone: st
 export const origins: Kind<readonly string[]> = kind(
   "a comma-separated list of origins, such as https://host or http://host:port",
   (text) => {
-    const given = text.split(",").flatMap((part) => (part.trim() === "" ? [] : [part.trim()]));
-    const hosts = given.flatMap((origin) => /^https?:\/\/([^/]+)\/?$/.exec(origin)?.[1] ?? []);
+    const given = itemsOf(text);
+    const hosts = given.flatMap((origin) => /^https?:\/\/([^/]+)\/?$/i.exec(origin)?.[1] ?? []);
     return hosts.length === given.length ? hosts : null;
   },
 );
@@ -138,7 +200,7 @@ export const peerAddress: PlainKind<Address | null> = {
 export const addresses: Kind<readonly Address[]> = kind(
   "a comma-separated list of host:port, with IPv6 hosts in [brackets]",
   (text) => {
-    const parts = text.split(",").flatMap((part) => (part.trim() === "" ? [] : [part.trim()]));
+    const parts = itemsOf(text);
     const read = parts.flatMap((part) => readAddress(part, { hostWhenNone: null, portMin: 1 }) ?? []);
     return read.length === parts.length ? read : null;
   },
@@ -153,8 +215,7 @@ const named = <Item>(
   parse: (text) => {
     const read: Item[] = [];
     const wrong: string[] = [];
-    for (const part of text.split(",").map((piece) => piece.trim())) {
-      if (part === "") continue;
+    for (const part of itemsOf(text)) {
       const colon = part.indexOf(":");
       const given = part.slice(0, Math.max(colon, 0));
       const address = readAddress(part.slice(colon + 1), { hostWhenNone: null, portMin: 1 });
@@ -170,16 +231,16 @@ const named = <Item>(
 });
 
 export const peers: Kind<readonly (Address & { readonly nodeName: string })[]> = named(
-  { name: "nodeId", whose: "the other nodes of this region" },
+  { name: "nodeId", whose: "the nodes of this region" },
   (nodeName, address) => ({ nodeName, ...address }),
 );
 
 export const regionPeers: Kind<readonly (Address & { readonly regionId: RegionId })[]> = named(
-  { name: "regionId", whose: "the nodes of the other regions" },
+  { name: "regionId", whose: "nodes" },
   (name, address) => ({ regionId: regionId(name), ...address }),
 );
 
 export const regionList: Kind<readonly RegionId[]> = kind("a comma-separated list of regions", (text) => {
-  const names = text.split(",").flatMap((part) => (part.trim() === "" ? [] : [part.trim()]));
+  const names = itemsOf(text);
   return names.every(isId) ? names.map(regionId) : null;
 });

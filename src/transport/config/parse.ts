@@ -1,17 +1,23 @@
 // Parses the settings from flags and environment. It reports all problems at once instead of guessing, and the result
 // is frozen. Everything that depends on the process, such as its environment, is an argument.
 
+import { existsSync } from "node:fs";
 import { retention } from "../../actors/config.ts";
 import { counterAt } from "../../actors/counters.ts";
 import { formatLevel } from "../../actors/members.ts";
 import { memberId, millis, type NodeId, regionId, type WallTime } from "../../actors/scalars.ts";
 import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
+import { path, unquoted } from "./kinds.ts";
+import { nearMisses } from "./near-misses.ts";
 import { readOtlpProtocol } from "./otlp.ts";
+import { type ResolvedPath, resolvePath } from "./paths.ts";
 import { regionsOf, relations } from "./relations.ts";
 import type { Settings, TlsFiles } from "./settings.ts";
+import { identityWarnings, withoutSelf } from "./shared-lists.ts";
 import {
   type Draft,
+  type Environment,
   flagOf,
   helpText,
   retired,
@@ -50,24 +56,27 @@ export interface OwnProcess {
   readonly restoreIdIn: (directory: string) => string | null;
 }
 
-/** Never throws. */
+/** Never throws. `exists` is replaced in tests. */
 export function readSettings(
   argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
+  env: Environment,
   own: OwnProcess,
+  exists: (path: string) => boolean = existsSync,
 ): SettingsResult {
   const { given, problems: flagProblems } = readFlags(argv);
   if (given.has("help")) return { help: helpText() };
   if (given.has("version")) return { version: own.version };
 
   const problems = [...flagProblems];
-  const draft = readValues(given, env, { heapBytes: own.heapBytes, problems });
+  const warnings = nearMisses(env);
+  const draft = readValues(given, env, { heapBytes: own.heapBytes, exists, problems, warnings });
   if (given.has("bootstrap") && draft.set.has("JOIN"))
     problems.push(`--bootstrap: cannot be combined with ${draft.nameOf("JOIN")}`);
   const addresses = readAddresses(given, draft, problems);
   for (const { of, holds, description } of relations) {
     const [first] = of;
-    if (first === undefined || of.some((variable) => draft.wrong.has(variable)) || holds(draft.values)) continue;
+    if (first === undefined || of.some((variable) => draft.wrong.has(variable)) || holds(draft.values, draft.set))
+      continue;
     problems.push(`${draft.nameOf(first)}: ${description(draft.values)}`);
   }
   if (draft.values.IO_THREADS > 1 && !own.canSharePort)
@@ -75,9 +84,10 @@ export function readSettings(
       `${draft.nameOf("IO_THREADS")}: ${draft.values.IO_THREADS} is not supported on this system; more than one thread needs Linux and Node.js 22.12 or newer`,
     );
   const otlpProtocol = readOtlpProtocol(env, problems);
-  if (problems.length > 0) return { problems };
-  const warnings = warningsOf(given, env, draft);
-  const settings = { ...settingsOf(draft.values, addresses, own), otlpProtocol };
+  // A misspelt name may be the cause of a problem.
+  if (problems.length > 0) return { problems: [...problems, ...warnings] };
+  warnings.push(...warningsOf(given, env, draft), ...identityWarnings(draft, addresses, own.hostname));
+  const settings = { ...settingsOf(withoutSelf(draft.values, addresses, own.hostname), addresses, own), otlpProtocol };
   return { settings: freeze(warnings.length === 0 ? settings : { ...settings, warnings }) };
 }
 
@@ -86,7 +96,7 @@ const inflightBytesOf = (values: Values): number => Math.max(values.INFLIGHT_BYT
 
 function warningsOf(
   given: ReadonlyMap<string, string>,
-  env: Readonly<Record<string, string | undefined>>,
+  env: Environment,
   { values, nameOf }: Draft,
 ): readonly string[] {
   const warnings = retiredVariables.flatMap((variable) => {
@@ -102,11 +112,18 @@ function warningsOf(
   return warnings;
 }
 
+interface ValueOptions {
+  readonly heapBytes: number;
+  readonly exists: (path: string) => boolean;
+  readonly problems: string[];
+  readonly warnings: string[];
+}
+
 /** A flag takes precedence over its variable. An empty text counts as not set. */
 function readValues(
   given: ReadonlyMap<string, string>,
-  env: Readonly<Record<string, string | undefined>>,
-  { heapBytes, problems }: { readonly heapBytes: number; readonly problems: string[] },
+  env: Environment,
+  { heapBytes, exists, problems, warnings }: ValueOptions,
 ): Draft {
   const values: Partial<Record<Variable, unknown>> = {};
   const wrong = new Set<Variable>();
@@ -115,11 +132,13 @@ function readValues(
   const nameOf = (variable: Variable): string => (byFlag.has(variable) ? `--${flagOf(variable)}` : variable);
   for (const variable of variables) {
     const { kind, defaultValue } = table[variable];
-    const flag = given.get(flagOf(variable))?.trim();
-    if (flag) byFlag.add(variable);
-    const text = flag || env[variable]?.trim();
-    if (text) set.add(variable);
-    const read = kind.parse(text || defaultValue, heapBytes);
+    const flag = given.get(flagOf(variable))?.trim() ?? "";
+    if (unquoted(flag)) byFlag.add(variable);
+    const written = byFlag.has(variable) ? flag : (env[variable]?.trim() ?? "");
+    if (unquoted(written)) set.add(variable);
+    const meant: ResolvedPath = kind === path ? resolvePath(written, env, exists) : { text: unquoted(written) };
+    if ("warning" in meant) warnings.push(`${nameOf(variable)}: ${meant.warning}`);
+    const read = "text" in meant ? kind.parse(meant.text || defaultValue, heapBytes) : meant;
     if ("value" in read) {
       values[variable] = read.value;
     } else {

@@ -2,12 +2,13 @@
 
 import { type RegionId, regionId, regionsMax, votersMax } from "../../actors/scalars.ts";
 import { addressText } from "./kinds.ts";
+import { otherNodes, otherRegions, ownRegion } from "./shared-lists.ts";
 import type { Values, Variable } from "./table.ts";
 
 /** A violation is reported under the first variable, and only if all variables of the rule have valid values. */
 export const relations: readonly {
   readonly of: readonly Variable[];
-  readonly holds: (values: Values) => boolean;
+  readonly holds: (values: Values, set: ReadonlySet<Variable>) => boolean;
   readonly description: (values: Values) => string;
 }[] = [
   {
@@ -54,9 +55,16 @@ export const relations: readonly {
     description: () => "PEER_TLS_CERT and PEER_TLS_KEY need each other",
   },
   {
+    // With a shared list, every node that lacks NODE_ID would take the place of the same member.
     of: ["RAFT_PEERS", "NODE_ID"],
-    holds: (v) => v.RAFT_PEERS.every((peer) => peer.nodeName !== v.NODE_ID),
-    description: (v) => `contains this node itself, ${v.NODE_ID}; list only the other nodes`,
+    holds: (v, set) => set.has("NODE_ID") || otherNodes(v).length === v.RAFT_PEERS.length,
+    description: (v) => `contains ${v.NODE_ID}, the default of NODE_ID; set NODE_ID to say which of the nodes this is`,
+  },
+  {
+    of: ["RAFT_PEERS", "NODE_ID"],
+    holds: (v) => v.RAFT_PEERS.length === 0 || otherNodes(v).length > 0,
+    description: (v) =>
+      `contains only this node, ${v.NODE_ID}; add the other nodes of its region, or leave it empty if there are none`,
   },
   {
     of: ["RAFT_PEERS"],
@@ -69,15 +77,29 @@ export const relations: readonly {
     description: (v) => `two nodes have the same address, ${repeated(v.RAFT_PEERS.map(addressText))}`,
   },
   {
-    of: ["RAFT_PEERS"],
-    holds: (v) => v.RAFT_PEERS.length < votersMax,
+    of: ["RAFT_PEERS", "NODE_ID"],
+    holds: (v) => otherNodes(v).length < votersMax,
     description: (v) =>
-      `contains ${v.RAFT_PEERS.length} nodes; at most ${votersMax - 1} are allowed (${votersMax} voters with this node)`,
+      `contains ${otherNodes(v).length} other nodes; at most ${votersMax - 1} are allowed (${votersMax} voters with this node)`,
   },
   {
     of: ["REGION_PEERS", "REGION_ID"],
-    holds: (v) => v.REGION_PEERS.every((peer) => peer.regionId !== v.REGION_ID),
-    description: (v) => `contains this region itself, ${v.REGION_ID}; list only nodes of other regions`,
+    holds: (v, set) => set.has("REGION_ID") || ownRegion(v).length === 0,
+    description: (v) =>
+      `contains ${v.REGION_ID}, the default of REGION_ID; set REGION_ID to say in which of the regions this node is`,
+  },
+  {
+    of: ["REGION_PEERS", "REGION_ID"],
+    holds: (v) => v.REGION_PEERS.length === 0 || otherRegions(v).length > 0,
+    description: (v) =>
+      `contains only this region, ${v.REGION_ID}; add the nodes of the other regions, or leave it empty if there are none`,
+  },
+  {
+    // Otherwise a part of the region would count as all of it. A node that joins learns the members from the log.
+    of: ["REGION_PEERS", "REGION_ID", "RAFT_PEERS", "NODE_ID", "JOIN"],
+    holds: (v) => v.JOIN.length > 0 || ownRegion(v).length <= otherNodes(v).length + 1,
+    description: (v) =>
+      `contains ${ownRegion(v).length} nodes of this region, ${v.REGION_ID}, but NODE_ID and RAFT_PEERS define ${otherNodes(v).length + 1}; list all of them in RAFT_PEERS`,
   },
   {
     of: ["REGION_PEERS"],
@@ -85,7 +107,7 @@ export const relations: readonly {
     description: (v) => `contains the address ${repeated(v.REGION_PEERS.map(addressText))} more than once`,
   },
   {
-    of: ["REGION_PEERS", "RAFT_PEERS"],
+    of: ["REGION_PEERS", "RAFT_PEERS", "REGION_ID"],
     holds: (v) => sharedAddress(v) === null,
     description: (v) => `contains ${sharedAddress(v)}, which is the address of a node of this region in RAFT_PEERS`,
   },
@@ -110,9 +132,13 @@ export const regionsOf = ({ REGION_ID, REGION_PEERS }: Values): readonly RegionI
 const unknownRegion = (values: Values): RegionId | undefined =>
   values.LEADER_REGIONS.find((region) => !regionsOf(values).includes(region));
 
-const sharedAddress = ({ RAFT_PEERS, REGION_PEERS }: Values): string | null => {
-  const own = RAFT_PEERS.map(addressText);
-  return REGION_PEERS.map(addressText).find((address) => own.includes(address)) ?? null;
+const sharedAddress = (values: Values): string | null => {
+  const own = values.RAFT_PEERS.map(addressText);
+  return (
+    otherRegions(values)
+      .map(addressText)
+      .find((address) => own.includes(address)) ?? null
+  );
 };
 
 const repeated = (texts: readonly string[]): string | null =>

@@ -5,6 +5,7 @@ import {
   addresses,
   bytes,
   bytesOfHeap,
+  duration,
   fraction,
   gibi,
   host,
@@ -22,6 +23,8 @@ import {
   regionPeers,
 } from "./kinds.ts";
 import type { Settings } from "./settings.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface Row<Value> {
   readonly kind: Kind<Value>;
@@ -91,8 +94,16 @@ export const table = {
   PEER_TLS_CERT: row(path, "", "certificate chain for traffic between nodes; empty: TLS_CERT"),
   PEER_TLS_KEY: row(path, "", "private key of PEER_TLS_CERT; empty: TLS_KEY"),
   PEER_TLS_CA: row(path, "", "authorities that sign the certificates of nodes; empty: TLS_CA"),
-  RAFT_PEERS: row(peers, "", "the other nodes of this region in a new cluster; empty: a cluster of one node"),
-  REGION_PEERS: row(regionPeers, "", "all nodes of all other regions in a new cluster; empty: a single region"),
+  RAFT_PEERS: row(
+    peers,
+    "",
+    "the nodes of this region in a new cluster, with or without this one; empty: a cluster of one node",
+  ),
+  REGION_PEERS: row(
+    regionPeers,
+    "",
+    "all nodes of all regions in a new cluster, with or without this region; empty: a single region",
+  ),
   JOIN: row(addresses, "", "gRPC addresses of members of an existing cluster, which a new node joins"),
   CREATE_CLUSTER: row(
     oneOf("true", "false"),
@@ -116,32 +127,32 @@ export const table = {
     "the regions that the leader should be in while one of them is healthy; empty: any region",
   ),
   RAFT_ELECTION_TIMEOUT_MS: row(
-    integer(50, 60_000),
+    duration(50, 60_000),
     "500",
     "a follower starts an election after 1 to 2 times this long without a leader",
   ),
-  RAFT_HEARTBEAT_INTERVAL_MS: row(integer(1, 10_000), "50", "interval between heartbeats of the leader"),
-  QUORUM_TIMEOUT_MS: row(integer(100, 300_000), "5000", "how long a request may wait for a leader or a quorum"),
+  RAFT_HEARTBEAT_INTERVAL_MS: row(duration(1, 10_000), "50", "interval between heartbeats of the leader"),
+  QUORUM_TIMEOUT_MS: row(duration(100, 300_000), "5000", "how long a request may wait for a leader or a quorum"),
   DATA_DIR: row(path, "./data", "directory of the log, the vote and the snapshots"),
   LOCK_DEFAULT_TIMEOUT_MS: row(
-    integer(1, spanMax),
+    duration(1, spanMax),
     "30000",
     "default time to live of a lock that is acquired without a lease",
   ),
   LOCK_MIN_TIMEOUT_MS: row(
-    integer(1, spanMax),
+    duration(1, spanMax),
     "1000",
     "shortest time to live of a lock that is acquired without a lease",
   ),
   LOCK_MAX_TIMEOUT_MS: row(
-    integer(1, spanMax),
+    duration(1, spanMax),
     "300000",
     "longest time to live of a lock that is acquired without a lease",
   ),
-  LEASE_MAX_TTL_MS: row(integer(1, spanMax), "86400000", "longest time to live of a lease"),
+  LEASE_MAX_TTL_MS: row(duration(1, spanMax), "86400000", "longest time to live of a lease"),
   LOG_LEVEL: row(oneOf(...logLevels), "info", "minimum level of log messages"),
   SLOW_REQUEST_MS: row(
-    integer(0, 300_000),
+    duration(0, 300_000),
     "1000",
     "requests that take this long, not counting the time in the queues of locks, are logged; 0: none",
   ),
@@ -150,7 +161,7 @@ export const table = {
     "0.01",
     "the largest tolerated rate error of a clock, as a fraction; equal on all nodes",
   ),
-  CLOCK_ALLOWANCE_MS: row(integer(0, 10_000), "50", "time added to every lease in addition; equal on all nodes"),
+  CLOCK_ALLOWANCE_MS: row(duration(0, 10_000), "50", "time added to every lease in addition; equal on all nodes"),
   INFLIGHT_MAX: row(integer(1, 1_000_000), "10000", "maximum number of open requests"),
   INFLIGHT_BYTES_MAX: row(bytesOfHeap(kibi, 16 * gibi), "5%", "maximum memory for open requests"),
   WAITING_BYTES_MAX: row(
@@ -271,6 +282,7 @@ export function helpText(): string {
     "Usage: lockmgr serve [--flag value]…",
     "",
     "Every setting is a flag or an environment variable. Flags take precedence. Defaults are in parentheses.",
+    "Durations and sizes may have units: 30s, 1m30s, 64MB, 1.5Gi.",
     "",
     ...lines,
     ...withoutEffect,

@@ -1,4 +1,4 @@
-// Parses settings like a process of version 1.2.3 with a heap of 10⁹ bytes.
+// Parses settings like a process of version 1.2.3 with a heap of 10⁹ bytes. Only paths with "existing" exist.
 
 import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/scalars.ts";
@@ -6,7 +6,7 @@ import { type OwnProcess, readSettings, type SettingsResult } from "../../../src
 import type { Settings } from "../../../src/transport/config/settings.ts";
 import type { retired, Variable } from "../../../src/transport/config/table.ts";
 
-export type Environment = Partial<Record<Variable | keyof typeof retired, string>>;
+export type Environment = Partial<Record<Variable | keyof typeof retired | "HOME", string>>;
 
 const process: OwnProcess = {
   version: "1.2.3",
@@ -21,7 +21,7 @@ const process: OwnProcess = {
 };
 
 export const readAs = (argv: readonly string[], env: Environment = {}, own: Partial<OwnProcess> = {}): SettingsResult =>
-  readSettings(argv, env, { ...process, ...own });
+  readSettings(argv, env, { ...process, ...own }, (path) => path.includes("existing"));
 
 export function settingsOf(argv: readonly string[], env: Environment = {}, own: Partial<OwnProcess> = {}): Settings {
   const result = readAs(argv, env, own);

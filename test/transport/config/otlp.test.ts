@@ -15,6 +15,7 @@ test("tracing is on only if a variable asks for it, and none forbids it", () => 
       { OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "https://a/b", OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: "http/json" },
       "http/json",
     ],
+    [{ OTEL_TRACES_EXPORTER: "OTLP", OTEL_EXPORTER_OTLP_PROTOCOL: "GRPC" }, "grpc"],
     [{ ...on, OTEL_TRACES_EXPORTER: "none" }, null],
     [{ ...on, OTEL_SDK_DISABLED: "TRUE" }, null],
   ];
@@ -32,7 +33,7 @@ test("a value that the SDK would ignore is a problem", () => {
     OTEL_TRACES_SAMPLER: "never",
     OTEL_TRACES_SAMPLER_ARG: "10",
   };
-  for (const [name, value] of Object.entries(wrong)) {
+  for (const [name, value] of [...Object.entries(wrong), ["OTEL_TRACES_SAMPLER", "ALWAYS_OFF"] as const]) {
     const problems: string[] = [];
     readOtlpProtocol({ ...on, OTEL_TRACES_SAMPLER: "traceidratio", [name]: value }, problems);
     assert.match(problems.join(), `${name}: "${value}" is invalid; it must be `);

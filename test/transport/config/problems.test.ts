@@ -93,12 +93,11 @@ test("ports must differ, unless the system chooses them or they listen on differ
   settingsOf(["--raft-addr=127.0.0.2:9090"], { LISTEN_HOST: "127.0.0.1" });
 });
 
-test("RAFT_PEERS contains each other node once, and never this node", () => {
-  one({ RAFT_PEERS: "node-1:h:1" }, "RAFT_PEERS: contains this node itself, node-1");
+test("RAFT_PEERS contains each node once", () => {
   one({ RAFT_PEERS: "b:h:1,b:h:2" }, "RAFT_PEERS: contains b more than once");
   one({ RAFT_PEERS: "b:h:1,c:h:1" }, "RAFT_PEERS: two nodes have the same address, h:1");
   const many = (count: number): string => Array.from({ length: count }, (_, n) => `n${n}:h:${n + 1}`).join(",");
-  one({ RAFT_PEERS: many(7) }, "RAFT_PEERS: contains 7 nodes; at most 6 are allowed");
+  one({ RAFT_PEERS: many(7) }, "RAFT_PEERS: contains 7 other nodes; at most 6 are allowed");
   assert.is(settingsOf([], { ...open, RAFT_PEERS: many(6) }).config.cluster.voters.length, 7);
   assert.is(settingsOf([], { ...open, RAFT_PEERS: " b:h:1 , c:h:2, " }).peers.length, 2);
 });
@@ -109,8 +108,7 @@ test("a peer without a valid name and address is rejected", () => {
   }
 });
 
-test("REGION_PEERS contains each address once, and never this region", () => {
-  one({ REGION_PEERS: "default:h:1" }, "REGION_PEERS: contains this region itself, default");
+test("REGION_PEERS contains each address once", () => {
   one({ REGION_PEERS: "eu:h:1,us:h:2,eu:h:1" }, "REGION_PEERS: contains the address h:1 more than once");
   one({ REGION_PEERS: "eu:[::1]:1,us:[::1]:1" }, "REGION_PEERS: contains the address [::1]:1 more than once");
   one({ RAFT_PEERS: "b:h:1", REGION_PEERS: "eu:h:1" }, "REGION_PEERS: contains h:1, which is the address of a node");
@@ -155,16 +153,13 @@ test("a host must be a host name or an IP address", () => {
   }
 });
 
-test("numbers are decimal and in range, and sizes may have a binary unit", () => {
+test("numbers are decimal and in range", () => {
   for (const text of ["1e3", "0x10", "12.5", "1 000", "NaN", "Infinity", "-", "９"]) {
     one({ GRPC_PORT: text }, `GRPC_PORT: ${JSON.stringify(text)} is not a number`);
   }
   one({ GRPC_PORT: "-1" }, 'GRPC_PORT: "-1" is out of range');
   one({}, '--grpc-port: "-1" is out of range', ["--grpc-port", "-1"]);
   one({ CLOCK_RATE_ERROR_MAX: "0.21" }, 'CLOCK_RATE_ERROR_MAX: "0.21" is out of range');
-  one({ CLOCK_RATE_ERROR_MAX: "1%" }, 'CLOCK_RATE_ERROR_MAX: "1%" is not a number');
-  one({ STORAGE_MAP_BYTES: "1GB" }, 'STORAGE_MAP_BYTES: "1GB" is not a number');
-  assert.is(settingsOf([], { STORAGE_MAP_BYTES: "1 gi" }).mapBytes, 1024 ** 3);
 });
 
 test("--bootstrap cannot be combined with --join", () => {

@@ -138,6 +138,8 @@ test("every variable has a flag for the same setting", () => {
     PEER_TLS_KEY: "/peer-key",
     PEER_TLS_CA: "/peer-ca",
     JOIN_TOKEN_FILE: "/token",
+    CREATE_CLUSTER: "false",
+    FIRST_TOKEN: "clock",
     RAFT_PEERS: "b:host-b:4,c:[::1]:5",
     REGION_PEERS: "s:host-s:6,q:[::1]:7,s:host-t:6",
     JOIN: "host-j:9, [::1]:9",
@@ -175,6 +177,12 @@ test("every variable has a flag for the same setting", () => {
   assert.equal(Object.keys(written).sort(), [...variables].sort());
   const argv = Object.entries(written).flatMap(([variable, text]) => [`--${flagOf(variable as Variable)}`, text]);
   assert.equal(settingsOf(argv), settingsOf([], written));
+  for (const [open, close] of ['""', "''", "“”"]) {
+    const inQuotes = Object.entries(written).map(([variable, text]) => [variable, `${open}${text}${close}\r`] as const);
+    const flags = inQuotes.map(([variable, text]) => `--${flagOf(variable as Variable)}=${text}`);
+    assert.equal(settingsOf([], Object.fromEntries(inQuotes)), settingsOf(argv));
+    assert.equal(settingsOf(flags), settingsOf(argv));
+  }
   assert.equal(settingsOf(argv), {
     nodeName: "n",
     config: {
@@ -192,6 +200,8 @@ test("every variable has a flag for the same setting", () => {
       node: {
         ...defaults.config.node,
         nodeId: "r/n",
+        founding: "never",
+        counter: counterAt(wallTime(1_800_000_000_000)),
         address: "this.example:10",
         electionMsMin: 600,
         electionMsMax: 1200,
@@ -228,6 +238,7 @@ test("every variable has a flag for the same setting", () => {
       { regionId: "q", nodeId: null, host: "::1", port: 7 },
       { regionId: "s", nodeId: null, host: "host-t", port: 6 },
     ],
+    neverFounds: true,
     dataDir: "/d",
     restoreId: null,
     logLevel: "warn",
