@@ -107,6 +107,24 @@ groups:
         annotations:
           summary: "a follower lacks {{ $value }} log entries of the leader {{ $labels.node }}"
           runbook: "Find the follower with lockmgr member list, and check its disk and its network."
+      - alert: LockmgrMemberCritical
+        expr: max by (job, member) (lockmgr_member_critical) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the loss of {{ $labels.member }} would stop {{ $labels.job }}"
+          runbook: "Start the members that are missing. If all run, add nodes or regions."
+      - alert: LockmgrMemberMayCreateCluster
+        expr: |
+          max by (job, member) (lockmgr_member_may_create_cluster) == 1
+          and on (job) max by (job) (lockmgr_raft_voters) > 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} may create a second cluster if it loses its data"
+          runbook: "Set CREATE_CLUSTER=false on this member, and restart it."
       - alert: LockmgrMemberReplaced
         expr: sum by (job) (increase(lockmgr_raft_members_replaced_total[1h])) > 0
         labels:

@@ -1,6 +1,7 @@
 // What an operator sees of three real nodes over HTTP, while there is a leader and when there is none.
 
 import * as assert from "uvu/assert";
+import { command } from "../cli/commands.ts";
 import { suite } from "../suite.ts";
 import { at, type Cluster, leaderOf, others, startCluster, until } from "./cluster.ts";
 import type { Site } from "./node-process.ts";
@@ -66,6 +67,35 @@ test("invalid fields are named", async ({ site }) => {
     "/v1/events?deadlocks=1": "deadlocks must be true or false",
   };
   for (const [path, message] of Object.entries(messages)) assert.is((await get(site, path)).message, message);
+});
+
+test("the list, the metrics and the log show the risks of members while they last", async ({ site, cluster }) => {
+  const own = cluster.sites.indexOf(site);
+  const leader = await leaderOf(cluster);
+  const lost = at(
+    others(cluster, own).filter((node) => node !== leader),
+    0,
+  );
+  const idsOf = (nodes: readonly number[]) => nodes.map((node) => at(cluster.sites, node).nodeId).sort();
+  const remaining = idsOf([own, leader]);
+  const having = async (field: string, path = "/v1/members") =>
+    (await get<ClusterState>(site, path)).members.flatMap((member) => (member[field] ? member.node_id : [])).sort();
+  assert.equal([await having("critical"), await having("may_create_cluster")], [[], idsOf([own, leader, lost])]);
+
+  await cluster.kill(lost);
+  await until("the other two are critical", async () => (await having("critical")).length === 2);
+  assert.equal(await having("critical", "/v1/cluster"), remaining);
+  const { stdout, stderr } = await command(["member", "list"], { LOCKMGR_ENDPOINTS: site.grpc });
+  assert.equal(stdout.match(/^\S+(?= .* critical, may create a cluster$)/gm)?.sort(), remaining);
+  assert.match(stderr, /would stop the cluster.*\n.*set CREATE_CLUSTER=false/);
+  const metrics = await (await fetch(`${site.http}/metrics`)).text();
+  assert.equal(metrics.match(/(?<=^lockmgr_member_critical\{member=").*(?="\} 1$)/gm)?.sort(), remaining);
+  await until("the log says so", async () => at(cluster.nodes, own).stdout().includes("would stop the cluster"));
+
+  await cluster.restart(lost, { CREATE_CLUSTER: "false" });
+  await until("no member is critical", async () => (await having("critical")).length === 0);
+  await until("the setting is known", async () => (await having("may_create_cluster")).length === 2);
+  assert.equal(await having("may_create_cluster"), remaining);
 });
 
 test("the last node still shows queues, deadlocks and its lost connections", async ({ site, cluster, killed }) => {

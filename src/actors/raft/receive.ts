@@ -332,6 +332,9 @@ function reportStatus(state: RaftState, effects: RaftEffect[], now: Instant): vo
 function inspect(state: RaftState): Inspection {
   const { role } = state;
   const followers = role.type === "leader" ? [...role.followers.values()] : [];
+  const members = state.membership?.members.map(({ node }) => node) ?? [];
+  const withSetting = (neverFounds: boolean): string =>
+    members.filter((member) => state.introductions.get(member)?.neverFounds === neverFounds).join(" ");
   return {
     role: role.type,
     leader: state.leader ?? "",
@@ -345,6 +348,9 @@ function inspect(state: RaftState): Inspection {
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),
     voters: state.peers.length + 1,
+    members: members.join(" "),
+    membersThatMayFound: withSetting(false),
+    membersThatNeverFound: withSetting(true),
     membersReplaced: state.membersReplaced,
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };

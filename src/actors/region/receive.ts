@@ -6,6 +6,7 @@ import { type Behaviour, type Inbox, type Inspection, send, setTimer } from "../
 import { isMajority, isQuorum } from "../electorate.ts";
 import type { RegionMessage, RegionView } from "../messages.ts";
 import { between, type Instant, type Millis, millis, type NodeId } from "../scalars.ts";
+import { criticalVoters } from "./critical.ts";
 import { type RegionEffect, type RegionState, start } from "./state.ts";
 
 type Message<Type extends Inbox<"region">["type"]> = Extract<Inbox<"region">, { type: Type }>;
@@ -109,13 +110,17 @@ function onTick(state: RegionState, now: Instant): RegionEffect[] {
   return effects;
 }
 
-/** Evaluates which members can be reached now, and reports the changes. */
-function assess(state: RegionState, now: Instant): RegionEffect[] {
-  const { self, electorate, contacts, healthySince } = state;
-  const isReachable = (member: NodeId): boolean => {
+const reachableIn =
+  ({ self, contacts }: RegionState) =>
+  (member: NodeId): boolean => {
     const contact = contacts.get(member);
     return member === self || (contact?.isUp === true && contact.unanswered < unansweredMax);
   };
+
+/** Evaluates which members can be reached now, and reports the changes. */
+function assess(state: RegionState, now: Instant): RegionEffect[] {
+  const { electorate, healthySince } = state;
+  const isReachable = reachableIn(state);
   for (const [region, members] of electorate) {
     if (!isMajority(members, isReachable)) healthySince.delete(region);
     else if (!healthySince.has(region)) healthySince.set(region, now);
@@ -162,12 +167,17 @@ function viewsOf({ regionId, electorate, contacts, healthySince }: RegionState, 
 
 const shortest = (spans: readonly Millis[]): Millis | null => (spans.length === 0 ? null : millis(Math.min(...spans)));
 
-const inspect = ({ electorate, contacts, hasQuorum, healthySince }: RegionState): Inspection => ({
-  regions: electorate.size,
-  regionsHealthy: healthySince.size,
-  membersUp: [...contacts.values()].filter(({ isUp }) => isUp).length,
-  hasQuorum: hasQuorum ? 1 : 0,
-});
+function inspect(state: RegionState): Inspection {
+  const { electorate, contacts, hasQuorum, healthySince } = state;
+  const critical = criticalVoters(electorate, reachableIn(state));
+  return {
+    regions: electorate.size,
+    regionsHealthy: healthySince.size,
+    membersUp: [...contacts.values()].filter(({ isUp }) => isUp).length,
+    hasQuorum: hasQuorum ? 1 : 0,
+    ...(critical !== null && { criticalVoters: critical.join(" ") }),
+  };
+}
 
 /** The reachability of regions, and the choice of the leader's region. */
 export const region: Behaviour<"region", RegionState> = { start, receive, inspect };

@@ -85,23 +85,45 @@ const roles: Readonly<Record<number, string>> = {
   [MemberRole.MEMBER_ROLE_LEARNER]: "learner",
 };
 
+const risks = [
+  {
+    name: "critical",
+    applies: ({ critical }: Member) => critical === true,
+    note: (ids: string) =>
+      `the loss of one of these nodes would stop the cluster: ${ids}; start the members that are missing, or add nodes or regions`,
+  },
+  {
+    name: "may create a cluster",
+    // A single node leaves no cluster behind when it loses its data.
+    applies: ({ mayCreateCluster }: Member, all: readonly Member[]) => mayCreateCluster === true && all.length > 1,
+    note: (ids: string) => `set CREATE_CLUSTER=false on ${ids}, so that a lost disk cannot lead to a second cluster`,
+  },
+];
+
 function write({ output }: Call, all: readonly Member[]): undefined {
-  const rows = all.map((member) => ({ ...member, role: roles[member.role] ?? "unknown" }));
-  output.either(rows, () =>
+  const roleOf = ({ role }: Member): string => roles[role] ?? "unknown";
+  const rows = all.map((member) => ({ ...member, role: roleOf(member) }));
+  output.either(rows, () => {
+    const found = risks
+      .map((risk) => ({ ...risk, members: all.filter((member) => risk.applies(member, all)) }))
+      .filter(({ members }) => members.length > 0);
+    const head = ["MEMBER", "REGION", "ROLE", "ADDRESS", "LAST ENTRY", "LAG", "LAST CONTACT", "VERSION"];
     output.table(
-      ["MEMBER", "REGION", "ROLE", "ADDRESS", "LAST ENTRY", "LAG", "LAST CONTACT", "VERSION"],
-      rows.map(({ nodeId, regionId, role, address, matchIndex, lag, lastContactMs, version }) => [
-        escaped(nodeId),
-        escaped(regionId),
-        role,
-        escaped(address) || "from its settings",
-        String(matchIndex),
-        String(lag),
-        lastContactMs === undefined ? "" : `${formatDuration(Number(lastContactMs))} ago`,
-        escaped(version) || "unknown",
+      found.length === 0 ? head : [...head, "RISKS"],
+      all.map((member) => [
+        escaped(member.nodeId),
+        escaped(member.regionId),
+        roleOf(member),
+        escaped(member.address) || "from its settings",
+        String(member.matchIndex),
+        String(member.lag),
+        member.lastContactMs === undefined ? "" : `${formatDuration(Number(member.lastContactMs))} ago`,
+        escaped(member.version) || "unknown",
+        found.flatMap(({ name, members }) => (members.includes(member) ? name : [])).join(", "),
       ]),
-    ),
-  );
+    );
+    for (const { note, members } of found) output.note(note(members.map(({ nodeId }) => escaped(nodeId)).join(", ")));
+  });
 }
 
 async function untilVoter(call: Call, nodeId: string): Promise<void> {

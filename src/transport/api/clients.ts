@@ -100,7 +100,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   };
 
   const grpc = await openGrpcServer({ services, ...context }, certificates, log);
-  const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode }) : null;
+  const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode, log }) : null;
   const http = monitoring
     ? await openHttp(monitoring).catch(async (error) => {
         monitoring.stop();

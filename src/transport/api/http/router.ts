@@ -6,7 +6,7 @@ import type { OpenStreams } from "../grpc/unary.ts";
 import { keepaliveMs as defaultKeepaliveMs } from "../keepalive.ts";
 import type { Meter, Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
-import { getClusterMethod } from "../v1/cluster-state.ts";
+import { withClusterState } from "../v1/cluster-state.ts";
 import { setLogLevelMethod } from "../v1/log-level.ts";
 import { type NativeMethod, newNativeMethods } from "../v1/methods.ts";
 import { type Serve, serveCall } from "./call.ts";
@@ -33,7 +33,7 @@ export function addNativeRoutes(app: FastifyInstance, options: Context): void {
   const { context, metrics, streams, keepaliveMs = defaultKeepaliveMs } = options;
   const rows = newNativeMethods(context);
   const methods = new Map<string, unknown>(
-    [...Object.values(rows), getClusterMethod(context, rows), setLogLevelMethod(context, rows)].map((method) => [
+    [...Object.values(withClusterState(context, rows)), setLogLevelMethod(context, rows)].map((method) => [
       method.name,
       method,
     ]),

@@ -6,12 +6,14 @@ import type { Instant } from "../../../actors/scalars.ts";
 import type { NodeInspection } from "../../host/control.ts";
 import type { HostedActor } from "../../host/placement.ts";
 import type { Reading } from "../metrics.ts";
+import type { MemberRisks } from "./member-risks.ts";
 
 /** Everything that metrics are computed from. */
 export interface Sources {
   readonly node: NodeInspection;
   readonly meters: readonly Reading[];
   readonly regions: readonly RegionView[];
+  readonly members: ReadonlyMap<string, MemberRisks>;
   readonly version: string;
   readonly now: Instant;
 }

@@ -1,6 +1,7 @@
 // What a node shows about itself as a whole: the page for Prometheus, and the activity of the last minutes. It exists
 // once, in the thread that serves HTTP, and asks the other threads for their numbers.
 
+import type { Logger } from "pino";
 import { collectDefaultMetrics, Registry } from "prom-client";
 import type { Inspection } from "../../../actors/actor.ts";
 import type { ClusterStatus } from "../../../actors/operations.ts";
@@ -9,6 +10,7 @@ import type { NodeInspection } from "../../host/control.ts";
 import type { Metrics } from "../metrics.ts";
 import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
+import { type CriticalMembers, checkMs, memberRisks, newCriticalMembers } from "./member-risks.ts";
 import { linesOf } from "./metric.ts";
 import { metricTable } from "./table.ts";
 
@@ -28,11 +30,14 @@ interface MonitoringOptions {
   readonly metrics: Metrics;
   /** Collects the numbers of all actors of the node. */
   readonly inspectNode: () => Promise<NodeInspection>;
+  readonly log: Logger;
 }
 
 export function startMonitoring(options: MonitoringOptions): Monitoring {
   const activity = newActivity();
   const sampling = startSampling(options, activity);
+  const critical = newCriticalMembers(options.log);
+  const checking = startChecking(options, critical);
   /** The term of the last leader that was known. A term has at most one. */
   let ledTerm: Term | null = null;
   let leaderChanges = 0;
@@ -46,8 +51,11 @@ export function startMonitoring(options: MonitoringOptions): Monitoring {
       if (ledTerm !== null && term !== ledTerm) leaderChanges += 1;
       ledTerm = term;
     },
-    inspect: () => ({ hasLeader: hasLeader ? 1 : 0, leaderChanges }),
-    stop: () => clearInterval(sampling),
+    inspect: () => ({ hasLeader: hasLeader ? 1 : 0, leaderChanges, ...critical.inspect() }),
+    stop: () => {
+      clearInterval(sampling);
+      clearInterval(checking);
+    },
   };
 }
 
@@ -61,11 +69,21 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
     const [process, node] = await Promise.all([registry.metrics(), inspectNode().catch((): NodeInspection => ({}))]);
     const { settings, regions, now } = context;
     const meters = metrics.read(node.clients);
-    const sources = { node, meters, regions: regions.views(), version: settings.version, now: now() };
+    const members = memberRisks(node, settings);
+    const sources = { node, meters, members, regions: regions.views(), version: settings.version, now: now() };
     const lines = Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
     return `${process}\n${lines.join("\n")}\n`;
   };
   return { contentType: registry.contentType, scrape: shared(scrape) };
+}
+
+/** If the other threads do not respond in time, the last result stays. */
+function startChecking({ context, inspectNode }: MonitoringOptions, critical: CriticalMembers): NodeJS.Timeout {
+  const check = shared(async () => {
+    const node = await inspectNode().catch(() => null);
+    if (node !== null) critical.update(node, context.now());
+  });
+  return setInterval(check, checkMs).unref();
 }
 
 /** If the other threads do not respond in time, a sample is left out, and the next one contains its requests. */

@@ -2,6 +2,7 @@
 
 import type { RegionView } from "../../../actors/messages.ts";
 import type { Reading } from "../metrics.ts";
+import type { MemberRisks } from "./member-risks.ts";
 import { by, counter, derived, gauge, histogram, long, type Metric, type Source, short } from "./metric.ts";
 
 const isRequest = ({ isStream }: Reading): boolean => !isStream;
@@ -26,6 +27,12 @@ const callDurations = (isShown: (meter: Reading) => boolean): Source => ({
 const byRegion = (read: (view: RegionView) => number | null): Source => ({
   labels: ["region"],
   read: ({ regions }) => regions.map((view) => [[view.region], read(view)]),
+});
+
+const byMember = (risk: keyof MemberRisks): Source => ({
+  labels: ["member"],
+  read: ({ members }) =>
+    [...members].map(([member, { [risk]: has }]) => [[member], has === undefined ? null : Number(has)]),
 });
 
 const refusals = by("reason", {
@@ -140,6 +147,8 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     gauge("lock_snapshot_in_progress", "lock.snapshotUnderWay", "1 while a snapshot is taken, otherwise 0."),
   ],
   "Other nodes and regions": [
+    gauge("member_critical", byMember("critical"), "1 if its loss would stop a cluster of three or more members."),
+    gauge("member_may_create_cluster", byMember("mayCreateCluster"), "1 if it lacks CREATE_CLUSTER=false and JOIN."),
     gauge("peers_links_up", "peers.linksUp", "Nodes to which this node has a connection."),
     gauge("peers_streams_open", "peers.streamsOpen", "Connections from other nodes."),
     counter("peers_streams_refused_total", "peers.streamsRefused", "Connections from other nodes that were rejected."),

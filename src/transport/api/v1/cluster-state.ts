@@ -1,19 +1,25 @@
 // `GetCluster`: the members as the leader sees them, and what only this node knows: its disk and its connections.
-// Without a leader it responds with the second part alone. Nothing is collected before a client calls it.
+// Without a leader it responds with the second part alone. Nothing is collected before a client calls it. This node
+// also adds the risks of the members, here and in `ListMembers`.
 
 import type { Inspection } from "../../../actors/actor.ts";
 import type { LinkView } from "../../../actors/members.ts";
+import type { CallId } from "../../../actors/messages.ts";
 import { millis } from "../../../actors/scalars.ts";
 import {
   GetClusterRequest,
   type GetClusterResponse,
   type Link,
+  type ListMembersRequest,
+  type ListMembersResponse,
   type Member,
   type NodeState,
 } from "../../generated/lockmgr/v1/cluster.ts";
+import type { NodeInspection } from "../../host/control.ts";
+import { memberRisks } from "../monitoring/member-risks.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
-import { beginNative } from "./invoke.ts";
+import { beginNative, type NativeCall } from "./invoke.ts";
 import { wholeMs } from "./messages.ts";
 import type { NativeMethod, NativeMethods } from "./methods.ts";
 
@@ -21,8 +27,15 @@ import type { NativeMethod, NativeMethods } from "./methods.ts";
 const leaderWaitMs = 1_000;
 const leaderless: ReadonlySet<Reason> = new Set(["no-leader", "no-quorum", "unknown-outcome"]);
 
+/** The methods of the table, with those of this file. */
+export const withClusterState = (context: RequestContext, rows: NativeMethods) => ({
+  ...rows,
+  listMembers: listMembersMethod(context, rows),
+  getCluster: getClusterMethod(context, rows),
+});
+
 /** It needs the same rights as `listMembers`. */
-export const getClusterMethod = (
+const getClusterMethod = (
   context: RequestContext,
   { listMembers }: NativeMethods,
 ): NativeMethod<GetClusterRequest, GetClusterResponse> => ({
@@ -30,25 +43,58 @@ export const getClusterMethod = (
   name: "lockmgr.v1.ClusterService/GetCluster",
   codec: GetClusterRequest,
   begin: ({ caller }, done) => {
-    const { calls } = context;
-    // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
-    const call = calls.open(() => done(stopping));
-    const finish = (result: GetClusterResponse | Failure): void => {
-      if (calls.cancel(call)) done(result);
-    };
-    beginNative(context, listMembers, { request: {}, size: 0, caller, left: leaderWaitMs }, (result) => {
-      if (isFailure(result) && !leaderless.has(result.reason)) return finish(result);
-      if (!calls.isOpen(call)) return;
-      clusterState(context, isFailure(result) ? [] : result.members).then(finish, ({ message }: Error) =>
-        finish({ reason: "unexpected", message: `cannot read the state of this node: ${message}` }),
-      );
+    const call = { request: {}, size: 0, caller, left: leaderWaitMs };
+    return afterListing(context, listMembers, call, done, async (result) => {
+      if (!isFailure(result)) return clusterState(context, result.members);
+      return leaderless.has(result.reason) ? clusterState(context, []) : result;
     });
-    return calls.isOpen(call) ? call : null;
   },
 });
 
-async function clusterState(context: RequestContext, members: Member[]): Promise<GetClusterResponse> {
-  const [{ storage }, links] = await Promise.all([context.inspectNode(), context.links()]);
+const listMembersMethod = (
+  context: RequestContext,
+  { listMembers }: NativeMethods,
+): NativeMethod<ListMembersRequest, ListMembersResponse> => ({
+  ...listMembers,
+  // `beginNative` passes the whole call.
+  begin: (call, done) =>
+    afterListing(context, listMembers, call as NativeCall<ListMembersRequest>, done, async (result) =>
+      isFailure(result) ? result : { members: withRisks(context, await context.inspectNode(), result.members) },
+    ),
+});
+
+/** Asks the leader for the members, and responds with what `complete` makes of the result. */
+function afterListing<Response>(
+  context: RequestContext,
+  listMembers: NativeMethods["listMembers"],
+  listing: NativeCall<ListMembersRequest>,
+  done: (result: Response | Failure) => void,
+  complete: (result: ListMembersResponse | Failure) => Promise<Response | Failure>,
+): CallId | null {
+  const { calls } = context;
+  // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
+  const call = calls.open(() => done(stopping));
+  const finish = (result: Response | Failure): void => {
+    if (calls.cancel(call)) done(result);
+  };
+  beginNative(context, listMembers, listing, (result) => {
+    if (!calls.isOpen(call)) return;
+    complete(result).then(finish, ({ message }: Error) =>
+      finish({ reason: "unexpected", message: `cannot read the state of this node: ${message}` }),
+    );
+  });
+  return calls.isOpen(call) ? call : null;
+}
+
+function withRisks({ settings }: RequestContext, node: NodeInspection, members: readonly Member[]): Member[] {
+  const risks = memberRisks(node, settings);
+  return members.map((member) => ({ ...member, ...risks.get(member.nodeId) }));
+}
+
+async function clusterState(context: RequestContext, listed: readonly Member[]): Promise<GetClusterResponse> {
+  const [node, links] = await Promise.all([context.inspectNode(), context.links()]);
+  const { storage } = node;
+  const members = withRisks(context, node, listed);
   if (storage === undefined) throw new Error("its storage is not running");
   const status = context.clusterStatus();
   const leader = status?.leaderReachable === true ? (status.leader ?? "") : "";

@@ -15,7 +15,7 @@ import { keepaliveMs } from "../keepalive.ts";
 import type { Meter, Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
 import { backupService } from "./backup.ts";
-import { getClusterMethod } from "./cluster-state.ts";
+import { withClusterState } from "./cluster-state.ts";
 import { beginNative } from "./invoke.ts";
 import { setLogLevelMethod } from "./log-level.ts";
 import { type NativeMethod, newNativeMethods } from "./methods.ts";
@@ -73,7 +73,7 @@ export function addNativeServices(services: Services, options: Context): void {
     ...ElectionServiceService,
     ...ClusterServiceService,
   };
-  const unary = { ...rows, getCluster: getClusterMethod(context, rows), setLogLevel: setLogLevelMethod(context, rows) };
+  const unary = { ...withClusterState(context, rows), setLogLevel: setLogLevelMethod(context, rows) };
   for (const [key, row] of Object.entries(unary) as [string, NativeMethod<object, object>][]) {
     const definition = { ...(methods[key] as MethodDefinition<object, object>), decode: strictly(row.codec) };
     addUnary(services, context, definition, unaryCall(options, row), meterOf(row.name));

@@ -188,6 +188,17 @@ export interface Member {
   lastContactMs?: bigint | undefined;
   /** The version of lockmgr that it runs. Empty if the leader does not know it. */
   version: string;
+  /**
+   * Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data.
+   * Absent if it has an older version, or has not been connected to the node that responds. Only ListMembers and
+   * GetCluster set this field and the next one.
+   */
+  mayCreateCluster?: boolean | undefined;
+  /**
+   * Whether its loss would stop a cluster of three or more members: for ten seconds, the other voters that the
+   * responding node reaches have been no quorum without it.
+   */
+  critical?: boolean | undefined;
 }
 
 /** Changes the log level of a node. */
@@ -848,6 +859,8 @@ function createBaseMember(): Member {
     lag: 0n,
     lastContactMs: undefined,
     version: "",
+    mayCreateCluster: undefined,
+    critical: undefined,
   };
 }
 
@@ -885,6 +898,12 @@ export const Member: MessageFns<Member> = {
     }
     if (message.version !== "") {
       writer.uint32(66).string(message.version);
+    }
+    if (message.mayCreateCluster !== undefined) {
+      writer.uint32(72).bool(message.mayCreateCluster);
+    }
+    if (message.critical !== undefined) {
+      writer.uint32(80).bool(message.critical);
     }
     return writer;
   },
@@ -964,6 +983,22 @@ export const Member: MessageFns<Member> = {
             }
 
             message.version = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.mayCreateCluster = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.critical = reader.bool();
             continue;
           }
         }
