@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import type { Command } from "../../src/actors/messages.ts";
 import { nodeId, regionId } from "../../src/actors/scalars.ts";
 import { appendRequest, confirm, preVoteRequest, preVoteResponse } from "../actors/raft/build.ts";
+import { introductionOf } from "../sim/disk-contents.ts";
 import {
   applied,
   campaign,
@@ -183,15 +184,17 @@ test("a leader replicates its log to members that it learns of during its term",
   for (const id of ["a", "b", "c"]) {
     const [region, members] = id === "a" ? (["r1", ["b"]] as const) : (["r0", ["a"]] as const);
     step(cluster, id, { type: "founders", region: regionId(region), members: members.map(nodeId) });
+    step(cluster, id, { type: "introduced", introduction: introductionOf(nodeId(members[0]), regionId(region)) });
   }
   campaign(cluster, "a");
   propose(cluster, "a", acquire("x"));
   stabilize(cluster);
   assert.equal([committed(cluster, "a"), committed(cluster, "c")], [2, 0]);
   connect(cluster, "a");
-  // The first heartbeat adds the members to the log.
-  for (let count = 0; count < 3; count += 1) heartbeat(cluster, "a");
-  assert.equal([committed(cluster, "a"), committed(cluster, "c")], [4, 4]);
+  // The leader adds c as a learner, records its data directory, and makes it a voter.
+  for (let count = 0; count < 5; count += 1) heartbeat(cluster, "a");
+  assert.equal([committed(cluster, "a"), committed(cluster, "c")], [5, 5]);
+  assert.equal(member(cluster, "c").raft.electorate.get(regionId("r2")), ["c"]);
 });
 
 test("if two nodes send PreVote requests at the same time, only one starts an election", () => {

@@ -26,8 +26,7 @@ import { checkApplied, checkDeparture, checkOneLeader, checkOneVote, isSameEntry
 export interface Ledger {
   readonly disks: ReadonlyMap<NodeId, Disk>;
   readonly electorate: Electorate;
-  /** Null if the members stay the same. */
-  readonly members: MemberLog | null;
+  readonly members: MemberLog;
   readonly beliefs: Beliefs;
   readonly leaders: Map<Term, NodeId>;
   /** The candidate that each node has voted for, by `node/term`. */
@@ -72,6 +71,7 @@ export function beginAgain(ledger: Ledger, index: number): void {
   const { leaders, votes, written, committed, digests } = ledger;
   for (const noted of [leaders, votes, written, digests]) noted.clear();
   committed.length = 0;
+  ledger.members.clear();
   ledger.began = index;
 }
 
@@ -196,8 +196,8 @@ function noteCommittedEntry(ledger: Ledger, node: NodeId, entry: Entry): void {
 }
 
 /** The voters by whose quorum the last entry may have been committed. A leader counts by the newest in its log. */
-function electoratesOf({ electorate, members, committed }: Ledger): readonly Electorate[] {
-  return members?.inForce(committed).map(({ voters }) => voters) ?? [electorate];
+function electoratesOf({ members, committed }: Ledger): readonly Electorate[] {
+  return members.inForce(committed).map(({ voters }) => voters);
 }
 
 const holdsLastCommitted = (ledger: Ledger, id: NodeId): boolean =>

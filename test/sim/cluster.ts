@@ -39,7 +39,7 @@ import {
   setClock,
   startNode,
 } from "./node.ts";
-import { configFor, incarnationOf, type Process, wallNow } from "./node-config.ts";
+import { configFor, incarnationOf, type Process, wallClockOf, wallNow } from "./node-config.ts";
 import { claimsOf } from "./nothing-done.ts";
 import { Violation, type Witness } from "./observer.ts";
 import type { Plan } from "./plan-shape.ts";
@@ -125,7 +125,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
   const electorate = electorateOf(sizesOf(plan));
   const founders = firstOf(electorate, plan.regions);
   const upgraded = new Set<NodeId>();
-  const members = plan.members === null ? null : createMemberLog(upgraded);
+  const members = createMemberLog(plan.members === null ? null : upgraded);
   const ledger = createLedger({ disks, electorate, members, beliefs });
   const trace = createTrace(timetable, watching.traceLines ?? 40, watching.print);
   const nodes = new Map<NodeId, SimNode>();
@@ -139,7 +139,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
   ledger.onCommitted = (entry, node) => {
     counted.noteCommitted(entry, node);
     if (reference !== null) noteEntry(reference, entry);
-    if (members !== null && entry.membership !== undefined) useMembers(crowd, nodes, entry.membership);
+    if (plan.members !== null && entry.membership !== undefined) useMembers(crowd, nodes, entry.membership);
   };
   const rules = [checkersOf(ledger), electionRulesOf(ledger), leaseRulesOf({ clockOf, rateError, allowance })];
   const observer = createObserver(() => timetable.now);
@@ -149,7 +149,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     trace,
     observer.witness,
     ...(watching.witnesses ?? []),
-    ...(members === null ? [] : [members.witness]),
+    members.witness,
     ...rules,
     claimsOf(),
     ...(electorate.size === 1 ? [] : [counted.witness]),
@@ -163,7 +163,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     nodes,
     electorate,
     distanceOf: distancesOf(plan, electorate),
-    handshakes: members === null ? null : handshakesOf(founders, nodes),
+    handshakes: plan.members === null ? null : handshakesOf(founders, nodes),
     coded: plan.coded,
   });
   const crowd = createCrowd({
@@ -190,7 +190,8 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     if (regionOf(founders, id) !== undefined) crowd.nodes.set(id, node);
     const step = plan.clockStepMs;
     if (step > 0) schedule(timetable, random.between(0, plan.faultyMs), () => setClock(node, { step }));
-    disks.set(id, createDisk({ pace: { ...plan.disk }, random: stream(`disk of ${id}`), witness }));
+    const wallClock = wallClockOf(plan, timetable, ids.indexOf(id));
+    disks.set(id, createDisk({ pace: { ...plan.disk }, random: stream(`disk of ${id}`), witness, wallClock }));
   }
   const acting = { ...behaviours, ...watching.behaviours };
   const random = stream("faults");

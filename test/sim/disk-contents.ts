@@ -16,7 +16,7 @@ import type {
   StorageToRaft,
 } from "../../src/actors/messages.ts";
 import { emptySlice } from "../../src/actors/records.ts";
-import { type NodeId, type RegionId, type Term, term } from "../../src/actors/scalars.ts";
+import { type NodeId, type RegionId, type Term, term, type WallTime } from "../../src/actors/scalars.ts";
 import { check } from "./observer.ts";
 
 type ReadChunk = Extract<RaftToStorage, { type: "readChunk" }>;
@@ -94,17 +94,22 @@ function restore(snapshot: Snapshot | null): FromStorage[] {
   return slices.map((slice) => ({ to: "lock", message: { type: "restore", slice } }));
 }
 
-/** Makes a group of writes durable and returns the responses. One `persisted` reports all appends of the group. */
-export function writeAll(disk: DiskContents, group: readonly Write[]): FromStorage[] {
+/**
+ * Makes a group of writes durable and returns the responses. One `persisted` reports all appends of the group, with
+ * `time` if term or vote are among them.
+ */
+export function writeAll(disk: DiskContents, group: readonly Write[], time: WallTime | null = null): FromStorage[] {
   const responses = group.map((write) => apply(disk, write));
   const last = group.findLastIndex(({ type }) => type === "append");
-  if (last >= 0) responses[last]?.unshift(persisted(disk, group[last] as Append));
+  const hasVoted = group.some((write) => write.type === "append" && write.hardState !== null);
+  if (last >= 0) responses[last]?.unshift(persisted(disk, group[last] as Append, hasVoted ? time : null));
   return responses.flat();
 }
 
-function persisted(disk: DiskContents, { replacements }: Append): FromStorage {
+function persisted(disk: DiskContents, { replacements }: Append, votedAt: WallTime | null): FromStorage {
   const { index: lastIndex, term: lastTerm } = lastDurable(disk);
-  return { to: "raft", message: { type: "persisted", replacements, hardState: disk.hardState, lastIndex, lastTerm } };
+  const message = { type: "persisted", replacements, hardState: disk.hardState, lastIndex, lastTerm } as const;
+  return { to: "raft", message: votedAt === null ? message : { ...message, votedAt } };
 }
 
 function apply(disk: DiskContents, write: Write): FromStorage[] {

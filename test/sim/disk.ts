@@ -3,6 +3,7 @@
 // flushed, any first part may be on disk, even a part of an append. A failed flush stops the node.
 
 import type { ActorName, LockToStorage, RaftToStorage } from "../../src/actors/messages.ts";
+import type { WallTime } from "../../src/actors/scalars.ts";
 import {
   type DiskContents,
   emptyContents,
@@ -57,6 +58,8 @@ export interface Disk extends DiskContents {
   readonly pace: DiskPace;
   readonly random: Random;
   readonly witness: Witness;
+  /** The time of day on this machine. Null: storage reports none, so no leader raises the counters. */
+  readonly wallClock: (() => WallTime) | null;
   // Lost in a crash:
   flushing: Write[];
   queued: Write[];
@@ -64,7 +67,7 @@ export interface Disk extends DiskContents {
   compressedAt: Moment;
 }
 
-export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness">): Disk => ({
+export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness" | "wallClock">): Disk => ({
   ...parts,
   ailments: { failing: false, spaceLow: false, full: false, rotten: null },
   onFailure: () => undefined,
@@ -166,7 +169,7 @@ function flush(disk: Disk, node: SimNode): void {
     }
     const group = disk.flushing;
     disk.flushing = [];
-    const responses = writeAll(disk, group);
+    const responses = writeAll(disk, group, disk.wallClock?.());
     witness.flushed?.(node.id);
     // What was queued in the meantime is flushed next. Writes that the responses cause come after it.
     if (disk.queued.length > 0) flush(disk, node);

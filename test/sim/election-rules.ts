@@ -210,7 +210,7 @@ function requireConfirmed({ ledger }: Elections, node: NodeId, life: Life, quest
   const { clock: asked, committed } = life.asked.get(question)?.shift() ?? { clock: 0, committed: 0 };
   const hasAnswered = (id: NodeId): boolean => id === node || (life.heard.get(id) ?? 0) > asked;
   check(
-    (ledger.members?.countedBy(node) ?? [ledger.electorate]).some((electorate) => isQuorum(electorate, hasAnswered)),
+    ledger.members.countedBy(node).some((electorate) => isQuorum(electorate, hasAnswered)),
     "a read waits for a confirmation round that began after it arrived (thesis §6.4)",
     () => `${node} in term ${life.leads}: ${question} arrived at ${asked}, ${JSON.stringify([...life.heard])}`,
   );

@@ -1,6 +1,7 @@
 // Decides when which fault occurs. Each fault begins at a random moment and ends by itself after a random time; several
 // may overlap. `heal` ends all of them.
 
+import type { Membership } from "../../src/actors/members.ts";
 import type { NodeId } from "../../src/actors/scalars.ts";
 import { drawRate } from "./clock.ts";
 import {
@@ -176,9 +177,12 @@ function strike(nemesis: Nemesis, fault: Fault): void {
   }
 }
 
-/** Whether the log still lacks the members of a region. They do not count for a quorum yet. */
-const isAwaiting = ({ ledger }: Cluster): boolean =>
-  (ledger.committed.findLast(({ membership }) => membership !== undefined)?.membership?.awaited.length ?? 0) > 0;
+/** Whether some founders do not count for a quorum yet. */
+function isAwaiting({ ledger: { members, committed } }: Cluster): boolean {
+  const isComplete = ({ awaited, members: all }: Membership): boolean =>
+    awaited.length === 0 && all.every(({ isVoter, directory }) => isVoter && directory !== null);
+  return committed.length === 0 || !members.inForce(committed).every(({ membership }) => isComplete(membership));
+}
 
 type Direction = readonly [from: readonly NodeId[], to: readonly NodeId[]];
 

@@ -107,7 +107,7 @@ const kindOf = (result: Result | null): string =>
 /** Gives a removed node an empty disk. In the meantime it may have become a member again. */
 function wipe({ cluster, until }: Work, id: NodeId): void {
   const { timetable, ledger } = cluster;
-  const changes = ledger.members?.inForce(ledger.committed) ?? [];
+  const changes = ledger.members.inForce(ledger.committed);
   const isMember = changes.some(({ membership }) => membership.members.some(({ node }) => node === id));
   if (timetable.now < until && !isMember) emptyDisk(cluster, id);
 }

@@ -21,6 +21,8 @@ export interface MemberLog {
   readonly inForce: (committed: readonly Entry[]) => readonly Change[];
   /** The voters by which a node may have counted in the last round: those before and after its newest change. */
   readonly countedBy: (node: NodeId) => readonly Electorate[];
+  /** A new cluster begins. */
+  readonly clear: () => void;
 }
 
 const changeOf = ({ index, term }: Pick<Entry, "index" | "term">, membership: Membership): Change => ({
@@ -30,7 +32,8 @@ const changeOf = ({ index, term }: Pick<Entry, "index" | "term">, membership: Me
   voters: votersOf(membership),
 });
 
-export function createMemberLog(upgraded: ReadonlySet<NodeId>): MemberLog {
+/** `upgraded` is null if no node changes its version. */
+export function createMemberLog(upgraded: ReadonlySet<NodeId> | null): MemberLog {
   const logs = new Map<NodeId, Change[]>();
   /** The changes that were checked, as `index/term`. */
   const checked = new Set<string>();
@@ -58,9 +61,9 @@ export function createMemberLog(upgraded: ReadonlySet<NodeId>): MemberLog {
     checked.add(key);
     const { level, members } = next.membership;
     check(
-      level === last.membership.level || members.every(({ node }) => upgraded.has(node)),
+      upgraded === null || level === last.membership.level || members.every(({ node }) => upgraded.has(node)),
       "the level rises only when all members are upgraded",
-      () => `${node} at ${key}: ${JSON.stringify(next.membership)}; ${[...upgraded]}`,
+      () => `${node} at ${key}: ${JSON.stringify(next.membership)}; ${[...(upgraded ?? [])]}`,
     );
     checkQuorumsMeet(`${node} at ${key}`, last.membership, next.membership);
   }
@@ -101,5 +104,11 @@ export function createMemberLog(upgraded: ReadonlySet<NodeId>): MemberLog {
       return found;
     },
     countedBy: (node) => (logs.get(node) ?? []).slice(-2).map(({ voters }) => voters),
+    clear: () => {
+      logs.clear();
+      checked.clear();
+      newest = null;
+      seen = 0;
+    },
   };
 }

@@ -68,8 +68,8 @@ export interface Network {
   /** When the last message that keeps its order arrives, by direction. */
   readonly lastArrival: Map<string, number>;
   /**
-   * What each node was notified of: the links that are up, as `at>other`, and the members of other regions, as
-   * `at>region name`.
+   * What each node was notified of: the links that are up, as `at>other`, the processes of other nodes, as
+   * `at>other.epoch`, and the members of other regions, as `at>region name`.
    */
   readonly notified: Set<string>;
 }
@@ -153,15 +153,19 @@ export function arrive(network: Network, from: NodeId, to: NodeId, cargo: Cargo)
   }
 }
 
-/** The greeting of another region contains its members. It arrives before all other messages from there. */
-function introduce({ electorate, notified, handshakes }: Network, node: SimNode, other: NodeId): void {
-  if (electorate.size === 1 || handshakes !== null) return;
+/** The greeting of another node arrives before all its messages. One from another region contains the members there. */
+function introduce({ electorate, nodes, notified, handshakes }: Network, node: SimNode, other: NodeId): void {
+  if (handshakes !== null) return;
+  const process = `${node.id}>${other}.${nodes.get(other)?.epoch}`;
+  if (notified.has(process)) return;
+  notified.add(process);
   const region = regionOf(electorate, other);
   const known = `${node.id}>region ${region}`;
-  if (notified.has(known) || region === regionOf(electorate, node.id)) return;
-  notified.add(known);
-  const members = electorate.get(region) ?? [];
-  post(node, "peers", "raft", { type: "founders", region, members });
+  if (!notified.has(known) && region !== regionOf(electorate, node.id)) {
+    notified.add(known);
+    post(node, "peers", "raft", { type: "founders", region, members: electorate.get(region) ?? [] });
+  }
+  post(node, "peers", "raft", { type: "introduced", introduction: introductionOf(other, region) });
 }
 
 /** Blocks messages from `from` to `to`. */
@@ -232,11 +236,7 @@ function notify(network: Network, at: NodeId, other: NodeId): void {
   if (up === notified.has(link)) return;
   if (up) notified.add(link);
   else notified.delete(link);
-  if (up && network.handshakes === null) {
-    introduce(network, node, other);
-    const introduction = introductionOf(other, regionOf(network.electorate, other));
-    post(node, "peers", "raft", { type: "introduced", introduction });
-  }
+  if (up) introduce(network, node, other);
   post(node, "peers", "gateway", { type: "link", node: other, clientAddress: up ? `${other}:9090` : null });
   post(node, "peers", "region", { type: "link", node: other, isUp: up });
 }

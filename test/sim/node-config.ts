@@ -6,15 +6,25 @@ import { type NodeId, type WallTime, wallTime } from "../../src/actors/scalars.t
 import { type Electorate, regionOf } from "./electorate.ts";
 import type { SimNode } from "./node-shape.ts";
 import type { Plan } from "./plan-shape.ts";
-import type { Moment } from "./schedule.ts";
+import type { Moment, Schedule } from "./schedule.ts";
 
 /** One run of a node's process. */
 export type Process = Pick<SimNode, "id" | "epoch">;
 
 export const incarnationOf = ({ id, epoch }: Process): string => `${id}.${epoch}`;
 
-/** The time that the clocks of all machines show. */
+/** The true time of day. */
 export const wallNow = (now: Moment): WallTime => wallTime(1_800_000_000_000 + Math.floor(now));
+
+/**
+ * The clock by which a leader raises the counters. It may be an hour wrong unless data are lost. The model of the queues
+ * counts tokens one by one, so plans with queues have none.
+ */
+export function wallClockOf(plan: Plan, timetable: Schedule, place: number): (() => WallTime) | null {
+  if (plan.queues !== null) return null;
+  const skew = plan.restoreEveryMs === null ? ((place % 3) - 1) * 3_600_000 : 0;
+  return () => wallNow(timetable.now + skew);
+}
 
 /** All nodes that may take part, and what distinguishes them. */
 interface Fleet {
@@ -51,7 +61,7 @@ export function configFor(plan: Plan, { electorate, founders, joining, upgraded 
       level: initialLevel(plan) + (upgraded.has(node.id) ? 1 : 0),
       incarnation: incarnationOf(node),
       newClusterUid: incarnationOf(node),
-      founding: "atOnce",
+      founding: isFounder ? "atOnce" : "never",
       hashSeed: node.epoch,
     },
   };

@@ -47,8 +47,12 @@ function readDisk(dataDir: string): OnDisk {
  */
 const comparable = (said: readonly Said[]): Said[] =>
   said.filter(({ message }) => message.type !== "persisted" && message.type !== "readyForSlice");
-const lastPersisted = (said: readonly Said[]): unknown =>
-  said.findLast(({ message }) => message.type === "persisted")?.message ?? null;
+
+/** The last report, and whether any report had the time of a vote. */
+function lastPersisted(said: readonly Said[]): unknown {
+  const reports = said.filter(({ message }) => message.type === "persisted").map(({ message }) => message);
+  return { ...reports.at(-1), votedAt: reports.some(({ votedAt }) => votedAt > 0) };
+}
 
 /** Messages by receiver. There is no order across channels. */
 async function byChannel(said: readonly Said[]): Promise<Record<string, unknown[]>> {
