@@ -97,7 +97,7 @@ export function prepare(configuration: Configuration, bounds: Partial<Bounds> = 
           version: "explored",
           level: configuration.upgrades === true && starts > 1 ? 2 : 1,
           newClusterUid: "explored",
-          founding: "atOnce",
+          founding: [...founders.values()].flat().includes(id) ? "atOnce" : "never",
           incarnation: `${id}.${starts}`,
           hashSeed: 1,
           appendEntriesMax,

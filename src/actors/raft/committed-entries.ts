@@ -5,6 +5,7 @@ import { send, setTimer } from "../actor.ts";
 import { invariant } from "../invariant.ts";
 import type { Audience, Entry, SnapshotPosition, StateDigest } from "../messages.ts";
 import { type Instant, type LogIndex, logIndex, millis } from "../scalars.ts";
+import { invariantOfDisks } from "./contradictions.ts";
 import { bytesBetween, compact, entriesFrom, lastIndex, logBytes, membershipAt } from "./log.ts";
 import type { RaftEffect, RaftState } from "./state.ts";
 
@@ -175,7 +176,7 @@ export function compareDigest(state: RaftState, theirs: StateDigest): void {
     return;
   }
   state.digestAwaited = null;
-  invariant(
+  invariantOfDisks(
     ours.digest === theirs.digest,
     `the lock table at index ${theirs.index} equals the leader's (digests: ${ours.digest}, leader ${theirs.digest})`,
   );

@@ -47,12 +47,15 @@ export function withFoundersDirectories({ introductions }: RaftState, membership
 
 /**
  * Whether a response shows that the follower lacks entries which it has acknowledged. Only acknowledgements from before
- * its connection count, because a later one may have overtaken this response.
+ * its connection count, because a later one may have overtaken this response. A log that has reached the first entry
+ * of this leader can be too short, but it has no conflicting entry.
  */
 export const hasForgotten = (
+  { firstIndex }: Leader,
   { matchIndexAtConnection }: Progress,
   { matchIndex, conflictTerm, conflictIndex }: Extract<RaftMessage, { type: "appendResponse" }>,
-): boolean => matchIndex === null && conflictTerm === 0 && conflictIndex <= matchIndexAtConnection;
+): boolean =>
+  matchIndex === null && (conflictTerm === 0 ? conflictIndex : firstIndex) <= matchIndexAtConnection;
 
 export function distrust(leader: Leader, node: NodeId): RaftEffect[] {
   leader.forgetful.add(node);

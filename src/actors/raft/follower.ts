@@ -7,6 +7,7 @@ import { invariant } from "../invariant.ts";
 import type { Entry, RaftMessage, SnapshotPosition, StorageToRaft } from "../messages.ts";
 import { type Instant, type LogIndex, logIndex, millis, type NodeId, type Term, term } from "../scalars.ts";
 import { compareDigest, sendToLock, startApplying } from "./committed-entries.ts";
+import { compareCommitted, contains, invariantOfDisks } from "./contradictions.ts";
 import { append, emptyLog, firstIndexOfTerm, isUpToDate, lastIndex, lastTerm, termAt } from "./log.ts";
 import { chunksMax } from "./snapshot-transfer.ts";
 import {
@@ -111,6 +112,7 @@ export function onAppendRequest(
   now: Instant,
 ): RaftEffect[] {
   const effects = follow(state, from, now);
+  compareCommitted(state, message);
   if (message.commitIndex > (state.committedByLeader ?? 0)) state.committedByLeader = message.commitIndex;
   if (message.digest !== null) compareDigest(state, message.digest);
   const { entries, previousIndex } = withoutCompacted(state, message);
@@ -141,9 +143,9 @@ export function onAppendRequest(
 }
 
 function follow(state: RaftState, from: NodeId, now: Instant): RaftEffect[] {
-  invariant(state.role.type !== "leader", "a term has one leader (Raft §5.2)");
+  invariantOfDisks(state.role.type !== "leader", "a term has one leader (Raft §5.2)");
   if (state.role.type === "candidate") return becomeFollower(state, { term: state.term, leader: from }, now);
-  invariant(state.leader === null || state.leader === from, "a term has one leader (Raft §5.2)");
+  invariantOfDisks(state.leader === null || state.leader === from, "a term has one leader (Raft §5.2)");
   state.leader = from;
   state.leaderContactAt = now;
   return [electionTimer(state)];
@@ -163,7 +165,7 @@ function withoutCompacted(
 function countKnown(state: RaftState, entries: readonly Entry[]): number {
   let known = 0;
   for (const entry of entries) {
-    if (termAt(state.log, entry.index) !== entry.term) break;
+    if (!contains(state.log, entry)) break;
     known += 1;
   }
   return known;
@@ -172,7 +174,7 @@ function countKnown(state: RaftState, entries: readonly Entry[]): number {
 /** Raft §5.3: new entries replace those that conflict with them; the response waits for the flush. */
 function storeEntries(state: RaftState, from: NodeId, fresh: readonly Entry[], result: RaftMessage): RaftEffect {
   const first = (fresh[0] as Entry).index;
-  invariant(first > state.commitIndex, "a committed entry is never replaced (Raft §5.4.3)");
+  invariantOfDisks(first > state.commitIndex, "a committed entry is never replaced (Raft §5.4.3)");
   if (first <= lastIndex(state.log)) state.replacements += 1;
   if (first <= state.durableIndex) state.durableIndex = logIndex(first - 1);
   append(state.log, fresh);

@@ -4,7 +4,6 @@
 import { cancelTimer, setTimer } from "../actor.ts";
 import { counterOf } from "../counters.ts";
 import { reachedByMajority, reachedByQuorum } from "../electorate.ts";
-import { invariant } from "../invariant.ts";
 import type { Command, RaftMessage } from "../messages.ts";
 import { between, type Instant, type LogIndex, logIndex, millis, type NodeId } from "../scalars.ts";
 import { sendToLock } from "./committed-entries.ts";
@@ -137,12 +136,16 @@ export function onAppendResponse(
 ): RaftEffect[] {
   const follower = recordContact(leader, from, now);
   if (follower === null) return [];
-  if (hasForgotten(follower, message)) return distrust(leader, from);
+  if (hasForgotten(leader, follower, message)) return distrust(leader, from);
+  // The follower has compacted entries that the others have forgotten. It notices this in the next probe.
+  if ((message.matchIndex ?? 0) > lastIndex(state.log)) {
+    follower.probed = false;
+    return [];
+  }
   if (message.round > follower.round) follower.round = message.round;
   follower.canLead = message.canLead;
   const effects = settleRounds(state, leader);
   if (message.matchIndex !== null) {
-    invariant(message.matchIndex <= lastIndex(state.log), "a follower has no entry of this term that its leader lacks");
     if (follower.mode === "snapshot" && message.matchIndex < state.log.base.index) return effects;
     recordMatch(follower, message.matchIndex);
     effects.push(...advanceCommit(state, leader), ...transferIfReady(state, leader));

@@ -318,7 +318,8 @@ function upgraded(state: RaftState, leader: Leader, now: Instant): Membership | 
 
 /**
  * Makes the first learner a voter that has nearly the whole log and could lead, if the new quorum can be reached.
- * Before, it would delay every entry while it restores its lock table, and could not replace the leader.
+ * Before, it would delay every entry while it restores its lock table, and could not replace the leader. It
+ * also needs the newest members, because it does not vote before its log records its data directory.
  */
 function promoted(state: RaftState, leader: Leader, now: Instant): Membership | null {
   const membership = state.membership as Membership;
@@ -328,6 +329,7 @@ function promoted(state: RaftState, leader: Leader, now: Instant): Membership | 
       !isVoter &&
       follower?.mode === "replicating" &&
       follower.canLead &&
+      follower.matchIndex >= (state.memberChange?.index ?? 0) &&
       between(follower.lastContactAt, now) < state.config.node.electionMsMin &&
       lastIndex(state.log) - follower.matchIndex <= state.config.node.appendEntriesMax
     );

@@ -232,22 +232,19 @@ export const ownRegion = ({ electorate, config }: RaftState): readonly NodeId[] 
 export const mayLeadWith = (state: RaftState, has: (member: NodeId) => boolean): boolean =>
   isQuorum(state.electorate, has) && isMajority(ownRegion(state), has);
 
-/** A node without the log of a cluster may have lost it, and with it its votes. It only votes to create a cluster. */
-export const mayVote = ({ membership, mayFound }: RaftState): boolean => membership !== null || mayFound;
-
 /**
- * Whether this node may campaign. Learners, removed nodes and new ones may not. The log of a node that joins again
- * after it lost its data begins with lists in which it is a voter with its former data directory. They do not count,
- * because it lacks what it acknowledged as that voter.
+ * A node without the log of a cluster may have lost it, and with it its votes. It only votes to create a cluster. The
+ * same holds while it receives the log again: that begins with lists which name it with its former data directory, or
+ * with none.
  */
-export function isVoter(state: RaftState): boolean {
-  const { membership, self, introductions, config } = state;
-  const directory = membership?.members.find(({ node }) => node === self)?.directory ?? null;
-  // Only founders vote before the log contains their data directories.
-  const isSame =
-    directory === null ? config.cluster.voters.length > 0 : directory === introductions.get(self)?.directory;
-  return isSame && mayVote(state) && ownRegion(state).includes(self);
+export function mayVote({ membership, mayFound, self, introductions }: RaftState): boolean {
+  const member = membership?.members.find(({ node }) => node === self);
+  if (membership === null || member?.directory === null) return mayFound;
+  return member === undefined || member.directory === introductions.get(self)?.directory;
 }
+
+/** Whether this node may campaign. Learners, removed nodes and new ones may not. */
+export const isVoter = (state: RaftState): boolean => mayVote(state) && ownRegion(state).includes(state.self);
 
 /** Whether this node is a quorum by itself. */
 export const isAlone = ({ electorate, self }: RaftState): boolean => isQuorum(electorate, (member) => member === self);

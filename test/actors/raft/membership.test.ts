@@ -227,7 +227,8 @@ test("a node that joins again after it lost its data is no voter of the members 
   const before = membershipOf(["a"]);
   const own = { ...before, members: before.members.map((member) => ({ ...member, directory: "lost" })) };
   for (const membership of [before, own]) {
-    const state = raft.start(build.config([]));
+    const config = build.config([]);
+    const state = raft.start({ ...config, node: { ...config.node, founding: "never" } });
     raft.receive(state, loaded, at(0));
     raft.receive(state, { type: "restored", index: logIndex(0) }, at(0));
     // The log of the leader begins with the time when this node was the whole cluster.
@@ -236,6 +237,8 @@ test("a node that joins again after it lost its data is no voter of the members 
     raft.receive(state, { type: "restored", index: logIndex(0) }, at(2));
     raft.receive(state, { type: "timeout", timer: "election" }, at(2000));
     assert.equal([state.role.type, state.term], ["follower", 5]);
+    raft.receive(state, received("c", build.voteRequest(6, [1, 1])), at(2001));
+    assert.equal([state.term, state.votedFor], [6, null]);
   }
 });
 

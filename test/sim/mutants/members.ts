@@ -38,8 +38,8 @@ export const memberMutants: Mutants = {
   "lost-data-votes": {
     bug: "a node that joins again after it lost its data campaigns as the voter that it was before",
     file: "actors/raft/state.ts",
-    search: "return isSame && mayVote(state)",
-    replace: "return mayVote(state)",
+    search: "boolean => mayVote(state) && ownRegion(state)",
+    replace: "boolean => ownRegion(state)",
     hunts: [{ by: "members", at: 31, seeds: 80, says: /a leader has every committed entry|a term has one leader/ }],
   },
   "one-upgraded-node": {
