@@ -16,7 +16,7 @@ import { type NodeId, type Term, term } from "../../src/actors/scalars.ts";
 import { type Beliefs, noteAnswer, noteAsked, noteCommitted, noteEnded } from "./client-view.ts";
 import type { ClientWitness } from "./clients.ts";
 import type { Disk } from "./disk.ts";
-import { holds, lastDurable } from "./disk-contents.ts";
+import { type DiskContents, holds, lastDurable } from "./disk-contents.ts";
 import { type Electorate, isQuorum } from "./electorate.ts";
 import type { MemberLog } from "./member-log.ts";
 import type { Cargo } from "./network.ts";
@@ -25,6 +25,8 @@ import { checkApplied, checkDeparture, checkOneLeader, checkOneVote, isSameEntry
 
 export interface Ledger {
   readonly disks: ReadonlyMap<NodeId, Disk>;
+  /** The disks that members have lost. What they have acknowledged still counts. */
+  readonly lostDisks: { readonly node: NodeId; readonly contents: DiskContents }[];
   readonly electorate: Electorate;
   readonly members: MemberLog;
   readonly beliefs: Beliefs;
@@ -51,6 +53,7 @@ export interface Ledger {
 
 export const createLedger = (parts: Pick<Ledger, "disks" | "electorate" | "members" | "beliefs">): Ledger => ({
   ...parts,
+  lostDisks: [],
   leaders: new Map(),
   votes: new Map(),
   written: new Map(),
@@ -200,8 +203,11 @@ function electoratesOf({ members, committed }: Ledger): readonly Electorate[] {
   return members.inForce(committed).map(({ voters }) => voters);
 }
 
-const holdsLastCommitted = (ledger: Ledger, id: NodeId): boolean =>
-  holds(ledger.disks.get(id) as Disk, { index: lastCommitted(ledger), term: ledger.committed.at(-1)?.term ?? term(0) });
+function holdsLastCommitted(ledger: Ledger, id: NodeId): boolean {
+  const last = { index: lastCommitted(ledger), term: ledger.committed.at(-1)?.term ?? term(0) };
+  const wasLost = (): boolean => ledger.lostDisks.some(({ node, contents }) => node === id && holds(contents, last));
+  return holds(ledger.disks.get(id) as Disk, last) || wasLost();
+}
 
 const isHeldByQuorum = (ledger: Ledger, voters: Electorate): boolean =>
   isQuorum(voters, (id) => holdsLastCommitted(ledger, id));

@@ -11,6 +11,7 @@ import { raft } from "../../src/actors/raft/receive.ts";
 import { region } from "../../src/actors/region/receive.ts";
 import { instant, type NodeId } from "../../src/actors/scalars.ts";
 import { actorNames } from "../../src/actors/topology.ts";
+import { keepCalling } from "./calls.ts";
 import { checkersOf, clientCheckersOf, createLedger, type Ledger } from "./checkers.ts";
 import { type Beliefs, createBeliefs } from "./client-view.ts";
 import { allClients, breakConnections, type ClientWitness, type Crowd, createCrowd, doorOf } from "./clients.ts";
@@ -21,6 +22,8 @@ import { electionRulesOf } from "./election-rules.ts";
 import { type Electorate, electorateOf, firstOf, regionOf } from "./electorate.ts";
 import { fencedResource, type Writes } from "./fenced-resource.ts";
 import { leaseRulesOf } from "./lease-rules.ts";
+import { clustersOf, leadersOf, losesEntries, stoppingOnDamage, uniqueNumbers } from "./loss-rules.ts";
+import { stopOnDamage } from "./lost-disks.ts";
 import { handshakesOf, sizesOf, useMembers } from "./member-changes.ts";
 import { createMemberLog } from "./member-log.ts";
 import { countMilestones, type Milestones } from "./milestones.ts";
@@ -63,6 +66,20 @@ export const behaviours: Behaviours = {
   region: hosting(region),
 };
 
+/** What the loss of disks has done to a cluster. */
+interface Losses {
+  /** How each node starts without data, if not after asking its peers. */
+  readonly foundings: Map<NodeId, Config["node"]["founding"]>;
+  /** The nodes that have lost data, with the last index that they had. */
+  readonly damaged: Map<NodeId, number>;
+  /** The disks with which a node has stopped because of damage. */
+  readonly stopped: Set<string>;
+  /** The ids of the clusters that have committed an entry. */
+  readonly clusters: Set<string>;
+  /** Whether the other voters with data were a quorum at every loss. */
+  canHeal: boolean;
+}
+
 export interface Cluster {
   readonly plan: Plan;
   readonly timetable: Schedule;
@@ -77,6 +94,7 @@ export interface Cluster {
   readonly upgraded: Set<NodeId>;
   /** Nodes that are not started. */
   readonly missing: Set<NodeId>;
+  readonly losses: Losses;
   readonly nodes: ReadonlyMap<NodeId, SimNode>;
   readonly disks: ReadonlyMap<NodeId, Disk>;
   readonly network: Network;
@@ -145,14 +163,14 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
   const observer = createObserver(() => timetable.now);
   const ofQueues =
     reference === null ? [] : [messageRulesOf(reference, (id) => incarnationOf(nodes.get(id) as SimNode))];
+  const clusters = new Set<string>();
+  const ofLogs = [members.witness, ...rules, claimsOf(), ...(electorate.size === 1 ? [] : [counted.witness])];
   const witness = together([
     trace,
     observer.witness,
     ...(watching.witnesses ?? []),
-    members.witness,
-    ...rules,
-    claimsOf(),
-    ...(electorate.size === 1 ? [] : [counted.witness]),
+    ...(plan.losses === null ? [] : [clustersOf(plan, clusters)]),
+    ...(losesEntries(plan) ? [leadersOf(ledger)] : ofLogs),
     ...ofQueues,
   ]);
   const network = createNetwork({
@@ -163,7 +181,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     nodes,
     electorate,
     distanceOf: distancesOf(plan, electorate),
-    handshakes: plan.members === null ? null : handshakesOf(founders, nodes),
+    handshakes: plan.members === null && plan.losses === null ? null : handshakesOf(founders, nodes),
     coded: plan.coded,
   });
   const crowd = createCrowd({
@@ -174,8 +192,9 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     witness: allClients([
       ...(watching.clientWitnesses ?? []),
       ...(watching.recorder === undefined ? [] : [watching.recorder(timetable, plan)]),
-      clientCheckersOf(ledger),
-      fencedResource(beliefs, stream("resource"), writes),
+      ...(losesEntries(plan)
+        ? [uniqueNumbers()]
+        : [clientCheckersOf(ledger), fencedResource(beliefs, stream("resource"), writes)]),
       ...(reference === null ? [] : [answerRulesOf(reference)]),
     ]),
     nodes: new Map(),
@@ -194,8 +213,10 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     disks.set(id, createDisk({ pace: { ...plan.disk }, random: stream(`disk of ${id}`), witness, wallClock }));
   }
   const acting = { ...behaviours, ...watching.behaviours };
+  if (losesEntries(plan))
+    acting.raft = stoppingOnDamage(acting.raft, ({ node }, why) => stopOnDamage(cluster, node.nodeId, why));
   const random = stream("faults");
-  return {
+  const cluster: Cluster = {
     plan,
     timetable,
     ids,
@@ -204,6 +225,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     joining: new Set(ids.filter((id) => regionOf(founders, id) === undefined)),
     upgraded,
     missing: new Set(plan.missing === null ? [] : [...electorate.values()][plan.missing]),
+    losses: { foundings: new Map(), damaged: new Map(), stopped: new Set(), clusters, canHeal: true },
     nodes,
     disks,
     network,
@@ -219,6 +241,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     behaviours: acting,
     random,
   };
+  return cluster;
 }
 
 /** A lock actor that applies every entry as soon as it is known to be committed. */
@@ -246,9 +269,12 @@ export const nodeOf = ({ nodes }: Cluster, id: NodeId): SimNode => nodes.get(id)
 export const diskOf = ({ disks }: Cluster, id: NodeId): Disk => disks.get(id) as Disk;
 
 export function configOf(cluster: Cluster, process: Process): Config {
-  const config = configFor(cluster.plan, cluster, process);
-  if (cluster.network.cluster === 1) return config;
-  return { ...config, node: { ...config.node, counter: counterAt(wallNow(cluster.timetable.now)) } };
+  const { plan, network, losses, timetable } = cluster;
+  const config = configFor(plan, cluster, process);
+  const asking = plan.losses !== null && { founding: losses.foundings.get(process.id) ?? "afterAsking" };
+  const followsClock = network.cluster > 1 || plan.losses?.kind === "foundings";
+  const counting = followsClock && { counter: counterAt(wallNow(timetable.now)) };
+  return { ...config, node: { ...config.node, ...asking, ...counting } };
 }
 
 /** Starts a node's process, for the first time or again. */
@@ -272,10 +298,12 @@ export function start(cluster: Cluster, id: NodeId): void {
     ["storage", storageOf(disk, node)],
   ] as const);
   const config = configOf(cluster, { id, epoch: node.epoch + 1 });
-  cluster.network.handshakes?.start(id, config);
+  const { handshakes } = cluster.network;
+  handshakes?.start(id, config);
   startNode(node, config, { behaviours: cluster.behaviours, ioActors });
   load(disk, node);
   forgetLinks(cluster.network, id);
+  if (handshakes !== null && cluster.plan.losses !== null) keepCalling(cluster.network, handshakes, node);
 }
 
 export function startAll(cluster: Cluster): void {

@@ -4,6 +4,7 @@
 import type { Config } from "../../src/actors/config.ts";
 import type { Introduction } from "../../src/actors/members.ts";
 import type { NodeId, RegionId } from "../../src/actors/scalars.ts";
+import { type Founding, newFounding } from "../../src/transport/peers/founding.ts";
 import {
   type HandshakeSettings,
   helloTo,
@@ -23,6 +24,12 @@ export interface Handshakes {
   readonly learn: (node: NodeId, identity: Identity) => void;
   /** Whether two nodes accept each other. */
   readonly agree: (one: NodeId, other: NodeId) => boolean;
+  /** Returns whether one of two nodes has a new process by now. A message does not outlast its connection. */
+  readonly watch: (one: NodeId, other: NodeId) => () => boolean;
+  /** A node opens a connection to another that runs. `failed`: it does not accept the response. */
+  readonly call: (from: NodeId, to: NodeId) => "starting" | "accepted" | "rejected" | "failed";
+  /** A node cannot reach another. */
+  readonly giveUp: (from: NodeId, to: NodeId) => void;
 }
 
 /** What a process learns from a handshake. */
@@ -30,11 +37,16 @@ export interface HandshakeListener {
   readonly onFounders: (node: NodeId, region: RegionId, members: readonly NodeId[]) => void;
   readonly onReturned: (node: NodeId, member: NodeId, directory: string) => void;
   readonly onIntroduced: (node: NodeId, introduction: Introduction) => void;
+  readonly onFounding: (node: NodeId, isAllowed: boolean) => void;
 }
 
 interface Process {
   readonly settings: HandshakeSettings;
   readonly check: (theirs: Hello, ours: Hello) => string | null;
+  /** Null if it founds a cluster without asking. */
+  readonly founding: Founding | null;
+  /** The processes that raft has been told of. */
+  readonly introduced: Set<Process>;
   identity: Identity | null;
   isRunning: boolean;
   /** The results of the handshakes with the current identities, by process. */
@@ -43,7 +55,7 @@ interface Process {
 
 export function createHandshakes(
   founders: Electorate,
-  { onFounders, onIntroduced, onReturned }: HandshakeListener,
+  { onFounders, onFounding, onIntroduced, onReturned }: HandshakeListener,
 ): Handshakes {
   const processes = new Map<NodeId, Process>();
 
@@ -54,7 +66,8 @@ export function createHandshakes(
         .filter((node) => node !== config.node.nodeId)
         .map((nodeId) => ({ regionId, nodeId, host: nodeId, port: 1 })),
     );
-    return { config, peers, join: [], neverFounds: !isFounder, restoreId: null, grpcAddress: { port: 1 } };
+    const neverFounds = config.node.founding === "never";
+    return { config, peers, join: [], neverFounds, restoreId: null, grpcAddress: { port: 1 } };
   };
 
   const helloOf = ({ settings }: Process, identity: Identity, { cluster, node }: Config): Hello =>
@@ -68,9 +81,30 @@ export function createHandshakes(
     const theirs = helloOf(other, other.identity, one.settings.config);
     const isAccepted = one.check(theirs, helloOf(one, one.identity, other.settings.config)) === null;
     one.agreed.set(other, { identity: other.identity, isAccepted });
-    if (isAccepted) onIntroduced(one.settings.config.node.nodeId, introductionOf(theirs));
+    if (isAccepted && !one.introduced.has(other)) {
+      one.introduced.add(other);
+      onIntroduced(one.settings.config.node.nodeId, introductionOf(theirs));
+    }
     return isAccepted;
   }
+
+  /** The handshake of `other` arrives on a new connection. */
+  function greet(one: Process, other: Process): boolean {
+    one.founding?.onHello(helloOf(other, other.identity as Identity, one.settings.config));
+    one.agreed.delete(other);
+    one.introduced.delete(other);
+    return accepts(one, other);
+  }
+
+  const foundingOf = ({ peers, config: { node } }: HandshakeSettings): Founding | null =>
+    node.founding === "atOnce"
+      ? null
+      : newFounding({
+          places: peers.map(({ host }) => host),
+          restoreId: null,
+          onAllowed: () => onFounding(node.nodeId, true),
+          onClusterFound: () => onFounding(node.nodeId, false),
+        });
 
   return {
     start: (node, config) => {
@@ -80,7 +114,8 @@ export function createHandshakes(
         onFounders: (region, members) => onFounders(node, region, members),
         onReturned: (member, directory) => onReturned(node, member, directory),
       });
-      processes.set(node, { settings, check, identity: null, isRunning: true, agreed: new Map() });
+      const met = { agreed: new Map(), introduced: new Set<Process>() };
+      processes.set(node, { settings, check, founding: foundingOf(settings), identity: null, isRunning: true, ...met });
     },
     stop: (node) => {
       const process = processes.get(node);
@@ -95,5 +130,20 @@ export function createHandshakes(
       const [a, b] = [processes.get(one), processes.get(other)];
       return a !== undefined && b !== undefined && accepts(a, b) && accepts(b, a);
     },
+    watch: (one, other) => {
+      const [a, b] = [processes.get(one), processes.get(other)];
+      return () => processes.get(one) !== a || processes.get(other) !== b;
+    },
+    call: (from, to) => {
+      const [caller, called] = [processes.get(from) as Process, processes.get(to) as Process];
+      if (caller.identity === null || called.identity === null) return "starting";
+      const isRejected = !greet(called, caller);
+      if (isRejected && called.identity.membership !== null) caller.founding?.onRejectedByCluster(to);
+      const isAccepted = !isRejected && greet(caller, called);
+      caller.founding?.onAsked(to);
+      if (isRejected) return "rejected";
+      return isAccepted ? "accepted" : "failed";
+    },
+    giveUp: (from, to) => processes.get(from)?.founding?.onAsked(to),
   };
 }

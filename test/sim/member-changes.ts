@@ -25,6 +25,7 @@ export const handshakesOf = (founders: Electorate, nodes: ReadonlyMap<NodeId, Si
   createHandshakes(founders, {
     onFounders: (node, region, members) =>
       post(nodes.get(node) as SimNode, "peers", "raft", { type: "founders", region, members }),
+    onFounding: (node, isAllowed) => post(nodes.get(node) as SimNode, "peers", "raft", { type: "founding", isAllowed }),
     onReturned: (node, member, directory) =>
       post(nodes.get(node) as SimNode, "peers", "raft", { type: "returned", node: member, directory }),
     onIntroduced: (node, introduction) =>

@@ -61,6 +61,8 @@ export interface Network {
   readonly coded?: boolean;
   /** Changes when the nodes start as a new cluster. They reject connections from the old one. */
   cluster: number;
+  /** Nodes with a new address, at which the nodes that were running before do not call them. */
+  readonly moved: Set<NodeId>;
   /** Blocked directions, as `from>to`. */
   readonly blocked: Set<string>;
   /** The additional time of messages in a direction, in milliseconds. */
@@ -82,6 +84,7 @@ export const createNetwork = (
 ): Network => ({
   ...parts,
   cluster: 1,
+  moved: new Set(),
   blocked: new Set(),
   slow: new Map(),
   lastArrival: new Map(),
@@ -130,8 +133,9 @@ function carry(network: Network, from: NodeId, to: NodeId, cargo: Cargo): void {
     arrival = Math.max(arrival, lastArrival.get(way) ?? 0);
     lastArrival.set(way, arrival);
   }
+  const isReplaced = network.handshakes?.watch(from, to);
   schedule(timetable, arrival, () => {
-    if (network.cluster === cluster) arrive(network, from, to, cargo);
+    if (network.cluster === cluster && isReplaced?.() !== true) arrive(network, from, to, cargo);
   });
 }
 
@@ -220,12 +224,15 @@ export function checkLinks(network: Network): void {
 
 /** Whether two nodes can exchange messages. */
 export function isUp(network: Network, at: NodeId, other: NodeId): boolean {
-  const { nodes, blocked, handshakes } = network;
+  const { nodes, handshakes } = network;
   const far = nodes.get(other);
-  if (far === undefined || !far.isRunning || isPaused(far, "peers")) return false;
-  if (blocked.has(direction(at, other)) || blocked.has(direction(other, at))) return false;
+  if (far === undefined || !far.isRunning || isPaused(far, "peers") || isCut(network, at, other)) return false;
   return handshakes?.agree(at, other) ?? true;
 }
+
+/** Whether a direction between two nodes is blocked. */
+export const isCut = ({ blocked }: Network, one: NodeId, other: NodeId): boolean =>
+  blocked.has(direction(one, other)) || blocked.has(direction(other, one));
 
 function notify(network: Network, at: NodeId, other: NodeId): void {
   const { nodes, notified } = network;

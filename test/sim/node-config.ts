@@ -4,6 +4,7 @@ import type { Config } from "../../src/actors/config.ts";
 import { firstLevel, holdLevel } from "../../src/actors/members.ts";
 import { type NodeId, type WallTime, wallTime } from "../../src/actors/scalars.ts";
 import { type Electorate, regionOf } from "./electorate.ts";
+import { losesEntries } from "./loss-rules.ts";
 import type { SimNode } from "./node-shape.ts";
 import type { Plan } from "./plan-shape.ts";
 import type { Moment, Schedule } from "./schedule.ts";
@@ -17,12 +18,12 @@ export const incarnationOf = ({ id, epoch }: Process): string => `${id}.${epoch}
 export const wallNow = (now: Moment): WallTime => wallTime(1_800_000_000_000 + Math.floor(now));
 
 /**
- * The clock by which a leader raises the counters. It may be an hour wrong unless data are lost. The model of the queues
+ * The clock by which a leader raises the counters. It may be an hour wrong unless entries are lost. The model of the queues
  * counts tokens one by one, so plans with queues have none.
  */
 export function wallClockOf(plan: Plan, timetable: Schedule, place: number): (() => WallTime) | null {
   if (plan.queues !== null) return null;
-  const skew = plan.restoreEveryMs === null ? ((place % 3) - 1) * 3_600_000 : 0;
+  const skew = plan.restoreEveryMs === null && !losesEntries(plan) ? ((place % 3) - 1) * 3_600_000 : 0;
   return () => wallNow(timetable.now + skew);
 }
 

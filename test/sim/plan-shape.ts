@@ -154,6 +154,20 @@ export interface MemberWork {
   readonly everyMs: number;
 }
 
+/** How disks are lost. */
+export interface LossWork {
+  /**
+   * `wipes`: disks are emptied, and all rules hold. `rollbacks`: they also return to an earlier state, so that entries
+   * may be lost. `foundings`: no emptied node has CREATE_CLUSTER=false, so that there may be a second cluster, but all
+   * have FIRST_TOKEN=clock.
+   */
+  readonly kind: "wipes" | "rollbacks" | "foundings";
+  /** The average time between two losses, in milliseconds. */
+  readonly everyMs: number;
+  /** Whether a disk is also lost when the other voters with data are no quorum. The cluster may then stop for ever. */
+  readonly isReckless: boolean;
+}
+
 export interface Plan {
   readonly seed: number;
   /** What the plan concentrates on, in a word. */
@@ -164,6 +178,8 @@ export interface Plan {
   readonly distances: readonly (readonly number[])[];
   /** Null if the members stay the same. */
   readonly members: MemberWork | null;
+  /** Null if no member loses its disk by accident. */
+  readonly losses: LossWork | null;
   /** The average time between two actions of the operator who takes and restores backups; null if there is none. */
   readonly restoreEveryMs: number | null;
   /** The region that is not started before the clients stop; null if all are started at once. */
@@ -255,6 +271,7 @@ export const calmPlan = (seed: number): Plan => ({
   regions: [3],
   distances: [[0]],
   members: null,
+  losses: null,
   restoreEveryMs: null,
   missing: null,
   cluster: { clockRateErrorMax: 0.01, clockAllowanceMs: millis(50), retention: remembering(60, 30), digestEntries: 16 },

@@ -142,20 +142,22 @@ export function memberPlan(seed: number): Plan {
     distances: isNew
       ? [...drawn.distances.map((row) => [...row, far]), [...drawn.regions.map(() => far), 0]]
       : drawn.distances,
-    node: {
-      ...drawn.node,
-      // Any region may become necessary for a quorum. So an election may take as long as the slowest region needs.
-      ...(drawn.regions.length > 1 || isNew ? { electionMsMin: millis(500), electionMsMax: millis(1000) } : {}),
-      // Otherwise a node that joins would receive one entry per round trip.
-      appendEntriesMax: Math.max(drawn.node.appendEntriesMax, 16),
-      appendsInflightMax: Math.max(drawn.node.appendsInflightMax, 8),
-      // A region may become healthy so late that the leader moves there, and leases begin again, after the end.
-      leaderRegions: [],
-    },
+    node: forNewMembers(drawn.node, drawn.regions.length > 1 || isNew),
     // A node that has lost its disk is rejected. The operator of the members replaces it.
     faults: drawn.faults.filter((fault) => fault !== "bitRot"),
   };
 }
+
+const forNewMembers = (node: Plan["node"], hasRegions: boolean): Plan["node"] => ({
+  ...node,
+  // Any region may become necessary for a quorum. So an election may take as long as the slowest region needs.
+  ...(hasRegions ? { electionMsMin: millis(500), electionMsMax: millis(1000) } : {}),
+  // Otherwise a node that joins would receive one entry per round trip.
+  appendEntriesMax: Math.max(node.appendEntriesMax, 16),
+  appendsInflightMax: Math.max(node.appendsInflightMax, 8),
+  // A region may become healthy so late that the leader moves there, and leases begin again, after the end.
+  leaderRegions: [],
+});
 
 /** The plan of a seed, but all nodes lose their data again and again, and backups are restored. */
 export function restorePlan(seed: number): Plan {
@@ -167,6 +169,28 @@ export function restorePlan(seed: number): Plan {
     // The clients of the old cluster still hold their locks.
     tokensOnly: true,
     // Its operator waits for an entry that may be lost.
+    faults: plan.faults.filter((fault) => fault !== "bitRot"),
+  };
+}
+
+/** The plan of a seed, but a minority of the nodes loses its data again and again. Half have several regions. */
+export function wipePlan(seed: number): Plan {
+  const random = createRandom(seed, "wipes");
+  const drawn = planWithoutQueues(seed);
+  const spread = acrossRegions(drawn);
+  const isSpread = random.chance(0.5) && spread.regions.some((size) => size === 3 || spread.regions.length === 3);
+  const plan = isSpread ? spread : { ...drawn, regions: [random.pick([3, 3, 5])] };
+  const kind = random.pick(["wipes", "wipes", "wipes", "rollbacks", "rollbacks", "foundings"] as const);
+  return {
+    ...plan,
+    kind: `${kind}, ${plan.kind}`,
+    losses: { kind, everyMs: random.pick([300, 1000, 3000]), isReckless: kind === "foundings" || random.chance(0.25) },
+    missing: null,
+    faultyMs: 20_000,
+    // Under constant faults no member would be replaced before the end.
+    faultEveryMs: Math.max(plan.faultEveryMs, random.pick([300, 1000, 3000])),
+    node: forNewMembers(plan.node, isSpread),
+    // Its operator replaces disks by other rules.
     faults: plan.faults.filter((fault) => fault !== "bitRot"),
   };
 }

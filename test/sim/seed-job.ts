@@ -17,6 +17,7 @@ import {
   restorePlan,
   stormyPlan,
   wildClockPlan,
+  wipePlan,
 } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
 import { sdkPlan } from "./sdk/plan.ts";
@@ -33,6 +34,7 @@ export const modes = [
   "regions",
   "members",
   "restores",
+  "wipes",
   "sdk",
   "calm",
 ] as const;
@@ -54,6 +56,7 @@ const planners: Readonly<Record<Mode, (seed: number) => Plan>> = {
   regions: regionalPlan,
   members: memberPlan,
   restores: restorePlan,
+  wipes: wipePlan,
   sdk: sdkPlan,
   calm: peacefulPlan,
 };

@@ -11,6 +11,8 @@ import { lastDurable } from "./disk-contents.ts";
 import type { Nemesis } from "./fault-actions.ts";
 import { unleash } from "./faults.ts";
 import { healAgainAndAgain } from "./liveness.ts";
+import { losesEntries } from "./loss-rules.ts";
+import { awaitHealing, delayFounders, loseDisks } from "./lost-disks.ts";
 import { changeMembers } from "./member-changes.ts";
 import { initialLevel } from "./node-config.ts";
 import { check, Violation } from "./observer.ts";
@@ -84,6 +86,7 @@ export function simulate(seed: number, options: Watching & { plan?: Plan } = {})
   const run: Run = { cluster, results: new Map(), struck: new Map(), coverage: new Map(), open, onSettled: null };
   let violation: Error | null = null;
   try {
+    if (plan.losses !== null) delayFounders(cluster);
     startAll(cluster);
     healAgainAndAgain(run);
     workAndHeal(run, endpoints);
@@ -126,6 +129,7 @@ function workAndHeal(run: Run, endpoints: Endpoints | null): void {
   const endPrograms = endpoints && beginPrograms(cluster, endpoints, { until: healedAt, results: run.results });
   unleash(cluster, healedAt, run);
   if (plan.members !== null) changeMembers(cluster, plan.members, { until: healedAt, results: run.results });
+  if (plan.losses !== null) loseDisks(cluster, plan.losses, { until: healedAt, results: run.results });
   if (plan.restoreEveryMs !== null) {
     restoreBackups(cluster, plan.restoreEveryMs, { until: healedAt, results: run.results });
   }
@@ -138,7 +142,19 @@ function workAndHeal(run: Run, endpoints: Endpoints | null): void {
   }
   work.isOver = true;
   endPrograms?.();
+  if (plan.losses !== null && !concludeLosses(run)) return;
   conclude(cluster, late);
+}
+
+/** The cluster must heal if a quorum has kept its data. Returns whether the other rules of the end apply as well. */
+function concludeLosses({ cluster, results }: Run): boolean {
+  const { plan, losses } = cluster;
+  const mustHeal = losses.canHeal && losses.clusters.size <= 1 && plan.losses?.kind !== "foundings";
+  if (mustHeal) awaitHealing(cluster);
+  results.set(mustHeal ? "cluster: healed" : "cluster: need not heal", 1);
+  if (losses.clusters.size > 1) results.set("cluster: founded again", 1);
+  if (losses.stopped.size > 0) results.set("disk: stopped its node", losses.stopped.size);
+  return mustHeal && !losesEntries(plan);
 }
 
 /** The clients stop: open requests end, and the locks become free. */
@@ -197,7 +213,7 @@ function conclude(cluster: Cluster, late: readonly Request[]): void {
     // A snapshot may wait for transfers in progress until the log is four times as long. For a new member, which needs
     // the whole log, only its size in bytes is limited.
     check(
-      plan.members !== null || entries.length <= 4 * snapshotEntries + trailingEntries + 64,
+      plan.members !== null || plan.losses !== null || entries.length <= 4 * snapshotEntries + trailingEntries + 64,
       "a log stays bounded",
       () => `${id}: ${entries.length}`,
     );

@@ -54,8 +54,7 @@ export const hasForgotten = (
   { firstIndex }: Leader,
   { matchIndexAtConnection }: Progress,
   { matchIndex, conflictTerm, conflictIndex }: Extract<RaftMessage, { type: "appendResponse" }>,
-): boolean =>
-  matchIndex === null && (conflictTerm === 0 ? conflictIndex : firstIndex) <= matchIndexAtConnection;
+): boolean => matchIndex === null && (conflictTerm === 0 ? conflictIndex : firstIndex) <= matchIndexAtConnection;
 
 export function distrust(leader: Leader, node: NodeId): RaftEffect[] {
   leader.forgetful.add(node);

@@ -35,7 +35,12 @@ export function modelDisk(seed: number): ModelDisk {
   const witness: Witness = { said: (_node, from, to, message) => from === "storage" && said.push({ to, message }) };
   const timetable = createSchedule();
   const random = createRandom(seed, "model");
-  const disk = createDisk({ pace: { flushMin: 1, flushMax: 2, stallChance: 0, stallMax: 0 }, random, witness, wallClock: () => wallTime(1) });
+  const disk = createDisk({
+    pace: { flushMin: 1, flushMax: 2, stallChance: 0, stallMax: 0 },
+    random,
+    witness,
+    wallClock: () => wallTime(1),
+  });
   const pace = { delayMin: 0.1, delayMax: 0.1, stallChance: 0, stallMax: 0, latenessMax: 0 };
   const clock = createClock({ rate: 1, reading: 0 });
   const node = createNode({ id: nodeId("a"), clock, timetable, random, pace, copying: "plain", witness });

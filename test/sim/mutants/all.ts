@@ -1,5 +1,6 @@
 // All mutants.
 
+import { diskMutants } from "./disks.ts";
 import { electionMutants } from "./elections.ts";
 import { keeperMutants } from "./keeper.ts";
 import { leaseMutants } from "./leases.ts";
@@ -17,6 +18,7 @@ const groups: readonly Mutants[] = [
   electionMutants,
   regionMutants,
   memberMutants,
+  diskMutants,
   leaseMutants,
   lockMutants,
   queueMutants,

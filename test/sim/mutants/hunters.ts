@@ -4,6 +4,7 @@
 import { planOf, seedAbout } from "../plan.ts";
 import { type Mode, planFor } from "../seed-job.ts";
 import { simulate } from "../simulation.ts";
+import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
 import * as leases from "./stories-leases.ts";
 import * as logs from "./stories-logs.ts";
@@ -43,6 +44,7 @@ export const stories = {
   ...queues,
   ...regions,
   ...members,
+  ...disks,
 } as const;
 
 /** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */

@@ -1,0 +1,88 @@
+// Bugs that matter only when a disk is lost or rolled back: a second cluster, a quorum with a node that has no data,
+// and tokens that are issued twice.
+
+import type { Mutants } from "./mutant.ts";
+
+const secondCluster = { seeds: 5, says: /there is one cluster|a term has one leader/ } as const;
+const lostEntries = {
+  by: "deposedLeaderMeetsEmptyNode",
+  seeds: 5,
+  says: /every node applies the same entries|a leader has every committed entry|a term has one leader/,
+} as const;
+
+export const diskMutants: Mutants = {
+  "empty-node-votes": {
+    bug: "a node without data votes and campaigns like any other",
+    file: "actors/raft/state.ts",
+    search: "member?.directory === null) return mayFound;",
+    replace: "member?.directory === null) return true;",
+    hunts: [{ by: "rejectedByCluster", ...secondCluster }],
+  },
+  "peers-not-asked": {
+    bug: "an empty node helps to found a cluster before its peers have responded",
+    file: "transport/peers/founding.ts",
+    search: " && unasked.size === 0",
+    hunts: [{ by: "rejectedByCluster", ...secondCluster }],
+  },
+  "rejection-ignored": {
+    bug: "an empty node founds a cluster although a member has rejected it",
+    file: "transport/peers/founding.ts",
+    search: "if (restoreId === null) end(place);",
+    hunts: [{ by: "rejectedByCluster", ...secondCluster }],
+  },
+  "never-ignored": {
+    bug: "a node with CREATE_CLUSTER=false founds a cluster if it finds none",
+    file: "actors/raft/receive.ts",
+    search: ' && state.config.node.founding !== "never"',
+    hunts: [{ by: "neverFounding", ...secondCluster }],
+  },
+  "other-directory-votes": {
+    bug: "a candidate counts the vote of a data directory that its log does not record",
+    file: "actors/raft/candidate.ts",
+    search: " && countsAsVoter(state, voter)",
+    hunts: [lostEntries],
+  },
+  "other-directory-acknowledges": {
+    bug: "a leader counts the acknowledgements of a data directory that its log does not record",
+    file: "actors/raft/directories.ts",
+    search: "!hasOtherDirectory(state, node) && !leader.forgetful",
+    replace: "!leader.forgetful",
+    hunts: [lostEntries],
+  },
+  "directory-recorded-at-once": {
+    bug: "a leader records a new data directory before it is committed that the member is a learner",
+    file: "actors/raft/directories.ts",
+    search: "if (member.isVoter)",
+    replace: "if (false)",
+    hunts: [lostEntries],
+  },
+  "lost-disk-stays-out": {
+    bug: "a leader does not replace a member that returns with another data directory",
+    file: "actors/raft/membership.ts",
+    search: "  returned.set(node, { directory, at: now });\n",
+    hunts: [{ by: "wipes", seeds: 10, says: /the cluster heals by itself/ }],
+  },
+  "counters-not-raised": {
+    bug: "a new leader continues with the tokens of its log",
+    file: "actors/raft/leader.ts",
+    search: "return Math.max(counterAt(votedAt), counter ?? 0);",
+    replace: "return counter;",
+    hunts: [
+      { by: "grantForgotten", seeds: 1, says: /a token is issued once/ },
+      { by: "wipes", seeds: 40, says: /a (token|lease id) is issued once/ },
+    ],
+  },
+  "first-token-ignored": {
+    bug: "the first leader of a cluster counts from 1 despite FIRST_TOKEN=clock",
+    file: "actors/raft/leader.ts",
+    search: "  const { counter } = config.node;\n",
+    replace: "  const counter = undefined;\n",
+    hunts: [{ by: "secondCluster", seeds: 1, says: /a token is issued once/ }],
+  },
+  "forgetful-voter-trusted": {
+    bug: "a leader silently sends a voter the entries that it had acknowledged",
+    file: "actors/raft/leader.ts",
+    search: "if (hasForgotten(leader, follower, message)) return distrust(leader, from);",
+    hunts: [{ by: "rollbackNoticed", seeds: 1, says: /a voter that has forgotten entries is reported/ }],
+  },
+};
