@@ -115,7 +115,7 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 
-	response, err := c.call(leased, r.message(l.id, id), givesUp)
+	response, err := c.call(leased, l, r.message(l.id, id), givesUp)
 	if grant := response.GetAcquired().GetGranted(); grant != nil {
 		if lock := c.newLock(parent, r, l, grant.Token, gaps); lock != nil {
 			return lock, nil
@@ -148,7 +148,7 @@ func (c *Client) cancel(l *lease, requestID string, timeout time.Duration) bool 
 	s, confirmed := c.state.Load().session, make(chan bool, 1)
 	c.cancels.Go(func() {
 		cancel := &pb.CancelRequest{RequestId: requestID, Under: &pb.CancelRequest_LeaseId{LeaseId: l.id}}
-		_, err := c.deliver(&pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
+		_, err := c.deliver(l, &pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
 		confirmed <- err == nil
 	})
 	if s == nil {

@@ -53,7 +53,7 @@ func Connect(ctx context.Context, endpoints string, config Config) (*Client, err
 		return nil, err
 	}
 	var nodes []endpoint
-	for text := range strings.SplitSeq(endpoints, ",") {
+	for text := range strings.SplitSeq(strings.Trim(endpoints, ", \t\r\n"), ",") {
 		node, err := config.parseEndpoint(text)
 		if err != nil {
 			return nil, err
@@ -126,14 +126,23 @@ func (c *Client) await(ctx context.Context, givesUp func(*state) bool) (*state, 
 	}
 }
 
-// call sends the same message until it has a final response. When ctx ends, it returns the last error.
-func (c *Client) call(ctx context.Context, m *pb.ClientMessage, givesUp func(*state) bool) (*pb.ServerMessage, *Error) {
+// call sends the same message until it has a final response. When ctx ends, it returns the last error. Only the cluster
+// of the lease gets the message. In another one, its numbers belong to other clients.
+func (c *Client) call(
+	ctx context.Context, l *lease, m *pb.ClientMessage, givesUp func(*state) bool,
+) (*pb.ServerMessage, *Error) {
 	for failures := 0; ; failures++ {
 		s, err := c.await(ctx, givesUp)
 		if err != nil {
 			return nil, err
 		}
+		if s.lease.cluster != l.cluster {
+			return nil, errLeaseEnded
+		}
 		response, err := s.session.call(ctx, m)
+		if released := response.GetReleased(); released != nil && failures > 0 {
+			released.AlreadyReleased = nil // The other request may have been the first attempt.
+		}
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return response, err
@@ -153,14 +162,14 @@ func (c *Client) call(ctx context.Context, m *pb.ClientMessage, givesUp func(*st
 }
 
 // deliver is for calls that must not be dropped, such as releases. It tries until the client is closed.
-func (c *Client) deliver(message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
+func (c *Client) deliver(l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
 	c.background <- struct{}{}
 	defer func() { <-c.background }()
-	return c.call(c.ctx, message, nil)
+	return c.call(c.ctx, l, message, nil)
 }
 
 func (c *Client) revoke(l *lease) *Error {
 	revoke := &pb.RevokeLeaseRequest{LeaseId: l.id, RequestId: rand.Text()}
-	_, err := c.deliver(&pb.ClientMessage{Message: &pb.ClientMessage_RevokeLease{RevokeLease: revoke}})
+	_, err := c.deliver(l, &pb.ClientMessage{Message: &pb.ClientMessage_RevokeLease{RevokeLease: revoke}})
 	return err
 }

@@ -44,7 +44,7 @@ func hold(t *testing.T, c *Client) *Lock {
 func nothing(context.Context) error { return nil }
 
 // expire passes the deadline without firing the timer, as a pause of the process does.
-func expire(l *lease) { l.ifValid(func() { l.deadline = time.Now() }) }
+func expire(l *lease) { l.ifValid(func() { l.deadline = now() }) }
 
 func TestContextReadsTheClock(t *testing.T) {
 	for name, hasEnded := range map[string]func(context.Context) bool{
@@ -69,16 +69,26 @@ func TestContextReadsTheClock(t *testing.T) {
 	}
 }
 
+// suspend moves the clock as a suspension of the machine does, but no timer.
+func suspend(span time.Duration) { skipped.Add(int64(span)) }
+
+func TestSuspensionEndsLock(t *testing.T) {
+	lock, unread := hold(t, connect(t)), newLease(1, now().Add(time.Hour))
+	suspend(time.Hour)
+	want(t, context.Cause(lock.Context()), ErrLost)
+	<-unread.ctx.Done()
+}
+
 func TestLeaseEndsByItself(t *testing.T) {
-	l := newLease(1, time.Now().Add(time.Hour))
-	l.extend(time.Now().Add(time.Millisecond))
+	l := newLease(1, now().Add(time.Hour))
+	l.extend(now().Add(time.Millisecond))
 	<-l.ctx.Done()
 }
 
 func TestLateRenewalDoesNotReviveLease(t *testing.T) {
-	l := newLease(1, time.Now().Add(time.Hour))
+	l := newLease(1, now().Add(time.Hour))
 	expire(l)
-	l.extend(time.Now().Add(time.Hour))
+	l.extend(now().Add(time.Hour))
 	if l.check() != Expired || new(Client).newLock(t.Context(), &request{}, l, 1, 0) != nil {
 		t.Fatal("the lease is still usable")
 	}
@@ -109,7 +119,7 @@ func TestLossThatOvertakesItsGrantIsNoticed(t *testing.T) {
 		s.session.end(errNoResponse)
 		c.await(t.Context(), nil)
 	}
-	for _, overtake := range []func(){event, reconnect} {
+	for _, overtake := range []func(){reconnect, event} {
 		l.ifValid(func() { gaps = l.gaps })
 		overtake()
 		// The service does not know this grant.
@@ -194,7 +204,8 @@ func TestCloseLeavesNoMinimumHoldOfUnseenGrant(t *testing.T) {
 		c := connect(t)
 		s := c.state.Load()
 		r, _ := newRequest([]string{t.Name()}, "task", []Option{Try(), HoldAtLeast(time.Hour)})
-		if response, _ := c.call(t.Context(), r.message(s.lease.id, "id"), nil); response.GetAcquired().GetGranted() == nil {
+		response, _ := c.call(t.Context(), s.lease, r.message(s.lease.id, "id"), nil)
+		if response.GetAcquired().GetGranted() == nil {
 			t.Fatalf("not granted: %v", response)
 		}
 		// The cancellation and the revocation both wait for the next session.

@@ -104,7 +104,7 @@ func (c *Config) headers() (metadata.MD, *Error) {
 		if err != nil {
 			return nil, newError(ErrInvalid, "cannot read TokenFile: %w", err)
 		}
-		token = string(content)
+		token = strings.TrimPrefix(string(content), "\uFEFF")
 	} else if token == "" {
 		return nil, nil
 	}

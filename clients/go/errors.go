@@ -45,8 +45,8 @@ type Reason string
 const (
 	Expired     Reason = "expired"     // The lease was not renewed in time.
 	Unreachable Reason = "unreachable" // The lease ran out while the client had no connection.
-	Revoked     Reason = "revoked"     // An operator has ended the lease.
-	Forced      Reason = "forced"      // An operator has taken the lock away.
+	Revoked     Reason = "revoked"     // An operator has ended the lease, or the service is another cluster now.
+	Forced      Reason = "forced"      // An operator has taken the lock away, or another request has released it.
 	Closed      Reason = "closed"      // The client was closed.
 )
 
@@ -152,7 +152,10 @@ func (r *request) refusal(response *pb.AcquireResponse) *Error {
 		}
 		return newError(ErrDeadlock, "waiting for %q would cause a deadlock: %s", r.names, strings.Join(cycle, ", "))
 	case *pb.AcquireResponse_GrantEnded:
-		return lostError(r.names, cmp.Or(reasonByEnding[result.GrantEnded.How], Expired))
+		if result.GrantEnded.How == pb.Ending_ENDING_EXPIRED {
+			return lostError(r.names, Expired)
+		}
+		return lostError(r.names, cmp.Or(reasonByEnding[result.GrantEnded.How], Forced))
 	}
 	return newError(ErrInternal, "the service sent an unknown response")
 }

@@ -27,6 +27,8 @@ type keeper struct {
 	openID             string    // The request for a new lease, which is retried under this id.
 	openSent           time.Time // Before its first attempt.
 	failures, refusals int       // In a row.
+	clusterUID         string    // Empty until a node has named its cluster.
+	cluster            int       // Counts how often the service was another cluster than before.
 }
 
 func (k *keeper) publish(next state) {
@@ -72,7 +74,7 @@ func (k *keeper) run(endpoints []endpoint) {
 
 // begin resumes the lease or opens a new one, and publishes the session.
 func (k *keeper) begin(s *session) *Error {
-	hello, sent := &pb.Hello{}, time.Now()
+	hello, sent := &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
 	if k.lease != nil && k.lease.check() == "" {
 		hello.LeaseId = k.lease.id
 	} else {
@@ -95,9 +97,17 @@ func (k *keeper) begin(s *session) *Error {
 	if k.lease != nil {
 		k.config.Logger.Info("lockmgr: reconnected", "node", welcome.GetNodeId())
 	}
+	// A node of release 9e4d005c does not name its cluster.
+	if uid := welcome.GetClusterUid(); uid != "" {
+		if k.clusterUID != "" && k.clusterUID != uid {
+			k.cluster++
+		}
+		k.clusterUID = uid
+	}
 	deadline := sent.Add(duration(welcome.GetLease().GetUsableMs()))
 	if hello.Open != nil {
 		k.lease, k.openID = newLease(welcome.GetLease().GetLeaseId(), deadline), ""
+		k.lease.cluster = k.cluster
 	} else {
 		k.lease.extend(deadline)
 	}
@@ -113,19 +123,22 @@ func (k *keeper) begin(s *session) *Error {
 // renew returns when the session or the lease is no longer usable.
 func (k *keeper) renew(s *session) *Error {
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Renew{Renew: &pb.RenewLeaseRequest{LeaseId: k.lease.id}}}
-	ticker := time.NewTicker(min(k.config.TTL/3, 5*time.Second))
-	defer ticker.Stop()
-	for {
+	interval := min(k.config.TTL/3, 5*time.Second)
+	for due := now().Add(interval); ; {
 		select {
 		case <-s.ctx.Done():
 			return s.err()
 		case <-k.lease.ctx.Done():
-		case <-ticker.C:
+		case <-time.After(untilCheck(due)):
 		}
 		if k.lease.check() != "" {
 			return errLeaseEnded
 		}
-		sent := time.Now()
+		sent := now()
+		if sent.Before(due) {
+			continue
+		}
+		due = sent.Add(interval)
 		response, err := k.callOnce(s, message)
 		if err != nil {
 			return err
@@ -157,16 +170,8 @@ func (c *Client) onEvent(event *pb.Event) {
 		l.lose(Expired)
 	case pb.EventKind_EVENT_KIND_REVOKED:
 		l.lose(Revoked)
-	case pb.EventKind_EVENT_KIND_FORCED:
-		var lock *Lock
-		l.ifValid(func() {
-			if lock = l.locks[event.Token]; lock == nil {
-				l.gaps++ // The event may have overtaken its grant.
-			}
-		})
-		if lock != nil {
-			lock.lose(Forced)
-		}
+	case pb.EventKind_EVENT_KIND_FORCED, pb.EventKind_EVENT_KIND_RELEASED:
+		l.endGrant(event.Token)
 	}
 }
 

@@ -31,7 +31,9 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 	lock := &Lock{client: c, lease: l, request: r, token: token, parent: parent}
 	lock.ctx, lock.cancel = context.WithCancelCause(context.WithValue(parent, lockKey{}, lock))
 	lock.releaseOnce = sync.OnceValue(lock.release)
+	hasEnded := false
 	loss := l.ifValid(func() {
+		hasEnded = l.ended[token]
 		l.locks[token] = lock
 		lock.unwatch = context.AfterFunc(l.ctx, lock.check)
 		if l.gaps != gaps {
@@ -41,6 +43,9 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 	if loss != "" {
 		lock.cancel(nil)
 		return nil
+	}
+	if hasEnded {
+		lock.lose(Forced)
 	}
 	return lock
 }
@@ -97,11 +102,11 @@ func (l *Lock) lose(reason Reason) {
 	}
 }
 
-// verify asks the service about a force-release whose event may have been missed. It would have ended all locks
-// of the grant, so one name is enough.
+// verify asks the service about an end of the grant whose event may have been missed. All locks of a grant end
+// together, so one name is enough.
 func (l *Lock) verify() {
 	verify := &pb.VerifyRequest{Lock: l.request.names[0], Token: l.token}
-	response, _ := l.client.deliver(&pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: verify}})
+	response, _ := l.client.deliver(l.lease, &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: verify}})
 	// An error here is final, such as a right that was withdrawn. A lock that cannot be confirmed counts as lost.
 	if !response.GetVerified().GetCurrent() {
 		l.check()
@@ -146,15 +151,19 @@ func (l *Lock) release() error {
 	return nil
 }
 
-// sendRelease returns a reason if an operator had already ended the grant.
+// sendRelease returns a reason if another request had already ended the grant.
 func (l *Lock) sendRelease() Reason {
 	if l.lease.check() != "" {
 		return "" // A release would skip the lock delay.
 	}
 	release := &pb.ReleaseRequest{LeaseId: l.lease.id, Token: l.token, RequestId: rand.Text()}
-	response, err := l.client.deliver(&pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}})
+	response, err := l.client.deliver(l.lease, &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}})
 	if err != nil && l.client.open.Err() == nil {
 		l.client.config.Logger.Warn("lockmgr: release rejected", "locks", l.request.names, "error", err)
+	}
+	// Close sends a release of its own.
+	if response.GetReleased().GetAlreadyReleased() && l.client.open.Err() == nil {
+		return Forced
 	}
 	return reasonByEnding[response.GetReleased().GetHow()]
 }

@@ -96,7 +96,7 @@ func Task(name string) Option {
 }
 
 func newRequest(names []string, task string, options []Option) (*request, *Error) {
-	r := &request{names: slices.Clone(names), task: task, started: time.Now()}
+	r := &request{names: slices.Clone(names), task: task, started: now()}
 	err := checkRange("the number of locks", len(names), 1, 64)
 	for _, name := range names {
 		err = cmp.Or(err, checkText("the lock name", name, 1, 512))
@@ -120,7 +120,7 @@ func (r *request) isTry() bool { return r.hasWaitLimit && r.wait == 0 }
 func (r *request) message(leaseID uint64, requestID string) *pb.ClientMessage {
 	wait := waitMax
 	if r.hasWaitLimit {
-		wait = min(r.wait, max(r.wait-time.Since(r.started), time.Millisecond))
+		wait = min(r.wait, max(r.wait-now().Sub(r.started), time.Millisecond))
 	}
 	acquire := &pb.AcquireRequest{
 		Under:         &pb.AcquireRequest_LeaseId{LeaseId: leaseID},

@@ -12,6 +12,7 @@ import { optionsIn, watchOptionsIn } from "./option-checks.ts";
 import type { ElectOptions, GrantOptions, WaitOptions, Wanted } from "./options.ts";
 import { operatorMethods, readMethods } from "./queries.ts";
 import { refusalFrom } from "./refusals.ts";
+import { finishWork, refuseGeneratorFunction } from "./returned-work.ts";
 import type { Tasks } from "./tasks.ts";
 import type { Trace } from "./telemetry.ts";
 import { demandsOf, type GivenMode, invalid, metadataIn, nameIn, specOf, ttlIn, watchFilterIn } from "./validation.ts";
@@ -93,12 +94,19 @@ function lockMethods(parts: Parts): LockMethods {
     withLock: async <Result>(names: Names, ...rest: readonly unknown[]): Promise<Result> => {
       const [given, use] = (rest.length > 1 ? rest : [{}, rest[0]]) as [GivenOptions, Use<Result>];
       if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
+      refuseGeneratorFunction(use);
       const options = optionsIn(given);
       const context = options.context ?? tasks.context();
       const lock = await acquireLock(parts, names, { ...options, context });
       return trace("lockmgr.hold", lock.names, (span) => {
         span?.setAttribute("lockmgr.token", lock.token);
-        return hold(lock, (held) => tasks.within(context, async () => use(held)));
+        return hold(lock, (held) =>
+          tasks.within(context, async () => {
+            const result = await use(held);
+            await finishWork(result);
+            return result;
+          }),
+        );
       });
     },
     acquireDetached: async (names, given) => {

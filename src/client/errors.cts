@@ -65,8 +65,8 @@ export type LockErrorCode =
  *
  * - `expired`: its lease was not renewed in time, for example because this process was suspended
  * - `unreachable`: its lease could not be renewed, because the service did not respond or rejected the credentials
- * - `revoked`: its lease was revoked
- * - `forced`: the lock was force-released
+ * - `revoked`: its lease was revoked, or the service is another cluster now
+ * - `forced`: the lock was force-released, or another request has released it with its token
  * - `closed`: the client was closed
  */
 export type LossReason = "expired" | "revoked" | "forced" | "closed" | "unreachable";

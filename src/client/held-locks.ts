@@ -2,7 +2,7 @@
 // signals are aborted in time even if the worker thread is slow or has failed.
 
 import type { LeaseView } from "./messages.ts";
-import { nowMs, timerMs } from "./monotonic.ts";
+import { nowMs, resumeCheckMs, timerMs } from "./monotonic.ts";
 
 /** The side of a lock that this file needs. */
 export interface HeldLock {
@@ -40,7 +40,7 @@ export class HeldLocks {
     if (lease === undefined) return;
     const wasAtRisk = lease.view.deadline - nowMs() <= view.atRiskMs;
     lease.view = view;
-    if (wasAtRisk) updateIn(lease, 0);
+    if (wasAtRisk) updateAt(lease, nowMs());
     else arm(lease);
   }
 
@@ -52,15 +52,17 @@ export class HeldLocks {
 /** Sets the timer for the next change of state that happens without a message. */
 function arm(lease: HeldLease, now = nowMs()): void {
   const { deadline, atRiskMs } = lease.view;
-  updateIn(lease, (now < deadline - atRiskMs ? deadline - atRiskMs : deadline) - nowMs());
+  updateAt(lease, now < deadline - atRiskMs ? deadline - atRiskMs : deadline);
 }
 
-function updateIn(lease: HeldLease, delayMs: number): void {
+/** Waits in short steps, because a timer stands still while the machine is suspended. */
+function updateAt(lease: HeldLease, dueAt: number): void {
   clearTimeout(lease.timer);
   const updateLocks = () => {
     const now = nowMs();
+    if (now < dueAt) return updateAt(lease, dueAt);
     for (const lock of lease.locks) lock.update();
     if (lease.locks.size > 0) arm(lease, now);
   };
-  lease.timer = setTimeout(updateLocks, timerMs(delayMs)).unref();
+  lease.timer = setTimeout(updateLocks, timerMs(Math.min(dueAt - nowMs(), resumeCheckMs))).unref();
 }

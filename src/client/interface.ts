@@ -151,7 +151,8 @@ export interface Client extends AsyncDisposable {
 
   /**
    * Waits for one lock or several, calls `use` while they are held, and releases them. Rejects with the error of `use`,
-   * or with `LOST` if the lock was lost before `use` ended.
+   * or with `LOST` if the lock was lost before `use` ended. A generator would run after the release, so it is refused
+   * with `INVALID`.
    */
   withLock<Result>(names: string | readonly Wanted[], use: (held: Held) => Promise<Result> | Result): Promise<Result>;
   withLock<Result>(

@@ -143,7 +143,7 @@ export function newLock(
 
 const lossTexts: Readonly<Record<LossReason, string>> = {
   expired: "its lease was not renewed in time",
-  revoked: "its lease was revoked",
+  revoked: "its lease was revoked, or the service no longer has it",
   forced: "it was force-released",
   closed: "the client was closed",
   unreachable: "its lease could not be renewed, because the service did not respond",

@@ -48,7 +48,7 @@ export function refusalFrom(result: Refusal, name: string): ErrorData {
     }
     case "grantEnded": {
       const ending = endings[result.value.how];
-      const reason = ending === "forced" || ending === "revoked" ? ending : "expired";
+      const reason = ending === "released" ? "forced" : (ending ?? "expired");
       const message = `${quoted(name)} was granted, but lost before the response arrived (${reason})`;
       return { code: "LOST", message, details: { lock: name, reason } };
     }

@@ -5,17 +5,25 @@ import * as assert from "uvu/assert";
 import { endings, eventKinds, modes, waitEnds } from "../../src/client/enums.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
 import { type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
-import type { FromKeeper, ServerPayload } from "../../src/client/messages.ts";
+import type { ClientPayload, FromKeeper, ServerPayload } from "../../src/client/messages.ts";
 import type { LockOptions } from "../../src/client/options.ts";
 import { settingOf } from "../../src/client/setting.ts";
 import { demandsOf, specOf } from "../../src/client/validation.ts";
 import { type ClientMessage, WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Ending, EventKind, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { Ending, Event, EventKind, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
 
 const test = suite("keeper");
 
 const lease = { leaseId: 7n, ttlMs: 60_000n, usableMs: 59_000n };
-const welcome: ServerPayload = { $case: "welcome", value: { lease, nodeId: "a", revision: 1n } };
+const welcome: ServerPayload = { $case: "welcome", value: { lease, nodeId: "a", revision: 1n, clusterUid: "ours" } };
+const welcomeBy = (clusterUid: string | undefined): ServerPayload => ({
+  $case: "welcome",
+  value: { lease, nodeId: "a", revision: 1n, clusterUid },
+});
+const released: ServerPayload = {
+  $case: "events",
+  value: { revision: 2n, events: [{ ...Event.decode(Buffer.of()), kind: EventKind.EVENT_KIND_RELEASED, token: 3n }] },
+};
 const granted: ServerPayload = {
   $case: "acquired",
   value: { result: { $case: "granted", value: { ...lease, token: 3n } } },
@@ -171,6 +179,49 @@ test("a grant is verified if its request is older than the events of its lease",
   respond("watch", { $case: "events", value: { events: [], revision: 9n } });
   assert.equal(respond("acquire", granted), ["granted", "verify"]);
   assert.equal(respond("verify", { $case: "verified", value: { current: false, holder: undefined } }), ["lost"]);
+});
+
+test("a release by another client is a loss, also if its event overtakes the grant", () => {
+  const { respond } = acquiring();
+  assert.equal(respond("hello", released), []);
+  assert.equal(respond("acquire", granted), ["granted", "lost"]);
+});
+
+test("an own release is no loss, also if its retry finds the grant released", () => {
+  const { step, respond, reconnect, news } = acquiring();
+  respond("acquire", granted);
+  step({ type: "release", call: 1 });
+  step(broken);
+  reconnect();
+  assert.equal(respond("hello", released), []);
+  respond("release", { $case: "released", value: { how: Ending.ENDING_RELEASED, alreadyReleased: true } });
+  assert.equal(news.at(-1), { type: "ended", call: 1, ending: "released" });
+});
+
+test("a node that does not name its cluster leaves the lease bound", () => {
+  const { step, respond, reconnect, last } = acquiring();
+  respond("acquire", granted);
+  step(broken);
+  step({ type: "timeout", timer: "session", id: 0 });
+  assert.equal(respond("hello", welcomeBy(undefined)), ["connected"]);
+  step(broken);
+  reconnect();
+  const { message } = last("hello");
+  assert.is(message?.$case === "hello" && message.value.clusterUid, "ours");
+});
+
+test("another cluster gets no lease id, token or revision of the former one", () => {
+  const { step, respond } = acquiring({ ttlMs: 61_000 });
+  respond("openLease", { $case: "leaseOpened", value: { ...lease, leaseId: 8n } });
+  respond("acquire", granted);
+  const query = (call: number, payload: ClientPayload) => step({ type: "query", call, payload, timeoutMs: null });
+  query(2, { $case: "watch", value: { what: undefined, afterRevision: 5n } });
+  query(3, { $case: "check", value: { lock: "a" } });
+  step({ type: "broken", error: { code: 5, message: "", reason: "lease-unknown" } });
+  query(4, { $case: "proclaim", value: { lock: "a", leaseId: 8n, token: 3n, metadata: "", requestId: "" } });
+  step({ type: "timeout", timer: "session", id: 0 });
+  assert.equal(respond("hello", welcomeBy("another")), ["lost", "REVISION_GONE", "NOT_FOUND", "check", "connected"]);
+  assert.equal(step({ type: "release", call: 1 }), []);
 });
 
 test("a lost lock that the program never releases is forgotten", () => {

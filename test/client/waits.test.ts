@@ -21,6 +21,30 @@ async function untilCancelled(fake: FakeService, abortedAt: number): Promise<voi
   await fake.until(({ $case }) => $case === "cancel" || $case === "release");
 }
 
+test("withLock refuses generators, which would run after the release", () =>
+  withClient(async (client, fake) => {
+    function* plain() {
+      yield assert.unreachable();
+    }
+    async function* asynchronous() {
+      yield assert.unreachable();
+    }
+    const iterator = { next: async () => assert.unreachable(), [Symbol.asyncIterator]: () => iterator };
+    const uses = [plain, asynchronous, () => plain(), async () => asynchronous(), () => [plain()], () => iterator];
+    for (const use of uses) {
+      const error = (await rejection(client.withLock<unknown>("a", use))) as LockError;
+      assert.equal([error.code, fake.holders.size], ["INVALID", 0]);
+      assert.match(error.message, "inside the generator");
+    }
+    assert.is(fake.requestsOf("acquire").length, uses.length - 2);
+  }));
+
+test("withLock holds the lock until the promises in a returned array have settled", () =>
+  withClient(async (client) => {
+    const results = await client.withLock("a", ({ lock }) => [client.acquire("b").then(() => lock.state)]);
+    assert.equal(await Promise.all(results), ["held"]);
+  }));
+
 test("withLock holds the lock while the function runs, and releases it", () =>
   withClient(async (client, fake) => {
     const result = await client.withLock("a", async ({ token, signal, lock }) => {

@@ -17,9 +17,10 @@ import textwrap
 import time
 import unittest
 import uuid
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from threading import Timer
 from typing import Any
 from unittest.mock import patch
 from urllib.request import ProxyHandler, Request, build_opener
@@ -27,6 +28,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 import psutil
 
 import lockmgr
+from lockmgr._clock import EventLoop, now
 from lockmgr._deadlines import Deadlines
 from lockmgr._keeper.lease import Grant, Lease
 
@@ -321,13 +323,97 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
         self.assertFalse(self.is_held())
 
 
+class Decorators(Case, unittest.IsolatedAsyncioTestCase):
+    def is_still_held(self) -> bool:
+        time.sleep(0.1)  # Time for a release that comes too early.
+        return self.is_held()
+
+    def test_a_function_and_the_futures_that_it_returns_are_covered(self) -> None:
+        locked, pool = self.connect().lock(self.name), self.enterContext(ThreadPoolExecutor())
+        self.assertTrue(locked(self.is_held)())
+        self.assertTrue(locked(lambda: pool.submit(self.is_still_held))().result())
+        self.assertTrue(locked(lambda: [pool.submit(self.is_still_held)])()[0].result())
+        self.assertFalse(self.is_held())
+
+    async def test_a_coroutine_and_the_tasks_and_futures_that_it_returns_are_covered(self) -> None:
+        locked, pool = self.connect().lock_async(self.name), self.enterContext(ThreadPoolExecutor())
+
+        async def start_task() -> asyncio.Task[bool]:
+            return asyncio.create_task(asyncio.to_thread(self.is_still_held))
+
+        async def start_thread() -> Future[bool]:
+            return pool.submit(self.is_still_held)
+
+        self.assertTrue(await locked(lambda: asyncio.to_thread(self.is_still_held))())
+        self.assertTrue(await (await locked(start_task)()))
+        self.assertTrue((await locked(start_thread)()).result())
+        self.assertFalse(self.is_held())
+
+    async def test_work_that_would_run_after_the_release_is_refused(self) -> None:
+        client = self.connect()
+        locked: Any = client.lock(self.name)
+        locked_async: Any = client.lock_async(self.name)
+        ran: list[str] = []
+
+        async def coroutine() -> None:
+            ran.append("coroutine")
+
+        async def returns_coroutine() -> object:
+            return coroutine()
+
+        def generator() -> Iterator[None]:
+            ran.append("generator")
+            yield
+
+        async def async_generator() -> AsyncIterator[None]:
+            ran.append("async generator")
+            yield
+
+        for function in (coroutine, lambda: coroutine(), lambda: asyncio.create_task(coroutine())):
+            with self.raises("INVALID", "use @client.lock_async"):
+                locked(function)()
+        with self.raises("INVALID", "await it in the function"):
+            await locked_async(returns_coroutine)()
+        for decorator in (locked, locked_async):
+            for lazy in (generator, async_generator):
+                with self.raises("INVALID", "inside the generator"):
+                    decorator(lazy)
+        for returns_lazy in (lambda: generator(), lambda: async_generator(), contextmanager(generator)):
+            with self.raises("INVALID", "inside the generator"):
+                locked(returns_lazy)()
+            with self.raises("INVALID", "inside the generator"):
+                await locked_async(returns_lazy)()
+        self.assertEqual((ran, self.is_held()), ([], False))
+
+
+@unittest.skipUnless(sys.platform == "linux", "only Linux has CLOCK_BOOTTIME")
+class Suspensions(Case):
+    """The time since the boot jumps, and no other clock does."""
+
+    def test_the_program_sees_the_loss_at_once(self) -> None:
+        lock = self.connect().acquire(self.name)
+        with patch("time.clock_gettime", {time.CLOCK_BOOTTIME: now() + LONG_TTL}.get):
+            self.assertTrue(lock.lost)
+
+    def test_the_timers_of_the_keeper_expire_after_the_resume(self) -> None:
+        loop = EventLoop()
+        self.addCleanup(loop.close)
+        sleeping = loop.create_task(asyncio.sleep(LONG_TTL))
+        resume = patch("time.clock_gettime", {time.CLOCK_BOOTTIME: now() + 2 * LONG_TTL}.get)
+        self.addCleanup(resume.stop)
+        Timer(0.5, resume.start).start()
+        started = time.monotonic()
+        loop.run_until_complete(sleeping)
+        self.assertLess(time.monotonic() - started, PATIENCE)
+
+
 class Leases(unittest.IsolatedAsyncioTestCase):
     """Orders of events that a real node cannot be made to produce."""
 
     async def asyncSetUp(self) -> None:
         with tempfile.TemporaryFile() as memory:
             self.deadlines = Deadlines(memory.fileno())
-        self.deadline = time.monotonic() + LONG_TTL
+        self.deadline = now() + LONG_TTL
         self.lease = Lease(1, self.deadline, self.deadlines)
 
     async def test_a_loss_that_overtakes_its_grant_counts_and_no_renewal_undoes_it(self) -> None:
@@ -338,6 +424,6 @@ class Leases(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_renewal_does_not_move_a_deadline_that_has_passed(self) -> None:
         self.lease.add(Grant(["a"], token=7, request_id="r", slot=0))
-        with patch("time.monotonic", return_value=self.deadline):
+        with patch("lockmgr._keeper.lease.now", return_value=self.deadline):
             self.lease.extend(self.deadline + 1)
         self.assertEqual(self.deadlines.read(0), (0, "expired"))

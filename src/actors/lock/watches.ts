@@ -214,8 +214,9 @@ function matches(filter: Filter, event: LockEvent): boolean {
 const isShown = ({ visible, hasDeadlocks }: Filter, { kind, lock }: LockEvent): boolean =>
   (hasDeadlocks || kind !== "deadlock") && isWithin(lock, visible);
 
+/** Any client can release a grant with its token. Only the holder knows whether a release was its own. */
 const isNewsToHolder = ({ kind }: LockEvent): boolean =>
-  kind === "expired" || kind === "revoked" || kind === "forced" || kind === "yieldAsked";
+  kind === "released" || kind === "expired" || kind === "revoked" || kind === "forced" || kind === "yieldAsked";
 
 /** Sends a page. The watcher receives nothing else until it has read this page. */
 function sendPage(watcher: Watcher, events: readonly LockEvent[]): Effects[number] {
@@ -272,8 +273,8 @@ export function notifyWatchers(watching: Watching, events: readonly LockEvent[],
 }
 
 /** Much faster than `watchersOf`. Usually there are only the watches that sessions have on their own leases. */
-const mayHaveWatchers = ({ ofLock, ofLease, ofPrefix }: Watching, event: LockEvent): boolean =>
-  ofLock.size + ofLease.size + ofPrefix.size > 0 || isNewsToHolder(event);
+const mayHaveWatchers = ({ ofLock, ofLease, ofHolder, ofPrefix }: Watching, event: LockEvent): boolean =>
+  ofLock.size + ofLease.size + ofPrefix.size > 0 || (isNewsToHolder(event) && ofHolder.has(event.lease));
 
 /** The ready watchers that must receive an event. */
 function* watchersOf({ ofLock, ofLease, ofHolder, ofPrefix }: Watching, event: LockEvent): Iterable<Watcher> {

@@ -43,7 +43,7 @@ import {
   onSnapshotResponse,
   propose,
 } from "./leader.ts";
-import { append, emptyLog, lastIndex, logBytes, termAt } from "./log.ts";
+import { append, emptyLog, lastIndex, logBytes, membershipAt, termAt } from "./log.ts";
 import {
   onFounders,
   onIntroduced,
@@ -338,6 +338,8 @@ function inspect(state: RaftState): Inspection {
   return {
     role: role.type,
     leader: state.leader ?? "",
+    // Until an entry is committed, several founders may have their own ids.
+    clusterUid: (state.commitIndex > 0 && membershipAt(state.log, state.commitIndex)?.uid) || "",
     term: state.term,
     commitIndex: state.commitIndex,
     lastIndex: lastIndex(state.log),

@@ -6,7 +6,7 @@ import { type MessagePort, workerData } from "node:worker_threads";
 import { receive } from "../keeper/receive.ts";
 import { type Effect, type Inbox, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
 import type { FromKeeper, Setting, ToKeeper } from "../messages.ts";
-import { nowMs, timerMs } from "../monotonic.ts";
+import { nowMs, onResume, timerMs } from "../monotonic.ts";
 import { newOutbox } from "../outbox.ts";
 import { openStream, type Stream } from "./stream.ts";
 
@@ -18,11 +18,17 @@ const { security, endpoints, ...config } = setting;
 const incarnation = randomBytes(12).toString("base64url");
 const keeper = startKeeper({ ...config, endpoints: shuffled(endpoints), incarnation });
 const toProgram = newOutbox<FromKeeper>((messages) => port.postMessage(messages));
-const timers = new Map<string, NodeJS.Timeout>();
+const timers = new Map<string, { readonly timer: Timer; readonly dueAt: number; readonly handle: NodeJS.Timeout }>();
 let stream: Stream | undefined;
 
 port.on("message", (messages: readonly ToKeeper[]) => {
   for (const message of messages) deliver(message);
+});
+onResume(() => {
+  for (const [key, { timer, dueAt, handle }] of timers) {
+    clearTimeout(handle);
+    arm(key, timer, dueAt);
+  }
 });
 deliver({ type: "start" });
 
@@ -34,7 +40,7 @@ function deliver(message: Inbox): void {
 function perform(effect: Effect, now: number): void {
   if (effect.type === "send") return effect.to === "program" ? toProgram(effect.message) : toStream(effect.message);
   const key = `${effect.timer} ${effect.id}`;
-  clearTimeout(timers.get(key));
+  clearTimeout(timers.get(key)?.handle);
   timers.delete(key);
   if (effect.type === "setTimer") arm(key, effect, now + effect.min + Math.random() * (effect.max - effect.min));
 }
@@ -46,7 +52,7 @@ function arm(key: string, { timer, id }: Timer, dueAt: number): void {
     timers.delete(key);
     deliver({ type: "timeout", timer, id });
   };
-  timers.set(key, setTimeout(expire, timerMs(dueAt - nowMs())));
+  timers.set(key, { timer: { timer, id }, dueAt, handle: setTimeout(expire, timerMs(dueAt - nowMs())) });
 }
 
 function toStream(message: ToStream): void {

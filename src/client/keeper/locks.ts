@@ -8,6 +8,7 @@ import type { ClientPayload, ServerPayload } from "../messages.ts";
 import { dropCall, startCall } from "./calls.ts";
 import { revokeLease, viewOf } from "./leases.ts";
 import {
+  type Call,
   type HeldLock,
   type Keeper,
   type Lease,
@@ -34,14 +35,20 @@ export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, t
   if (mustVerify) verifyLock(keeper, lock);
 }
 
-/** Handles a force-release or a request to yield. Events and responses take different paths through the service. */
+/** Handles the end of a grant or a request to yield. Events and responses take different paths through the service. */
 export function onLockEvent(keeper: Keeper, { locks, earlyEvents }: Lease, event: Event): void {
   const lock = locks.get(event.token);
+  const kind = eventKinds[event.kind];
   if (lock === undefined) {
+    // No grant is on its way, so this is the echo of an own release.
+    if (keeper.requests.size === 0) return earlyEvents.clear();
     earlyEvents.set(event.token, event);
     if (earlyEvents.size > earlyEventsMax) earlyEvents.delete(earlyEvents.keys().next().value as bigint);
-  } else if (eventKinds[event.kind] === "forced") loseLock(keeper, lock, "forced", event.text);
-  else {
+  } else if (kind === "forced") loseLock(keeper, lock, "forced", event.text);
+  else if (kind === "released") {
+    // During an own release, its response says who was first.
+    if (lock.stage.type === "held") loseLock(keeper, lock, "forced", "another request has released it with its token");
+  } else {
     const request = { lock: event.lock, reason: event.text, graceMs: Number(event.spanMs) };
     notify(keeper, { type: "yieldAsked", call: lock.number, request });
   }
@@ -93,8 +100,13 @@ export const cancellation = ({ lease, requestId }: Sent | HeldLock): ClientPaylo
   value: { requestId, under: { $case: "leaseId", value: lease.id }, lock: "", leaseOwner: "" },
 });
 
-export function onReleased(keeper: Keeper, lock: HeldLock, sent: ClientPayload, { $case, value }: ServerPayload): void {
-  if ($case === "released") return endRelease(keeper, lock, endings[value.how] ?? "released");
+export function onReleased(keeper: Keeper, lock: HeldLock, call: Call, { $case, value }: ServerPayload): void {
+  const { payload: sent, attempts } = call;
+  if ($case === "released") {
+    // After a retry, the other request may have been the first attempt.
+    const wasTaken = value.alreadyReleased === true && attempts === 1;
+    return endRelease(keeper, lock, wasTaken ? "forced" : (endings[value.how] ?? "released"));
+  }
   const reason = $case === "error" ? value.reason : "";
   // The right to the lock was withdrawn while it was held. A release without its name needs no right.
   if (reason === "forbidden" && sent.$case === "release" && sent.value.lock !== "") sendRelease(keeper, lock, "");

@@ -36,14 +36,14 @@ export function onLeaseEvents(keeper: Keeper, lease: Lease, { events, revision }
     const kind = eventKinds[event.kind];
     // A lock only expires or is revoked together with its lease.
     if (kind === "expired" || kind === "revoked") return loseLease(keeper, lease, kind, "ended");
-    if (kind === "forced" || kind === "yield-asked") onLockEvent(keeper, lease, event);
+    if (kind === "forced" || kind === "released" || kind === "yield-asked") onLockEvent(keeper, lease, event);
   }
   if (revision <= lease.revision) return;
   if (lease.revision === 0n) verifyLocks(keeper, lease);
   lease.revision = revision;
 }
 
-/** Events begin only now. Each lock may have been force-released before, also one whose grant is still on its way. */
+/** Events begin only now. Each lock may have been taken away before, also one whose grant is still on its way. */
 function verifyLocks(keeper: Keeper, lease: Lease): void {
   for (const lock of lease.locks.values()) verifyLock(keeper, lock);
   for (const { stage } of requestsOf(keeper, lease)) if (stage.type === "sent") stage.mustVerify = true;

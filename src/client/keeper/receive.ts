@@ -125,7 +125,10 @@ function onMessage(keeper: Keeper, { id, message }: ServerMessage): void {
 }
 
 /** The loss of its lease ends a session, so a welcome is always about the current lease or opening. */
-function onWelcome(keeper: Keeper, hello: number, { lease: opened, revision }: Welcome): void {
+function onWelcome(keeper: Keeper, hello: number, { lease: opened, revision, clusterUid }: Welcome): void {
+  // A node of release 9e4d005c does not name its cluster.
+  if (clusterUid && keeper.clusterUid && clusterUid !== keeper.clusterUid) leaveCluster(keeper);
+  keeper.clusterUid = clusterUid || keeper.clusterUid;
   const opening = keeper.openings.get(keeper.config.ttlMs);
   if (opening !== undefined && opened !== undefined) leases.startLease(keeper, opening, opened);
   const lease = leases.sessionLease(keeper);
@@ -134,6 +137,22 @@ function onWelcome(keeper: Keeper, hello: number, { lease: opened, revision }: W
   notify(keeper, { type: "connected", endpoint: session.endpointOf(keeper), leaseId: Number(lease.id) });
   onLeaseEvents(keeper, lease, { events: [], revision });
   for (const request of requests.needingLease(keeper, lease.ttlMs)) requests.sendRequest(keeper, request);
+}
+
+/** The ids, tokens and revisions of the former cluster mean something else in this one, so none may be sent here. */
+function leaveCluster(keeper: Keeper): void {
+  for (const lease of keeper.leases.values()) loseLease(keeper, lease, "revoked", "ended");
+  for (const { lease } of keeper.locks.values()) lease.phase = "ended";
+  const message = "the service is another cluster now; its data were lost, replaced or restored";
+  for (const call of keeper.calls.values()) {
+    const { $case, value } = call.payload;
+    if ($case === "watch") {
+      if (value.afterRevision > 0n) failCall(keeper, call, { code: status.outOfRange, message, reason: "" });
+    } else if (["cancel", "release", "revokeLease", "proclaim", "forceRelease", "askYield"].includes($case)) {
+      // Not the end of a lease for `onResponse`, which would leave a cancelled request without its error.
+      failCall(keeper, call, { code: status.notFound, message, reason: "other-cluster" });
+    }
+  }
 }
 
 function onBroken(keeper: Keeper, error: CallError): void {
@@ -186,7 +205,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
       return requests.onCancelled(keeper, purpose.request);
     case "release":
       if (keeper.phase === "closing") setCloseTimer(keeper);
-      return onReleased(keeper, purpose.lock, call.payload, response);
+      return onReleased(keeper, purpose.lock, call, response);
     case "verify":
       return onVerified(keeper, purpose.lock, response);
     case "open":

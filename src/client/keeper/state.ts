@@ -1,5 +1,5 @@
-// What the keeper knows, what it receives, and the effects that it returns. Times are milliseconds on the monotonic
-// clock of the client's machine, which both of its threads read.
+// What the keeper knows, what it receives, and the effects that it returns. Times are milliseconds on the clock of
+// ../monotonic.ts, which both of its threads read.
 
 import type { CallError, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../transport/generated/lockmgr/v1/types.ts";
@@ -58,6 +58,8 @@ export interface Keeper {
   /** Numbers calls, leases and request ids. */
   lastId: number;
   session: Session;
+  /** The cluster that has given all leases. Empty until a node has named it. */
+  clusterUid: string;
   /** The number of streams that have been opened. Endpoints take turns. */
   streams: number;
   /** The last errors since there was a session, at most one for each endpoint, and how many there were. */
@@ -159,6 +161,7 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   phase: "running",
   lastId: 0,
   session: { type: "down" },
+  clusterUid: "",
   streams: 0,
   outage: { errors: [], count: 0 },
   calls: new Map(),

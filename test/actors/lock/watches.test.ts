@@ -159,7 +159,7 @@ test("the initial locks match the prefix, lock or lease of the watch", () => {
   assert.equal(present({ lease: leaseId(2) }), ["a/c", "b"]);
 });
 
-test("the holder of a lease gets only what it has not requested itself", () => {
+test("the holder of a lease gets the ends of its grants, and requests to yield", () => {
   const state = replicaWithLeases();
   grantAtOnce(state, acquireAll(1, "x"));
   const received = startWatch(state, { holder: leaseId(1) });
@@ -172,7 +172,7 @@ test("the holder of a lease gets only what it has not requested itself", () => {
     forceRelease("x"),
     acquireAll(1, "w"),
   ];
-  const expected = [[], [], ["yieldAsked x anna 1 0"], [], ["forced x anna 1 0"], []];
+  const expected = [[], ["released y anna 2 0"], ["yieldAsked x anna 1 0"], [], ["forced x anna 1 0"], []];
   assert.equal(
     writes.map((write) => eventsOfWrite(state, write)),
     expected,

@@ -7,6 +7,7 @@ import type { Toolchain } from "../toolchains.ts";
 import { buildGoDriver, goChecks } from "./go.ts";
 import { buildPythonDriver, pythonChecks } from "./python.ts";
 import { runScenario } from "./scenario.ts";
+import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
@@ -26,7 +27,7 @@ const languages: Readonly<Record<"typescript" | "python" | "go", Language>> = {
   go: { driver: buildGoDriver, checks: goChecks },
 };
 
-const scenarios = [...faultScenarios, ...connectionScenarios, ...lockScenarios];
+const scenarios = [...faultScenarios, ...accidentScenarios, ...connectionScenarios, ...lockScenarios];
 
 /** Scenarios mostly wait, so several run at a time. */
 const concurrency = 5;

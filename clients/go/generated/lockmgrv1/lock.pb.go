@@ -1131,9 +1131,11 @@ func (x *ReleaseRequest) GetLock() string {
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How the grant ended: ENDING_RELEASED, or how it had already ended.
-	How           Ending `protobuf:"varint,1,opt,name=how,proto3,enum=lockmgr.v1.Ending" json:"how,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	How Ending `protobuf:"varint,1,opt,name=how,proto3,enum=lockmgr.v1.Ending" json:"how,omitempty"`
+	// Present, and true, if another request had released the grant. A late retry may count as another request.
+	AlreadyReleased *bool `protobuf:"varint,2,opt,name=already_released,json=alreadyReleased,proto3,oneof" json:"already_released,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReleaseResponse) Reset() {
@@ -1171,6 +1173,13 @@ func (x *ReleaseResponse) GetHow() Ending {
 		return x.How
 	}
 	return Ending_ENDING_UNSPECIFIED
+}
+
+func (x *ReleaseResponse) GetAlreadyReleased() bool {
+	if x != nil && x.AlreadyReleased != nil {
+		return *x.AlreadyReleased
+	}
+	return false
 }
 
 // Cancels a request.
@@ -3384,8 +3393,8 @@ func (*ClientMessage_Pong) isClientMessage_Message() {}
 func (*ClientMessage_OpenLease) isClientMessage_Message() {}
 
 // Begins a session: opens a lease, or resumes one. Until the stream ends, some events of that lease arrive with the id
-// of this message: locks that it has lost (EXPIRED, REVOKED, FORCED), and requests to yield (YIELD_ASKED). An empty
-// page has the current revision.
+// of this message: the end of its grants (RELEASED, EXPIRED, REVOKED, FORCED), and requests to yield (YIELD_ASKED).
+// RELEASED is a loss unless the client has released the grant itself. An empty page has the current revision.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lease to resume; 0 opens a new one with `open`.
@@ -3394,6 +3403,9 @@ type Hello struct {
 	Open *OpenLeaseRequest `protobuf:"bytes,2,opt,name=open,proto3" json:"open,omitempty"`
 	// With `lease_id`: the events of the lease begin after this revision; 0: they begin now.
 	AfterRevision uint64 `protobuf:"varint,3,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
+	// The `cluster_uid` of the last welcome, or present and empty if there was none. Another cluster does not resume
+	// `lease_id`, but fails with NOT_FOUND: there the same number may be the lease of another client.
+	ClusterUid    *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3447,6 +3459,13 @@ func (x *Hello) GetAfterRevision() uint64 {
 		return x.AfterRevision
 	}
 	return 0
+}
+
+func (x *Hello) GetClusterUid() string {
+	if x != nil && x.ClusterUid != nil {
+		return *x.ClusterUid
+	}
+	return ""
 }
 
 // What the service sends on a session.
@@ -3922,7 +3941,10 @@ type Welcome struct {
 	// The node that serves it.
 	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// The events of the lease begin after this revision.
-	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Identifies the cluster, if the hello has this field. When it changes, all earlier leases are lost, and the client
+	// must not send their ids, tokens or revisions again. A cluster that is restored from a backup is another one.
+	ClusterUid    *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3976,6 +3998,13 @@ func (x *Welcome) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *Welcome) GetClusterUid() string {
+	if x != nil && x.ClusterUid != nil {
+		return *x.ClusterUid
+	}
+	return ""
 }
 
 // The state of a waiting request.
@@ -4243,9 +4272,11 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x12\n" +
-	"\x04lock\x18\x04 \x01(\tR\x04lock\"7\n" +
+	"\x04lock\x18\x04 \x01(\tR\x04lock\"|\n" +
 	"\x0fReleaseResponse\x12$\n" +
-	"\x03how\x18\x01 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\"\xbb\x01\n" +
+	"\x03how\x18\x01 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\x12.\n" +
+	"\x10already_released\x18\x02 \x01(\bH\x00R\x0falreadyReleased\x88\x01\x01B\x13\n" +
+	"\x11_already_released\"\xbb\x01\n" +
 	"\rCancelRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x1b\n" +
@@ -4388,11 +4419,14 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12%\n" +
 	"\vtraceparent\x18( \x01(\tH\x01R\vtraceparent\x88\x01\x01B\t\n" +
 	"\amessageB\x0e\n" +
-	"\f_traceparent\"{\n" +
+	"\f_traceparent\"\xb1\x01\n" +
 	"\x05Hello\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x120\n" +
 	"\x04open\x18\x02 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestR\x04open\x12%\n" +
-	"\x0eafter_revision\x18\x03 \x01(\x04R\rafterRevision\"H\n" +
+	"\x0eafter_revision\x18\x03 \x01(\x04R\rafterRevision\x12$\n" +
+	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
+	"clusterUid\x88\x01\x01B\x0e\n" +
+	"\f_cluster_uid\"H\n" +
 	"\x0fSessionResponse\x125\n" +
 	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ServerMessageR\bmessages\"\xcb\t\n" +
 	"\rServerMessage\x12\x0e\n" +
@@ -4423,11 +4457,14 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x04pong\x18\x14 \x01(\v2\x10.lockmgr.v1.PongH\x00R\x04pong\x12-\n" +
 	"\x05error\x18\x15 \x01(\v2\x15.lockmgr.v1.CallErrorH\x00R\x05error\x12B\n" +
 	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpenedB\t\n" +
-	"\amessage\"s\n" +
+	"\amessage\"\xa9\x01\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"V\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12$\n" +
+	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
+	"clusterUid\x88\x01\x01B\x0e\n" +
+	"\f_cluster_uid\"V\n" +
 	"\x06Queued\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x120\n" +
 	"\bobstacle\x18\x02 \x01(\v2\x14.lockmgr.v1.ObstacleR\bobstacle\"Q\n" +
@@ -4691,6 +4728,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*AcquireResponse_Deadlock)(nil),
 		(*AcquireResponse_GrantEnded)(nil),
 	}
+	file_lockmgr_v1_lock_proto_msgTypes[14].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[15].OneofWrappers = []any{
 		(*CancelRequest_LeaseId)(nil),
 		(*CancelRequest_Owner)(nil),
@@ -4724,6 +4762,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_Pong)(nil),
 		(*ClientMessage_OpenLease)(nil),
 	}
+	file_lockmgr_v1_lock_proto_msgTypes[45].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[47].OneofWrappers = []any{
 		(*ServerMessage_Welcome)(nil),
 		(*ServerMessage_Renewed)(nil),
@@ -4747,6 +4786,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ServerMessage_Error)(nil),
 		(*ServerMessage_LeaseOpened)(nil),
 	}
+	file_lockmgr_v1_lock_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager, contextmanager
 from typing import Self, Unpack
 
 from . import _options as check
+from ._decorators import AsyncLocking, Locking
 from ._errors import LockError
 from ._link import Call, Link
 from ._lock import Lock
@@ -31,7 +32,7 @@ def connect(
 
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
     """
-    listed = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    listed = [one for one in endpoints.split(",") if one.strip()] if isinstance(endpoints, str) else endpoints
     check.require(isinstance(listed, Sequence) and listed, "endpoints must name at least one host:port")
     check.require(token is None or token_file is None, "token and token_file cannot be combined")
     if connect_timeout is not None:
@@ -64,37 +65,17 @@ class Client:
         # One for each process, because a fork copies a mutex in its locked state.
         self._mutexes: dict[int, threading.RLock] = {}
 
-    @contextmanager
-    def lock(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Iterator[Lock]:
-        """Holds the locks for a `with` block. Waits for at most `wait` seconds, by default without limit.
+    def lock(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Locking:
+        """Holds the locks for a `with` block, or for each call of a function that it decorates.
 
-        Raises LOST at the end of the block if the locks were lost, unless the block has raised an exception.
+        Waits for at most `wait` seconds, by default without limit. Raises LOST at the end of the block if the locks
+        were lost, unless the block has raised an exception.
         """
-        with Request(self._new_call, names, wait, options) as request, request.wait() as lock:
-            request.enter_block(lock)
-            yield lock
+        return Locking(lambda: self._block(names, wait, options))
 
-    @asynccontextmanager
-    async def lock_async(
-        self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]
-    ) -> AsyncIterator[Lock]:
-        """As `lock`, for `async with`. If the locks are lost, it cancels the block and raises LOST."""
-        check.require("cancel" not in options, "lock_async has no option cancel; cancel the task instead")
-        with Request(self._new_call, names, wait, options) as request:
-            lock, scope = await request.wait_async(), asyncio.timeout(None)
-            request.enter_block(lock)
-            watcher = asyncio.create_task(lock._expire_when_lost(scope))
-            try:
-                async with scope:
-                    yield lock
-            except TimeoutError:
-                if not scope.expired():
-                    raise
-            finally:
-                watcher.cancel()
-                await lock._release_async()
-            if lock.lost:
-                lock.raise_if_lost()
+    def lock_async(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> AsyncLocking:
+        """As `lock`, for `async with` and `async def`. If the locks are lost, it cancels the block and raises LOST."""
+        return AsyncLocking(lambda: self._async_block(names, wait, options))
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Lock:
         """As `lock`, but the caller must release the result."""
@@ -120,6 +101,31 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    @contextmanager
+    def _block(self, names: Names, wait: float | None, options: LockOptions) -> Iterator[Lock]:
+        with Request(self._new_call, names, wait, options) as request, request.wait() as lock:
+            request.enter_block(lock)
+            yield lock
+
+    @asynccontextmanager
+    async def _async_block(self, names: Names, wait: float | None, options: LockOptions) -> AsyncIterator[Lock]:
+        check.require("cancel" not in options, "lock_async has no option cancel; cancel the task instead")
+        with Request(self._new_call, names, wait, options) as request:
+            lock, scope = await request.wait_async(), asyncio.timeout(None)
+            request.enter_block(lock)
+            watcher = asyncio.create_task(lock._expire_when_lost(scope))
+            try:
+                async with scope:
+                    yield lock
+            except TimeoutError:
+                if not scope.expired():
+                    raise
+            finally:
+                watcher.cancel()
+                await lock._release_async()
+            if lock.lost:
+                lock.raise_if_lost()
 
     def _mutex(self) -> "threading.RLock":
         return self._mutexes.setdefault(os.getpid(), threading.RLock())

@@ -14,7 +14,7 @@ _REASONS: tuple[LossReason, ...] = get_args(LossReason)
 
 
 class Deadlines:
-    """For each lock, when it is lost (by `time.monotonic`) and why. Both share one word, so they change together."""
+    """For each lock, when it is lost (by `_clock.now`) and why. Both share one word, so they change together."""
 
     def __init__(self, descriptor: int) -> None:
         os.ftruncate(descriptor, 8 * SLOTS)

@@ -2,17 +2,17 @@
 
 import asyncio
 import math
-import time
 from typing import Literal, Self
 
+from ._clock import RESUME_CHECK, now
 from ._errors import Ending, LockError, LossReason
 from ._link import Call
 
 _EXPLANATIONS: dict[LossReason, str] = {
     "expired": "its lease was not renewed in time",
     "unreachable": "its lease could not be renewed, because the service did not respond",
-    "revoked": "its lease was revoked",
-    "forced": "it was force-released",
+    "revoked": "its lease was revoked, or the service no longer has it",
+    "forced": "it was force-released, or another request has released it with its token",
     "closed": "the client was closed, its keeper process ended, or this process was forked from the holder",
 }
 
@@ -38,7 +38,7 @@ class Lock:
     def remaining(self) -> float:
         """The seconds until the lock is lost unless it is renewed; 0 if it has ended."""
         deadline, reason = self._call.link.deadlines.read(self._slot)
-        while (remaining := deadline - time.monotonic()) <= 0:
+        while (remaining := deadline - now()) <= 0:
             # Another thread may have kept the GIL between the two readings.
             passed, (deadline, reason) = deadline, self._call.link.deadlines.read(self._slot)
             if deadline == passed:
@@ -75,9 +75,9 @@ class Lock:
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
-        end = math.inf if timeout is None else time.monotonic() + timeout
-        while (seconds := min(self.remaining, end - time.monotonic())) > 0:
-            self._call.ended.wait(seconds)
+        end = math.inf if timeout is None else now() + timeout
+        while (seconds := min(self.remaining, end - now())) > 0:
+            self._call.ended.wait(min(seconds, RESUME_CHECK))
         return not self.remaining
 
     def release(self) -> Ending:
@@ -104,6 +104,6 @@ class Lock:
 
     async def _expire_when_lost(self, scope: asyncio.Timeout) -> None:
         while seconds := self.remaining:
-            await self._call.ended.wait_async(seconds)
+            await self._call.ended.wait_async(min(seconds, RESUME_CHECK))
         if self.lost:
             scope.reschedule(0)

@@ -3,11 +3,11 @@
 import asyncio
 import os
 import threading
-import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import NamedTuple, Self
 
+from ._clock import now
 from ._errors import LockError
 from ._link import Call
 from ._lock import Lock
@@ -34,7 +34,7 @@ class Request:
         self._outer = [block for block in _blocks.get() if block.task is self._task and block.lock.remaining]
         self._fields = request_in(names, options, self._outer[-1].context if self._outer else f"#{os.urandom(8).hex()}")
         self._wait = None if wait is None else seconds_in("wait", wait)
-        self._wait_end = time.monotonic() + (wait or 0)
+        self._wait_end = now() + (wait or 0)
         self._cancel = options.get("cancel")
         self._new_call = new_call
         self._call = new_call()
@@ -82,7 +82,7 @@ class Request:
         self._call.end()
         self._call = self._new_call()
         if self._wait:
-            self._wait = max(self._wait_end - time.monotonic(), 0.001)
+            self._wait = max(self._wait_end - now(), 0.001)
         return None
 
 

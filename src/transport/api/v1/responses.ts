@@ -55,7 +55,7 @@ export function released(outcome: Outcome): lock.ReleaseResponse | null {
     case "released":
       return { how: messages.endings.released };
     case "grantEnded":
-      return { how: messages.endings[outcome.how] };
+      return { how: messages.endings[outcome.how], ...(outcome.how === "released" && { alreadyReleased: true }) };
     case "grantExpired":
       return { how: messages.endings.expired };
     default:

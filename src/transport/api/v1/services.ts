@@ -20,6 +20,7 @@ import { beginNative } from "./invoke.ts";
 import { setLogLevelMethod } from "./log-level.ts";
 import { type NativeMethod, newNativeMethods } from "./methods.ts";
 import { newSessionCalls } from "./session/calls.ts";
+import { type ClusterUid, newClusterUid } from "./session/cluster-uid.ts";
 import { frameBytes } from "./session/outbox.ts";
 import { newSession, unreadResponses } from "./session/session.ts";
 import { leaders, locks } from "./watch/events.ts";
@@ -67,7 +68,10 @@ export function addNativeServices(services: Services, options: Context): void {
     ),
   );
   services.set(backUp.path, backupService({ ...options, meter: meterOf(`${nativeService}/BackUp`) }));
-  services.set(session.path, sessionService({ ...streaming, meterOf, calls: newSessionCalls(rows) }));
+  services.set(
+    session.path,
+    sessionService({ ...streaming, meterOf, cluster: newClusterUid(context), calls: newSessionCalls(rows) }),
+  );
   const methods: Readonly<Record<string, unknown>> = {
     ...LockServiceService,
     ...ElectionServiceService,
@@ -105,6 +109,7 @@ const sessionService = (options: {
   readonly meterOf: (name: string) => Meter;
   readonly keepaliveMs: number;
   readonly calls: ReturnType<typeof newSessionCalls>;
+  readonly cluster: ClusterUid;
 }): Service => ({
   type: "bidiStream",
   serve: (call) => {

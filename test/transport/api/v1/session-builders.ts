@@ -3,9 +3,11 @@
 import type { CallId } from "../../../../src/actors/messages.ts";
 import type { Result } from "../../../../src/actors/operations.ts";
 import { fencingToken, leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
+import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
 import type { Failure } from "../../../../src/transport/api/status-codes.ts";
 import { newNativeMethods } from "../../../../src/transport/api/v1/methods.ts";
 import { newSessionCalls } from "../../../../src/transport/api/v1/session/calls.ts";
+import { newClusterUid } from "../../../../src/transport/api/v1/session/cluster-uid.ts";
 import { type Frame, frameBytes } from "../../../../src/transport/api/v1/session/outbox.ts";
 import { newSession } from "../../../../src/transport/api/v1/session/session.ts";
 import { type ServerMessage, SessionResponse } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
@@ -16,10 +18,13 @@ import type { ClientPayload } from "./session-client.ts";
 
 const never = 2 ** 30;
 
-export function newTestSession({ keepaliveMs = never }: { keepaliveMs?: number } = {}) {
+export function newTestSession({
+  keepaliveMs = never,
+  ...parts
+}: { keepaliveMs?: number } & Partial<Pick<RequestContext, "inspectNode">> = {}) {
   const { config } = settings();
   const node = { ...config.node, inflightBytesMax: 1 << 24 };
-  const { context, messages } = openContext({ config: { ...config, node } });
+  const { context, messages, advance } = openContext({ config: { ...config, node } });
   const frames: ServerMessage[][] = [];
   const pending: (() => void)[] = [];
   let isReading = true;
@@ -34,6 +39,7 @@ export function newTestSession({ keepaliveMs = never }: { keepaliveMs?: number }
     {
       context,
       calls: newSessionCalls(newNativeMethods(context)),
+      cluster: newClusterUid({ ...context, ...parts }),
       meterOf: (name) => ({ count: (code) => void counted.push(`${name} ${code}`) }),
       keepaliveMs,
       soon: (flush) => void pending.push(flush),
@@ -73,6 +79,7 @@ export function newTestSession({ keepaliveMs = never }: { keepaliveMs?: number }
   return {
     context,
     messages,
+    advance,
     session,
     pipe,
     counted,

@@ -4,6 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
 import { openMax } from "../../../../src/transport/api/v1/session/session.ts";
+import { until } from "../../../cluster/cluster.ts";
 import { blocker, event } from "./context.ts";
 import {
   acquire,
@@ -15,6 +16,7 @@ import {
   hello,
   newOpenSession,
   newTestSession,
+  open,
   opened,
 } from "./session-builders.ts";
 
@@ -36,7 +38,8 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   const [welcome, ...others] = harness.takeFrames().flat();
   assert.equal(others, []);
   const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_850n };
-  assert.equal(welcome, { id: 1n, message: { $case: "welcome", value: { lease, nodeId: "a", revision: 20n } } });
+  const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined };
+  assert.equal(welcome, { id: 1n, message: { $case: "welcome", value } });
   assert.is(harness.pipe.resumed, 1);
   harness.watched(22, [event(21, { kind: "forced", text: "why" })]);
   const [events] = harness.takeFrames().flat();
@@ -63,6 +66,34 @@ test("hello with a lease renews it and resumes its events", () => {
   assert.ok(welcome?.message?.$case === "welcome" && events?.message?.$case === "events");
   assert.equal([welcome.message.value.lease?.leaseId, welcome.message.value.revision], [7n, 15n]);
   assert.equal([events.message.value.events.length, events.message.value.revision], [1, 18n]);
+});
+
+test("a lease of another cluster is not renewed, also if this node learns of its cluster only later", async () => {
+  const begin = async (leaseId: bigint, clusterUid: string, uids: string[]) => {
+    const harness = newTestSession({ inspectNode: async () => ({ raft: { clusterUid: uids.shift() ?? "" } }) });
+    harness.send({ $case: "hello", value: { leaseId, open, afterRevision: 0n, clusterUid } });
+    await until("the hello is handled", () => harness.requests().length > 0 || harness.pipe.ended !== undefined);
+    assert.equal(uids, []);
+    return harness;
+  };
+  const first = await begin(0n, "", ["", "ours"]);
+  first.result(opened);
+  first.watched(20);
+  const welcome = first.takeFrames().flat()[0]?.message;
+  const uid = (welcome?.$case === "welcome" && welcome.value.clusterUid) || "";
+  assert.match(uid, /^[0-9a-f]{32}$/);
+  assert.is((await begin(7n, uid, ["ours"])).requests()[0]?.operation.type, "renewLease");
+  assert.is((await begin(0n, uid, ["another"])).requests()[0]?.operation.type, "openLease");
+  const foreign = await begin(7n, uid, ["", "another"]);
+  assert.equal([foreign.pipe.ended?.reason, foreign.requests()], ["leaseUnknown", []]);
+});
+
+test("a node that still has no cluster after the wait for a leader ends the session", async () => {
+  const harness = newTestSession({ inspectNode: async () => ({ raft: { clusterUid: "" } }) });
+  harness.send({ $case: "hello", value: { leaseId: 7n, open, afterRevision: 0n, clusterUid: "ours" } });
+  harness.advance(harness.context.settings.config.node.leaderWaitMs);
+  await until("the session ends", () => harness.pipe.ended !== undefined);
+  assert.equal([harness.pipe.ended?.reason, harness.requests()], ["no-leader", []]);
 });
 
 test("a session that cannot begin ends with an error", () => {

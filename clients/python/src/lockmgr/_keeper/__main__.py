@@ -17,6 +17,7 @@ from contextlib import suppress
 
 import psutil
 
+from .._clock import EventLoop
 from .._deadlines import Deadlines
 from .._options import Settings
 from .requests import Requests
@@ -70,5 +71,5 @@ async def main(program: psutil.Process, deadlines: Deadlines) -> None:
 # A service manager signals all processes of a service, and the program needs its locks until it has shut down.
 for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
     signal.signal(number, signal.SIG_IGN)
-with suppress(psutil.NoSuchProcess):
-    asyncio.run(main(psutil.Process(int(sys.argv[1])), Deadlines(int(sys.argv[2]))))
+with suppress(psutil.NoSuchProcess), asyncio.Runner(loop_factory=EventLoop) as runner:
+    runner.run(main(psutil.Process(int(sys.argv[1])), Deadlines(int(sys.argv[2]))))

@@ -1,5 +1,6 @@
 """What a gRPC connection needs, and what its errors mean. Files are read again for every connection."""
 
+import codecs
 import re
 import ssl
 from pathlib import Path
@@ -50,7 +51,11 @@ def authorization(settings: Settings) -> tuple[tuple[str, str], ...]:
 
 def _read(option: str, settings: Settings) -> bytes | None:
     try:
-        return Path(settings.files[option]).read_bytes() if option in settings.files else None
+        return (
+            Path(settings.files[option]).read_bytes().removeprefix(codecs.BOM_UTF8)
+            if option in settings.files
+            else None
+        )
     except OSError as error:
         raise LockError("INVALID", f"cannot read {option}: {error}") from None
 

@@ -1,9 +1,9 @@
 """One lease and its grants. It is lost for good when its deadline passes. Sends nothing."""
 
 import asyncio
-import time
 from dataclasses import dataclass, field
 
+from .._clock import now
 from .._deadlines import Deadlines
 from .._errors import LossReason
 
@@ -19,11 +19,15 @@ class Grant:
     request_id: str
     slot: int
     lost: asyncio.Future[LossReason] = field(default_factory=asyncio.Future)
+    is_ended: bool = False
+    """Whether the program has ended it."""
 
 
 class Lease:
-    def __init__(self, lease_id: int, deadline: float, deadlines: Deadlines) -> None:
+    def __init__(self, lease_id: int, deadline: float, deadlines: Deadlines, cluster: int = 0) -> None:
         self.id = lease_id
+        self.cluster = cluster
+        """The number that the session has for the cluster of this lease."""
         self.revision = 0
         """All events up to this revision have arrived; 0 if events may have been missed."""
         self.grants: dict[int, Grant] = {}
@@ -35,7 +39,7 @@ class Lease:
         self._watch_deadline()
 
     def is_alive(self) -> bool:
-        if time.monotonic() >= self._deadline:
+        if now() >= self._deadline:
             self.lose(self._expected_loss)
         return not self.lost.done()
 
@@ -62,9 +66,14 @@ class Lease:
             for token in self.grants:
                 self.lose_grant(token, reason)
 
+    def on_released(self, token: int) -> None:
+        """A release is a loss, unless the program has asked for it."""
+        if not (token in self.grants and self.grants[token].is_ended):
+            self.lose_grant(token, "forced")
+
     def lose_grant(self, token: int, reason: LossReason) -> None:
         grant = self.grants.get(token)
-        if grant is None:  # The event has overtaken the response with the grant.
+        if grant is None:  # The event has overtaken the response with the grant, or follows an own release.
             self._early_losses[token] = reason
             if len(self._early_losses) > _EARLY_LOSSES_MAX:
                 del self._early_losses[next(iter(self._early_losses))]
@@ -81,4 +90,4 @@ class Lease:
 
     def _watch_deadline(self) -> None:
         if self.is_alive():
-            asyncio.get_running_loop().call_later(self._deadline - time.monotonic(), self._watch_deadline)
+            asyncio.get_running_loop().call_later(self._deadline - now(), self._watch_deadline)

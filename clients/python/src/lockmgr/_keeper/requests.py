@@ -5,12 +5,12 @@ A request that ends without a grant is cancelled on the service. One whose lease
 
 import asyncio
 import math
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from .._clock import now
 from .._deadlines import SLOTS
 from .._errors import ErrorCode, LockError, LossReason
 from .._options import DAY
@@ -35,7 +35,7 @@ Ended = asyncio.Future[bool]
 class Request:
     fields: dict[str, Any]
     wait: float
-    started: float = field(default_factory=time.monotonic)
+    started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
 
     @property
@@ -100,12 +100,12 @@ class Requests:
         del self._open[number]
 
     async def _connect(self, timeout: float | None, ended: Ended) -> None:
-        limit = time.monotonic() + (timeout or 10)
+        limit = now() + (timeout or 10)
         connected = self._tasks.create_task(self._session.live_lease())
         while not await first(connected, ended, timeout=0.05):
             error = self._session.outage() or LockError("UNREACHABLE", f"no response within {timeout or 10:g}s")
             is_refused = self._session.refused_at and (timeout is None or error.code != "UNREACHABLE")
-            if is_refused or time.monotonic() > limit:
+            if is_refused or now() > limit:
                 raise error
 
     async def _acquire(self, request: Request, ended: Ended) -> tuple[Lease, Grant]:
@@ -127,13 +127,13 @@ class Requests:
         if await first(rejection := session.rejection, timeout=request.wait + _WAIT_MARGIN):
             return rejection.result()
         try:
-            while time.monotonic() < request.started + request.wait + session.settings.request_timeout:
+            while now() < request.started + request.wait + session.settings.request_timeout:
                 if session.refused_at > request.started or (request.wait and session.outage()):
                     break
                 if request.wait and isinstance(request.progress, LockError):
                     break
-                if isinstance(request.progress, wire.Queued):
-                    probe = probe or self._start_call(verify={"lock": request.names[0], "token": 1})
+                if isinstance(request.progress, wire.Queued) and session.lease:
+                    probe = probe or self._start_call(session.lease, verify={"lock": request.names[0], "token": 1})
                     if probe.done():
                         return request.timeout_error()
                 await asyncio.sleep(0.05)
@@ -160,11 +160,11 @@ class Requests:
 
     async def _attempt(self, request: Request, lease: Lease, request_id: str) -> wire.AcquireResponse | None:
         """Sends the request under one lease and one request id. Returns None if the lease is lost."""
-        left = min(request.started + request.wait - time.monotonic(), DAY)
+        left = min(request.started + request.wait - now(), DAY)
         identity = {"lease_id": lease.id, "request_id": request_id}
         fields = {**request.fields, **identity, "wait_ms": max(1, math.ceil(left * 1000)) if request.wait else 0}
         request.progress = response = None
-        call = asyncio.create_task(self._session.call(request.report, acquire=fields))
+        call = asyncio.create_task(self._session.call(lease, request.report, acquire=fields))
         try:
             await first(call, lease.lost)
             if lease.is_alive():
@@ -175,7 +175,7 @@ class Requests:
         finally:
             call.cancel()
             if response is None:  # Even after an error, an earlier attempt may have taken effect.
-                self._start_call(cancel=identity)
+                self._start_call(lease, cancel=identity)
         return response
 
     async def _hold(self, number: int, lease: Lease, grant: Grant, ended: Ended) -> str:
@@ -186,8 +186,9 @@ class Requests:
         self._post(type="ended", number=number)
         if grant.lost.done():
             logger.warning("%r was lost (%s)", names[0], grant.lost.result())
-        if not await ended:  # A release or a revocation alone would leave the minimum hold in force.
-            await self._start_call(cancel={"lease_id": lease.id, "request_id": grant.request_id})
+        is_seen, grant.is_ended = await ended, True
+        if not is_seen:  # A release or a revocation alone would leave the minimum hold in force.
+            await self._start_call(lease, cancel={"lease_id": lease.id, "request_id": grant.request_id})
         del lease.grants[token]
         self._free_slots.append(grant.slot)
         if not lease.is_alive():
@@ -196,7 +197,8 @@ class Requests:
                 self._revoke(lease)
             return lease.lost.result()
         # A force-released grant is released, too: it may have other locks.
-        release = self._start_call(release={"lease_id": lease.id, "token": token, "request_id": new_request_id()})
+        fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
+        release = self._start_call(lease, release=fields)
         await first(release, lease.lost)
         if grant.lost.done():
             return grant.lost.result()
@@ -204,17 +206,17 @@ class Requests:
             return "revoked" if lease.lost.result() == "revoked" else "released"
         if isinstance(response := release.result(), LockError):
             return "forced" if response.code == "STALE_TOKEN" else "expired"
-        return _LOSSES.get(response.released.how, "released")
+        return "forced" if response.released.already_released else _LOSSES.get(response.released.how, "released")
 
     def _revoke(self, lease: Lease) -> asyncio.Task[wire.ServerMessage | LockError]:
-        return self._start_call(revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})
+        return self._start_call(lease, revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})
 
-    def _start_call(self, **payload: Any) -> asyncio.Task[wire.ServerMessage | LockError]:
+    def _start_call(self, lease: Lease, **payload: Any) -> asyncio.Task[wire.ServerMessage | LockError]:
         """Starts a call that continues until the service responds, even if its request has ended."""
 
         async def call() -> wire.ServerMessage | LockError:
             try:
-                return await self._session.call(**payload)
+                return await self._session.call(lease, **payload)
             except LockError as error:
                 logger.debug("%s failed: %s", *payload, error)
                 return error
@@ -248,7 +250,7 @@ def _refusal(response: wire.AcquireResponse, name: str) -> LockError:
             message = f"waiting for {name!r} would close a cycle: {', '.join(cycle)}"
             return LockError("DEADLOCK", message, {"lock": name, "cycle": cycle})
         case "grant_ended":
-            reason = _LOSSES.get(response.grant_ended.how, "expired")
+            reason = _LOSSES.get(response.grant_ended.how, "forced")
             message = f"{name!r} was granted, but lost before the response arrived ({reason})"
             return LockError("LOST", message, {"lock": name, "reason": reason})
     return LockError("INTERNAL", "the service sent an unknown response")

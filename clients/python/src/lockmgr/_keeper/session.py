@@ -5,7 +5,6 @@ import itertools
 import logging
 import random
 import socket
-import time
 import uuid
 from collections.abc import Callable
 from contextlib import suppress
@@ -13,6 +12,7 @@ from typing import Any, TypeAlias
 
 import grpc
 
+from .._clock import now
 from .._deadlines import Deadlines
 from .._errors import LockError, LossReason
 from .._options import VERSION, Settings, metadata_in
@@ -62,6 +62,9 @@ class Session:
             metadata=about if settings.metadata is None else settings.metadata,
         )
         self._opening_sent = 0.0
+        self._cluster_uid = ""
+        self._cluster = 0
+        """Counts how often the service was another cluster than before."""
         self._up = asyncio.Event()
         self._errors: dict[str, LockError] = {}
         self._failed_rounds = 0
@@ -79,12 +82,17 @@ class Session:
             await self._up.wait()
         return self.lease
 
-    async def call(self, progress: Progress = lambda _: None, **payload: Any) -> wire.ServerMessage:
-        """Sends a message until it has a response or a lasting error. Only an acquire fails because of overload."""
-        attempts = 0
+    async def call(self, lease: Lease, progress: Progress = lambda _: None, **payload: Any) -> wire.ServerMessage:
+        """Sends a message until it has a response or a lasting error. Only an acquire fails because of overload.
+
+        Only the cluster of the lease gets the message. In another one, its numbers belong to other clients.
+        """
+        attempts, is_retry = 0, False
         while True:
             while not self._up.is_set():
                 await self._up.wait()
+            if lease.cluster != self._cluster:
+                raise LockError("NOT_FOUND", "the service is another cluster now", {"service_reason": "lease-unknown"})
             number = next(self._ids)
             inbox = self._calls[number] = asyncio.Queue()
             self._outbox.put_nowait(wire.ClientMessage(id=number, **payload))
@@ -93,6 +101,9 @@ class Session:
                     progress(message.queued)
             finally:
                 del self._calls[number]
+            if message and is_retry and message.released.already_released:
+                message.released.already_released = False  # The other request may have been the first attempt.
+            is_retry = True
             if message is None:  # The stream has ended.
                 continue
             if not message.HasField("error"):
@@ -108,7 +119,7 @@ class Session:
         endpoints = list(set(self.settings.endpoints))
         random.shuffle(endpoints)
         while True:
-            started = time.monotonic()
+            started = now()
             for endpoint in endpoints:
                 error = await self._use(endpoint)
                 is_news = self.lease and not self._errors
@@ -175,13 +186,13 @@ class Session:
 
     def _hello(self) -> tuple[wire.Hello, float]:
         """Returns the first message of a stream, and the time from which the deadline of its lease counts."""
-        now = time.monotonic()
+        moment, uid = now(), self._cluster_uid
         if self.lease and self.lease.is_alive():
-            return wire.Hello(lease_id=self.lease.id, after_revision=self.lease.revision), now
+            return wire.Hello(lease_id=self.lease.id, after_revision=self.lease.revision, cluster_uid=uid), moment
         # The response to an old request would be a lease with little time left.
-        if not self._opening.request_id or now - self._opening_sent > self.settings.ttl / 2:
-            self._opening.request_id, self._opening_sent = new_request_id(), now
-        return wire.Hello(open=self._opening), self._opening_sent
+        if not self._opening.request_id or moment - self._opening_sent > self.settings.ttl / 2:
+            self._opening.request_id, self._opening_sent = new_request_id(), moment
+        return wire.Hello(open=self._opening, cluster_uid=uid), self._opening_sent
 
     async def _write(self, stream: Stream) -> None:
         with suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The reader reports the end of the stream.
@@ -203,11 +214,15 @@ class Session:
 
     def _welcome(self, welcome: wire.Welcome, sent: float) -> Lease:
         deadline = sent + welcome.lease.usable_ms / 1000
+        if welcome.cluster_uid:  # A node of release 9e4d005c does not name its cluster.
+            if self._cluster_uid not in ("", welcome.cluster_uid):
+                self._cluster += 1
+            self._cluster_uid = welcome.cluster_uid
         if self.lease and not self._opening.request_id:
             self.lease.extend(deadline)
         else:
             self._opening.request_id = ""
-            self.lease = Lease(welcome.lease.lease_id, deadline, self._deadlines)
+            self.lease = Lease(welcome.lease.lease_id, deadline, self._deadlines, self._cluster)
         if not self.lease.revision:
             self.lease.revision = welcome.revision
             for grant in self.lease.grants.values():
@@ -224,13 +239,15 @@ class Session:
             if event.kind == types.EVENT_KIND_FORCED:
                 logger.warning("%r was force-released: %s", event.lock, event.text)
                 lease.lose_grant(event.token, "forced")
+            elif event.kind == types.EVENT_KIND_RELEASED:
+                lease.on_released(event.token)
             elif event.kind in _LEASE_LOSSES:
                 lease.lose(_LEASE_LOSSES[event.kind])
         lease.revision = max(lease.revision, page.revision)
 
     async def _verify(self, lease: Lease, name: str, token: int) -> None:
         try:
-            if not (await self.call(verify={"lock": name, "token": token})).verified.current:
+            if not (await self.call(lease, verify={"lock": name, "token": token})).verified.current:
                 lease.lose_grant(token, "forced")
         except LockError as error:
             logger.warning("cannot verify %r after missed events: %s", name, error.message)
@@ -242,11 +259,11 @@ class Session:
             raise TimeoutError
         lease = welcomed.result()
         while True:
-            await first(lease.lost, timeout=sent + min(ttl / 3, 5) * random.uniform(0.9, 1) - time.monotonic())
+            await first(lease.lost, timeout=sent + min(ttl / 3, 5) * random.uniform(0.9, 1) - now())
             self._follow()
             if not lease.is_alive():
                 return
-            sent = time.monotonic()
+            sent = now()
             async with asyncio.timeout(min(max(ttl / 6, 0.3), 3)):
-                response = await self.call(renew={"lease_id": lease.id})
+                response = await self.call(lease, renew={"lease_id": lease.id})
             lease.extend(sent + response.renewed.usable_ms / 1000)

@@ -168,10 +168,12 @@ class ReleaseRequest(_message.Message):
     def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ...) -> None: ...
 
 class ReleaseResponse(_message.Message):
-    __slots__ = ("how",)
+    __slots__ = ("how", "already_released")
     HOW_FIELD_NUMBER: _ClassVar[int]
+    ALREADY_RELEASED_FIELD_NUMBER: _ClassVar[int]
     how: _types_pb2.Ending
-    def __init__(self, how: _Optional[_Union[_types_pb2.Ending, str]] = ...) -> None: ...
+    already_released: bool
+    def __init__(self, how: _Optional[_Union[_types_pb2.Ending, str]] = ..., already_released: bool = ...) -> None: ...
 
 class CancelRequest(_message.Message):
     __slots__ = ("request_id", "lease_id", "owner", "listed", "lock", "lease_owner")
@@ -478,14 +480,16 @@ class ClientMessage(_message.Message):
     def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("lease_id", "open", "after_revision")
+    __slots__ = ("lease_id", "open", "after_revision", "cluster_uid")
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     AFTER_REVISION_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_UID_FIELD_NUMBER: _ClassVar[int]
     lease_id: int
     open: OpenLeaseRequest
     after_revision: int
-    def __init__(self, lease_id: _Optional[int] = ..., open: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., after_revision: _Optional[int] = ...) -> None: ...
+    cluster_uid: str
+    def __init__(self, lease_id: _Optional[int] = ..., open: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., after_revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ...) -> None: ...
 
 class SessionResponse(_message.Message):
     __slots__ = ("messages",)
@@ -542,14 +546,16 @@ class ServerMessage(_message.Message):
     def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("lease", "node_id", "revision")
+    __slots__ = ("lease", "node_id", "revision", "cluster_uid")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_UID_FIELD_NUMBER: _ClassVar[int]
     lease: OpenLeaseResponse
     node_id: str
     revision: int
-    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
+    cluster_uid: str
+    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ...) -> None: ...
 
 class Queued(_message.Message):
     __slots__ = ("position", "obstacle")

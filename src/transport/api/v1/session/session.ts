@@ -13,6 +13,7 @@ import type {
   ServerMessage,
   SessionRequest,
   WatchRequest,
+  Welcome,
 } from "../../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../../security/access.ts";
 import type { Queued } from "../../calls.ts";
@@ -27,6 +28,7 @@ import { fixedLimits, limitProblem } from "../limits.ts";
 import { toQueued } from "../messages.ts";
 import { watch } from "../requests.ts";
 import type { CallCase, ServerPayload, SessionCall } from "./calls.ts";
+import type { ClusterUid } from "./cluster-uid.ts";
 import { newInbox } from "./inbox.ts";
 import { type Frame, newOutbox } from "./outbox.ts";
 
@@ -69,6 +71,8 @@ export interface Session {
 interface Context {
   readonly context: RequestContext;
   readonly calls: Readonly<Record<CallCase, SessionCall>>;
+  /** Without it, the session ignores `cluster_uid`, as a node of release 9e4d005c does. */
+  readonly cluster?: ClusterUid;
   readonly meterOf: (name: string) => Meter;
   readonly keepaliveMs: number;
   /** Calls `flush` after the current callback. */
@@ -94,13 +98,20 @@ const unknownMessage: Failure = {
   reason: "unserved",
   message: "unknown message type; this node may run an older version",
 };
+const foreignLease = (lease: bigint): Failure => ({
+  reason: "leaseUnknown",
+  message: `lease ${lease} belongs to another cluster; the data at this address were lost, replaced or restored`,
+});
 /** The error of a session whose client is a slow consumer. */
 export const unreadResponses: Failure = {
   reason: "unread",
   message: "slow consumer: the client does not read its responses; reconnect",
 };
 
-export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Context, pipe: SessionPipe): Session {
+export function newSession(
+  { context, calls, cluster, meterOf, keepaliveMs, soon }: Context,
+  pipe: SessionPipe,
+): Session {
   const open = new LargeMap<number | string, OpenCall>(hashSeed);
   let phase: "new" | "opening" | "open" | "ended" = "new";
   let lease = 0n;
@@ -249,14 +260,25 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
   // The start of the session.
 
   let hello: OpenCall | null = null;
+  let clusterUid: string | undefined;
   const handleHello = (id: bigint, request: Hello, size: number): void => {
-    const { leaseId, open: opening, afterRevision } = request;
+    const { leaseId, open: opening, clusterUid: expected } = request;
     const problem = limitProblem(request, fixedLimits.Hello);
     if (problem !== null) return end(invalid(problem));
-    const after = revisionAfter(afterRevision);
     if (leaseId === 0n && opening === undefined) return end(invalid("hello requires lease_id or open"));
     phase = "opening";
     regulate();
+    if (expected === undefined || cluster === undefined) return beginLease(id, request, size);
+    cluster.read((uid) => {
+      if (phase === "ended") return;
+      if (typeof uid !== "string") return end(uid);
+      if (leaseId !== 0n && expected !== "" && expected !== uid) return end(foreignLease(leaseId));
+      clusterUid = uid;
+      beginLease(id, request, size);
+    });
+  };
+  const beginLease = (id: bigint, { leaseId, open: opening, afterRevision }: Hello, size: number): void => {
+    const after = revisionAfter(afterRevision);
     const leaseCall: CallPayload =
       leaseId === 0n && opening !== undefined
         ? { $case: "openLease", value: opening }
@@ -271,7 +293,8 @@ export function newSession({ context, calls, meterOf, keepaliveMs, soon }: Conte
   /** Watches the session's lease. The first page completes the welcome. */
   const watchLease = (id: bigint, { value, after }: { value: Lease; after: LogIndex | null }): void => {
     lease = value.leaseId;
-    const node = context.settings.nodeName;
+    if (clusterUid !== undefined) cluster?.keep(clusterUid);
+    const node = { nodeId: context.settings.nodeName, clusterUid };
     hello = openWatch(id, { what: { holder: leaseNamed(lease) }, after }, (page) => {
       if (phase === "ended") return;
       if (isFailure(page)) return end(page);
@@ -329,9 +352,9 @@ type Done = (id: bigint, result: ServerPayload | Failure) => void;
 type CallPayload = Extract<NonNullable<ClientMessage["message"]>, { $case: CallCase }>;
 type Lease = { readonly leaseId: bigint; readonly ttlMs: bigint; readonly usableMs: bigint };
 
-const welcome = (lease: Lease, nodeId: string, revision: LogIndex): ServerPayload => ({
+const welcome = (lease: Lease, node: Pick<Welcome, "nodeId" | "clusterUid">, revision: LogIndex): ServerPayload => ({
   $case: "welcome",
-  value: { lease, nodeId, revision: BigInt(revision) },
+  value: { lease, ...node, revision: BigInt(revision) },
 });
 
 const ofLease = (request: WatchRequest, lease: bigint): WatchRequest => ({

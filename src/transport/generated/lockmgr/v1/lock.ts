@@ -242,6 +242,8 @@ export interface ReleaseRequest {
 export interface ReleaseResponse {
   /** How the grant ended: ENDING_RELEASED, or how it had already ended. */
   how: Ending;
+  /** Present, and true, if another request had released the grant. A late retry may count as another request. */
+  alreadyReleased?: boolean | undefined;
 }
 
 /** Cancels a request. */
@@ -591,8 +593,8 @@ export interface ClientMessage {
 
 /**
  * Begins a session: opens a lease, or resumes one. Until the stream ends, some events of that lease arrive with the id
- * of this message: locks that it has lost (EXPIRED, REVOKED, FORCED), and requests to yield (YIELD_ASKED). An empty
- * page has the current revision.
+ * of this message: the end of its grants (RELEASED, EXPIRED, REVOKED, FORCED), and requests to yield (YIELD_ASKED).
+ * RELEASED is a loss unless the client has released the grant itself. An empty page has the current revision.
  */
 export interface Hello {
   /** The lease to resume; 0 opens a new one with `open`. */
@@ -601,6 +603,11 @@ export interface Hello {
   open: OpenLeaseRequest | undefined;
   /** With `lease_id`: the events of the lease begin after this revision; 0: they begin now. */
   afterRevision: bigint;
+  /**
+   * The `cluster_uid` of the last welcome, or present and empty if there was none. Another cluster does not resume
+   * `lease_id`, but fails with NOT_FOUND: there the same number may be the lease of another client.
+   */
+  clusterUid?: string | undefined;
 }
 
 /** What the service sends on a session. */
@@ -669,6 +676,11 @@ export interface Welcome {
   nodeId: string;
   /** The events of the lease begin after this revision. */
   revision: bigint;
+  /**
+   * Identifies the cluster, if the hello has this field. When it changes, all earlier leases are lost, and the client
+   * must not send their ids, tokens or revisions again. A cluster that is restored from a backup is another one.
+   */
+  clusterUid?: string | undefined;
 }
 
 /** The state of a waiting request. */
@@ -1711,13 +1723,16 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
 };
 
 function createBaseReleaseResponse(): ReleaseResponse {
-  return { how: 0 };
+  return { how: 0, alreadyReleased: undefined };
 }
 
 export const ReleaseResponse: MessageFns<ReleaseResponse> = {
   encode(message: ReleaseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.how !== 0) {
       writer.uint32(8).int32(message.how);
+    }
+    if (message.alreadyReleased !== undefined) {
+      writer.uint32(16).bool(message.alreadyReleased);
     }
     return writer;
   },
@@ -1741,6 +1756,14 @@ export const ReleaseResponse: MessageFns<ReleaseResponse> = {
             }
 
             message.how = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.alreadyReleased = reader.bool();
             continue;
           }
         }
@@ -3907,7 +3930,7 @@ export const ClientMessage: MessageFns<ClientMessage> = {
 };
 
 function createBaseHello(): Hello {
-  return { leaseId: 0n, open: undefined, afterRevision: 0n };
+  return { leaseId: 0n, open: undefined, afterRevision: 0n, clusterUid: undefined };
 }
 
 export const Hello: MessageFns<Hello> = {
@@ -3926,6 +3949,9 @@ export const Hello: MessageFns<Hello> = {
         throw new globalThis.Error("value provided for field message.afterRevision of type uint64 too large");
       }
       writer.uint32(24).uint64(message.afterRevision);
+    }
+    if (message.clusterUid !== undefined) {
+      writer.uint32(34).string(message.clusterUid);
     }
     return writer;
   },
@@ -3965,6 +3991,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.afterRevision = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.clusterUid = reader.string();
             continue;
           }
         }
@@ -4309,7 +4343,7 @@ export const ServerMessage: MessageFns<ServerMessage> = {
 };
 
 function createBaseWelcome(): Welcome {
-  return { lease: undefined, nodeId: "", revision: 0n };
+  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined };
 }
 
 export const Welcome: MessageFns<Welcome> = {
@@ -4325,6 +4359,9 @@ export const Welcome: MessageFns<Welcome> = {
         throw new globalThis.Error("value provided for field message.revision of type uint64 too large");
       }
       writer.uint32(24).uint64(message.revision);
+    }
+    if (message.clusterUid !== undefined) {
+      writer.uint32(34).string(message.clusterUid);
     }
     return writer;
   },
@@ -4364,6 +4401,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.revision = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.clusterUid = reader.string();
             continue;
           }
         }

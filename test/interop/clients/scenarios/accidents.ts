@@ -1,0 +1,104 @@
+// What every client does when its lock or its whole cluster disappears without its consent.
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { connect } from "../../../../src/client/index.ts";
+import { patient } from "../../../client/time.ts";
+import { at } from "../../../cluster/cluster.ts";
+import { type Context, expect, type Scenario } from "../scenario.ts";
+
+async function post({ cluster }: Context, path: string, body: object): Promise<void> {
+  const response = await fetch(`${at(cluster.sites, 0).http}${path}`, { method: "POST", body: JSON.stringify(body) });
+  assert.equal(response.status, 200, await response.text());
+}
+
+async function releaseByToken(context: Context): Promise<void> {
+  const { leaseId, token } = at((await context.other.check(context.name)).holders, 0);
+  await post(context, `/v1/locks/${context.name}:release`, { lease_id: leaseId, token });
+}
+
+/** Replaces the node by an empty one, where another owner gets the same lease id, lock and token as the client. */
+async function wipe(context: Context, { outlastsLease }: { readonly outlastsLease: boolean }): Promise<void> {
+  const { name, cluster, proxy, other, hold, enqueue } = context;
+  const [lock, waiting] = [await hold(), await enqueue()];
+  const { leaseId, token } = at((await other.check(name)).holders, 0);
+  await other.close();
+  proxy.cut(true);
+  await cluster.kill(0);
+  rmSync(at(cluster.sites, 0).dataDir, { recursive: true });
+  await cluster.restart(0);
+  // With the same owner, the service itself sees no difference.
+  for (let id = 1; id <= leaseId; id++) await post(context, "/v1/leases", { owner: name, ttl_ms: 300_000 });
+  await post(context, `/v1/locks/${name}:acquire`, { lease_id: leaseId });
+  await using observer = await connect(at(cluster.sites, 0).grpc, patient);
+  const successor = async () => at((await observer.check(name)).holders, 0);
+  const before = await successor();
+  const since = performance.now();
+  assert.deepEqual([before.leaseId, before.token], [leaseId, token]);
+
+  if (!outlastsLease) proxy.cut(false);
+  assert.match((await lock.lost()).reason ?? "", outlastsLease ? /^(unreachable|expired)$/ : /^revoked$/);
+  await expect(lock.unlock(), { error: "LOST" });
+  proxy.cut(false);
+  await expect((await hold({ names: [`${name}/later`] })).unlock());
+
+  const passedMs = performance.now() - since;
+  const after = await successor();
+  assert.deepEqual([after.leaseId, after.token], [leaseId, token]);
+  assert.ok(after.remainingMs <= before.remainingMs - passedMs + 2, "the lease of the successor was renewed");
+  await observer.releaseGrant(after);
+  await waiting.token();
+  assert.notEqual((await successor()).leaseId, leaseId);
+}
+
+export const accidentScenarios: readonly Scenario[] = [
+  {
+    rule: "accident: a lock that another client releases with its token is lost, and own releases are no loss",
+    run: async (context) => {
+      const { name, hold } = context;
+      const [lock, kept] = [await hold(), await hold({ names: [`${name}/kept`] })];
+      for (let round = 0; round < 5; round++) await expect((await hold({ names: [`${name}/own`] })).unlock());
+      await releaseByToken(context);
+      await expect(lock.lost(), { reason: "forced" });
+      await expect(lock.unlock(), { error: "LOST", reason: "forced" });
+      await expect(kept.unlock());
+    },
+  },
+  {
+    rule: "accident: a release by another client is noticed after a reconnect",
+    run: async (context) => {
+      const lock = await context.hold();
+      context.proxy.cut(true);
+      await releaseByToken(context);
+      context.proxy.cut(false);
+      await expect(lock.lost(), { reason: "forced" });
+    },
+  },
+  {
+    rule: "accident: a release by another client is reported by a block that ends before the reconnect",
+    run: async (context) => {
+      const { hold, request, proxy } = context;
+      const lock = await hold();
+      proxy.cut(true);
+      // Such a request fails only when the client knows of the outage, and has seen all earlier commands.
+      const outage = () => expect(request({ waitMs: 300 }).response, { error: "UNREACHABLE" });
+      await releaseByToken(context);
+      await outage();
+      const ended = lock.unlock();
+      await outage();
+      proxy.cut(false);
+      await expect(ended, { error: "LOST", reason: "forced" });
+    },
+  },
+  {
+    rule: "accident: a lease is lost at a wiped node, where its id belongs to another client",
+    nodes: 1,
+    run: (context) => wipe(context, { outlastsLease: false }),
+  },
+  {
+    rule: "accident: a lease that has run out is not ended at a wiped node",
+    nodes: 1,
+    connect: { ttlMs: 6_000 },
+    run: (context) => wipe(context, { outlastsLease: true }),
+  },
+];
