@@ -1,6 +1,11 @@
 // Rules for the fencing guards, checked with real servers.
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, request } from "node:http";
+import { createRequire } from "node:module";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import {
   checkFencedPostgresUpdate,
   checkS3Conditions,
@@ -10,10 +15,13 @@ import {
   type PostgresConnection,
   postgresFenceTable,
   type RedisClient,
+  type RedisCommand,
   raisePostgresFence,
   readFencedS3,
   type S3Store,
 } from "../../src/client/guards/index.cts";
+import { keyIndexesOf } from "../../src/client/guards/redis-keys.cts";
+import { buildRelease } from "../../tools/releases.ts";
 import { until } from "../cluster/cluster.ts";
 import { patienceMs } from "../patience.ts";
 import type { Report } from "./report.ts";
@@ -24,6 +32,7 @@ export interface Drivers {
   readonly redis: {
     readonly createClient: (options: { url: string; socket: { connectTimeout: number } }) => Redis;
   };
+  readonly ioredis: { readonly Redis: new (url: string, options: { keyPrefix: string }) => Ioredis };
   readonly s3: {
     readonly S3: new (options: {
       endpoint: string;
@@ -44,7 +53,34 @@ interface Redis extends RedisClient {
   connect(): Promise<unknown>;
   close(): Promise<unknown>;
   get(key: string): Promise<string | null>;
+  sendCommand(words: readonly string[]): Promise<unknown>;
 }
+
+interface Ioredis {
+  eval(script: string, keyCount: number, ...words: string[]): Promise<unknown>;
+  mget(...keys: string[]): Promise<(string | null)[]>;
+  quit(): Promise<unknown>;
+}
+
+/** At least one command for every way in which Redis 7 places keys. */
+const keyedCommands = [
+  "set a 1",
+  "DEL a b c",
+  "SUNIONSTORE a b c",
+  "SMOVE a b member",
+  "XGROUP CREATE a group $",
+  "BITOP AND a b c",
+  "MSET a 1 b 2",
+  "BLPOP a b 0",
+  "ZUNION 2 a b WEIGHTS 1 2",
+  "BLMPOP 0 2 a b LEFT",
+  "ZINTERSTORE a 2 b c AGGREGATE MAX",
+  "XREAD COUNT 1 STREAMS a b 0 0",
+  "XREADGROUP GROUP group consumer STREAMS a b > >",
+  "GEORADIUS a 0 0 1 km STORE b",
+  "GEORADIUSBYMEMBER a member 1 km STOREDIST b",
+  "SORT a LIMIT 0 1 GET # STORE b",
+];
 
 async function errorCodeOf(call: Promise<unknown>): Promise<string> {
   try {
@@ -207,16 +243,77 @@ export async function redisRules(
     const commands = [["INCR", "replies:list"] as const];
     match(await errorCodeOf(fencedRedisCommands(client, { fenceKey: "wrong:fence", token: 1, commands })), /WRONGTYPE/);
   });
+
+  await report.rule("redis: the guard takes the same words for keys as the server", async () => {
+    for (const words of keyedCommands.map((command) => command.split(" "))) {
+      const keys = keyIndexesOf(words).map((index) => words[index]);
+      deepEqual(keys, await client.sendCommand(["COMMAND", "GETKEYS", ...words]), words.join(" "));
+    }
+  });
+
+  await report.rule("redis: the key prefix of ioredis applies to all keys, and to nothing else", async () => {
+    const redis = new drivers.ioredis.Redis(env.REDIS_URL ?? "", { keyPrefix: "app:" });
+    const adapter: RedisClient = {
+      eval: (script, { keys, arguments: args }) => redis.eval(script, keys.length, ...keys, ...args),
+    };
+    const commands: RedisCommand[] = [
+      ["SET", "report", "report"],
+      ["MSET", "one", "1", "two", "2"],
+      ["RENAME", "two", "three"],
+    ];
+    try {
+      await fencedRedisCommands(adapter, { fenceKey: "fence", token: 7, commands });
+      deepEqual(await redis.mget("fence", "report", "one", "two", "three"), ["7", "report", "1", null, "2"]);
+    } finally {
+      await redis.quit();
+    }
+  });
+
+  await report.rule("redis: the longest command runs, and a longer one is rejected before any has run", async () => {
+    const push = (token: number, count: number) => {
+      const commands: RedisCommand[] = [
+        ["INCR", "long:calls"],
+        ["RPUSH", "long:list", ...Array<string>(count).fill("x")],
+      ];
+      return fencedRedisCommands(client, { fenceKey: "long:fence", token, commands });
+    };
+    deepEqual(await push(1, 7_995), [1, 7_995]);
+    equal(await errorCodeOf(push(2, 7_996)), "INVALID");
+    deepEqual([await client.get("long:calls"), await client.get("long:fence")], ["1", "1"]);
+  });
   await client.close();
 }
 
-export async function s3Rules(report: Report, drivers: Drivers, env: Readonly<Record<string, string>>): Promise<void> {
-  const store = new drivers.s3.S3({
-    endpoint: env.AWS_ENDPOINT_URL ?? "",
-    region: env.AWS_REGION ?? "",
-    forcePathStyle: true,
-    credentials: { accessKeyId: env.AWS_ACCESS_KEY_ID ?? "", secretAccessKey: env.AWS_SECRET_ACCESS_KEY ?? "" },
+/** A proxy that drops the response to the first PUT, after the server has applied it and `between` has run. */
+async function startLosingProxy(target: string, between: () => Promise<unknown>) {
+  let puts = 0;
+  const proxy = createServer((incoming, outgoing) => {
+    const { method, headers, url = "" } = incoming;
+    const isLost = method === "PUT" && ++puts === 1;
+    const forwarded = request(new URL(url, target), { method, headers }, (response) => {
+      if (!isLost) return void response.pipe(outgoing.writeHead(response.statusCode ?? 500, response.headers));
+      response.resume();
+      void between().finally(() => outgoing.destroy());
+    });
+    incoming.pipe(forwarded);
   });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  return {
+    endpoint: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    puts: () => puts,
+    close: () => proxy.close().closeAllConnections(),
+  };
+}
+
+export async function s3Rules(report: Report, drivers: Drivers, env: Readonly<Record<string, string>>): Promise<void> {
+  const storeAt = (endpoint: string) =>
+    new drivers.s3.S3({
+      endpoint,
+      region: env.AWS_REGION ?? "",
+      forcePathStyle: true,
+      credentials: { accessKeyId: env.AWS_ACCESS_KEY_ID ?? "", secretAccessKey: env.AWS_SECRET_ACCESS_KEY ?? "" },
+    });
+  const store = storeAt(env.AWS_ENDPOINT_URL ?? "");
   const at = (key: string) => ({ bucket: env.BUCKET ?? "", key });
   const append =
     (word: string) =>
@@ -248,6 +345,37 @@ export async function s3Rules(report: Report, drivers: Drivers, env: Readonly<Re
     await Promise.all(words.map((word) => fencedS3Update(store, { ...at("crowd"), token: 1 }, append(word))));
     const found = await readFencedS3<string[]>(store, at("crowd"));
     deepEqual(found?.value.sort(), words);
+  });
+
+  const released = createRequire(import.meta.url)(
+    join(await buildRelease("9e4d005c"), "dist/src/client/guards/index.cjs"),
+  ) as { readonly fencedS3Update: typeof fencedS3Update };
+
+  for (const [who, update, token, expected] of [
+    ["the same holder", fencedS3Update, 1, "no error"],
+    ["the next holder", fencedS3Update, 2, "no error"],
+    ["the guard of 9e4d005c", released.fencedS3Update, 2, "UNKNOWN_OUTCOME"],
+  ] as const) {
+    await report.rule(`s3: a PUT that the SDK repeats after a write of ${who} is applied once`, async () => {
+      const place = at(`repeat-${who.replaceAll(" ", "-")}`);
+      const proxy = await startLosingProxy(env.AWS_ENDPOINT_URL ?? "", () =>
+        update(store, { ...place, token }, append("B")),
+      );
+      const code = await errorCodeOf(fencedS3Update(storeAt(proxy.endpoint), { ...place, token: 1 }, append("A")));
+      proxy.close();
+      deepEqual([code, proxy.puts(), (await readFencedS3(store, place))?.value], [expected, 2, ["A", "B"]]);
+    });
+  }
+
+  await report.rule("s3: this guard and that of 9e4d005c share a document, also when they collide", async () => {
+    const options = { ...at("mixed"), token: 1 };
+    await released.fencedS3Update(store, options, append("a"));
+    await fencedS3Update(store, options, append("b"));
+    await fencedS3Update(store, options, async (words: readonly string[] = []) => {
+      if (!words.includes("c")) await released.fencedS3Update(store, options, append("c"));
+      return [...words, "d"];
+    });
+    deepEqual((await readFencedS3(store, options))?.value, ["a", "b", "c", "d"]);
   });
 
   await report.rule("s3: a missing bucket is an error, not an empty document", async () => {

@@ -60,7 +60,12 @@ export async function runGuards(report: Report, endpoint: string): Promise<void>
     return;
   }
   const required = createRequire(join(root, "examples", "package.json"));
-  const drivers = { pg: required("pg"), redis: required("redis"), s3: required("@aws-sdk/client-s3") } as Drivers;
+  const drivers = {
+    pg: required("pg"),
+    redis: required("redis"),
+    ioredis: required("ioredis"),
+    s3: required("@aws-sdk/client-s3"),
+  } as Drivers;
   for (const { name, start, rules, last } of stores) {
     const rule = `the guard for ${name} works with a real server`;
     const server = await start().catch((error: Error) => {

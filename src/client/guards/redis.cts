@@ -1,7 +1,9 @@
 // Fencing for Redis: a script that checks the fencing token and runs the commands in one atomic step. Works with every
 // driver that has the `eval` method of node-redis.
 
+import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
+import { keyIndexesOf } from "./redis-keys.cts";
 
 /**
  * A client or cluster of node-redis. With ioredis:
@@ -11,7 +13,10 @@ export interface RedisClient {
   eval(script: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;
 }
 
-/** A command, whose first argument is its key: `["SET", "report:7", "done"]`. */
+/**
+ * A command: `["SET", "report:7", "done"]`. The guard knows which arguments of the commands of Redis are keys. For a
+ * command of a module, it takes the first argument as the only key.
+ */
 export type RedisCommand = readonly [name: string, key: string, ...rest: string[]];
 
 export interface FencedCommandsOptions {
@@ -22,20 +27,32 @@ export interface FencedCommandsOptions {
   readonly fenceKey: string;
   /** The fencing token of the grant. */
   readonly token: FencedBy["token"];
-  /** Run in order and atomically. */
+  /** Run in order and atomically. Each can have up to 7,997 words, including its name. */
   readonly commands: readonly RedisCommand[];
 }
 
-// Compares tokens as decimal text, because Lua's numbers are only exact up to 2^53.
+/** Lua's `unpack` has a stack of 8,000 values, which includes its own three arguments. */
+const wordsMax = 7_997;
+
+// Compares tokens as decimal text, because Lua's numbers are only exact up to 2^53. After the token, ARGV has for each
+// command a layout with one letter per word, and its words that are not keys. The keys come from KEYS, because a driver
+// may add a prefix to them.
 const script = `
 local fence, token, last = KEYS[1], ARGV[1], redis.call('GET', KEYS[1])
 if last and (#last > #token or (#last == #token and last > token)) then return {0, last} end
 redis.call('SET', fence, token)
-local replies, position = {1}, 2
-while position <= #ARGV do
-  local length = tonumber(ARGV[position])
-  replies[#replies + 1] = redis.call(unpack(ARGV, position + 1, position + length))
-  position = position + length + 1
+local replies, key, argument = {1}, 2, 2
+while argument <= #ARGV do
+  local layout, words = ARGV[argument], {}
+  argument = argument + 1
+  for index = 1, #layout do
+    if layout:sub(index, index) == 'k' then
+      words[index], key = KEYS[key], key + 1
+    else
+      words[index], argument = ARGV[argument], argument + 1
+    end
+  end
+  replies[#replies + 1] = redis.call(unpack(words, 1, #layout))
 end
 return replies`;
 
@@ -52,15 +69,31 @@ return replies`;
  * undone, as always in Redis.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. No command has run then.
+ * @throws LockError `INVALID` if a command has too many words. No command has run then.
  */
 export async function fencedRedisCommands(client: RedisClient, options: FencedCommandsOptions): Promise<unknown[]> {
   const { fenceKey, token, commands } = options;
+  const encoded = commands.map(encode);
   const result = await client.eval(script, {
-    keys: [fenceKey, ...commands.map(([, key]) => key)],
-    arguments: [tokenText(token), ...commands.flatMap((command) => [String(command.length), ...command])],
+    keys: [fenceKey, ...encoded.flatMap(({ keys }) => keys)],
+    arguments: [tokenText(token), ...encoded.flatMap(({ args }) => args)],
   });
   if (!Array.isArray(result)) throw new Error("unexpected reply from Redis: the script must return an array");
   const [accepted, ...replies] = result as unknown[];
   if (Number(accepted) !== 1) throw staleToken({ resource: fenceKey, token }, String(replies[0]));
   return replies;
+}
+
+/** The parts of KEYS and ARGV for one command. */
+function encode(command: RedisCommand): { readonly keys: string[]; readonly args: string[] } {
+  if (command.length > wordsMax) {
+    const problem = `the command ${command[0]} has ${command.length} words (maximum ${wordsMax} in a Redis script)`;
+    throw new LockError("INVALID", `${problem}: split it into several commands of the same call`);
+  }
+  const keyIndexes = new Set(keyIndexesOf(command));
+  const layout = command.map((_, index) => (keyIndexes.has(index) ? "k" : "a")).join("");
+  return {
+    keys: command.filter((_, index) => keyIndexes.has(index)),
+    args: [layout, ...command.filter((_, index) => !keyIndexes.has(index))],
+  };
 }

@@ -2,6 +2,7 @@
 // replaced if it has not changed since it was read. Works with every driver that has `getObject` and `putObject` of the
 // AWS SDK's `S3`.
 
+import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 
 /** The required methods of the class `S3` of @aws-sdk/client-s3. */
@@ -45,6 +46,11 @@ interface FencedDocument {
    * the same ETag, and a stale holder that read the first could replace the second.
    */
   readonly write: string;
+  /**
+   * The ids of the writes before this one, newest first and without gaps. A writer whose response was lost looks for its
+   * id here. Other versions of the guard may omit the list.
+   */
+  readonly previous?: readonly string[];
   readonly value: unknown;
 }
 
@@ -52,6 +58,19 @@ interface Version {
   readonly etag: string;
   readonly document: FencedDocument;
 }
+
+/** A PUT that did not report success. It may have been applied, because drivers repeat requests. */
+interface Attempt<Value> {
+  readonly write: string;
+  readonly value: Value;
+  readonly error: unknown;
+}
+
+/** Stands for the missing document before the first write. */
+const noWrite = "";
+
+/** How many earlier writes a document lists. */
+const previousMax = 100;
 
 /** Each failed attempt means that another write has succeeded. */
 const attemptsMax = 20;
@@ -69,7 +88,12 @@ const attemptsMax = 20;
  * is accepted. Some stores ignore `If-Match` and `If-None-Match` on PUT and cannot protect anything; see {@link
  * checkS3Conditions}.
  *
+ * The change is applied at most once, even if the driver repeats a PUT whose response was lost. The caller needs the
+ * permission `s3:ListBucket`: without it, S3 responds with 403 instead of 404 while the document does not exist.
+ *
  * @throws LockError `STALE_TOKEN` if the document was written with a greater token. Nothing has been written then.
+ * @throws LockError `UNKNOWN_OUTCOME` if a response may have been lost, and the document does not show whether the change
+ * was made. An error of the driver, such as a timeout, leaves that open too.
  */
 export async function fencedS3Update<Value>(
   store: S3Store,
@@ -77,23 +101,58 @@ export async function fencedS3Update<Value>(
   change: (value: Value | undefined) => Value | Promise<Value>,
 ): Promise<Value> {
   const ownToken = tokenText(token);
-  const write = crypto.randomUUID();
+  const place = { bucket, key };
+  let version = await readVersion(store, place);
+  /** The attempts to replace `version`. Each may still be on its way, but only one can succeed. */
+  let open: Attempt<Value>[] = [];
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-    const version = await readVersion(store, { bucket, key });
-    // An earlier attempt has succeeded, but its response was lost, or the AWS SDK has repeated the request.
-    if (version?.document.write === write) return version.document.value as Value;
     if (version !== null && BigInt(version.document.token) > BigInt(ownToken)) {
       throw staleToken({ resource: `${bucket}/${key}`, token }, version.document.token);
     }
     const value = await change(version?.document.value as Value | undefined);
-    const put = store.putObject({
-      ...asObject({ bucket, key }, { token: ownToken, write, value }),
+    const write = crypto.randomUUID();
+    const previous = historyOf(version).slice(0, previousMax);
+    const base = previous[0] ?? noWrite;
+    const request = {
+      ...asObject(place, { token: ownToken, write, previous, value }),
       ...(version === null ? { IfNoneMatch: "*" } : { IfMatch: version.etag }),
+    };
+    let error: unknown;
+    try {
+      await store.putObject(request);
+      return value;
+    } catch (thrown) {
+      error = thrown;
+    }
+    open.push({ write, value, error });
+    version = await readVersion(store, place).catch((readError: unknown) => {
+      if (!isConflict(error)) throw error;
+      throw open.some(mayBeApplied) ? unknownOutcome(place, `reading it failed (${readError})`) : readError;
     });
-    if (await isAccepted(put)) return value;
+    const history = historyOf(version);
+    const applied = open.find((each) => history.includes(each.write));
+    if (applied !== undefined) return applied.value;
+    if (!isConflict(error)) throw error;
+    if (history[0] === base) continue;
+    // Only a history that reaches back to the base proves that no attempt followed it. A deletion erases the history.
+    if (open.some(mayBeApplied) && !history.includes(base)) {
+      throw unknownOutcome(place, "it no longer lists the writes of that time");
+    }
+    open = [];
   }
+  if (open.some(mayBeApplied)) throw unknownOutcome(place, `a write was in progress in ${attemptsMax} attempts`);
   throw new Error(`cannot write ${bucket}/${key}: other writers were faster in ${attemptsMax} attempts`);
 }
+
+/** The ids of the latest writes, newest first. */
+const historyOf = (version: Version | null): readonly string[] =>
+  version === null ? [noWrite] : [version.document.write, ...(version.document.previous ?? [])];
+
+/** A PUT that the store has rejected was not applied if the driver says that it has sent it only once. */
+const mayBeApplied = ({ error }: Attempt<unknown>): boolean => metadataOf(error)?.attempts !== 1;
+
+const unknownOutcome = ({ bucket, key }: S3Place, why: string): LockError =>
+  new LockError("UNKNOWN_OUTCOME", `cannot tell whether ${bucket}/${key} was changed: ${why}; check its value`);
 
 /** Returns the value of a document and the fencing token of its last write; null if the document does not exist. */
 export async function readFencedS3<Value>(
@@ -159,9 +218,9 @@ async function readVersion(store: S3Store, { bucket, key }: S3Place): Promise<Ve
 
 function asDocument(text: string): FencedDocument | null {
   try {
-    const { token, write, value } = JSON.parse(text) as Partial<FencedDocument>;
+    const { token, write, previous, value } = JSON.parse(text) as Partial<FencedDocument>;
     if (typeof token !== "string" || !/^\d+$/.test(token) || typeof write !== "string") return null;
-    return { token, write, value };
+    return { token, write, previous: Array.isArray(previous) ? previous : [], value };
   } catch {
     return null;
   }
@@ -171,7 +230,9 @@ function asDocument(text: string): FencedDocument | null {
 const isConflict = (error: unknown): boolean =>
   [404, 409, 412].includes(statusOf(error) ?? 0) && nameOf(error) !== "NoSuchBucket";
 
-const statusOf = (error: unknown): number | undefined =>
-  (error as { $metadata?: { httpStatusCode?: number } } | null)?.$metadata?.httpStatusCode;
+const metadataOf = (error: unknown): { httpStatusCode?: number; attempts?: number } | undefined =>
+  (error as { $metadata?: object } | null)?.$metadata;
+
+const statusOf = (error: unknown): number | undefined => metadataOf(error)?.httpStatusCode;
 
 const nameOf = (error: unknown): string | undefined => (error as { name?: string } | null)?.name;

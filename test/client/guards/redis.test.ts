@@ -17,7 +17,7 @@ function replying(result: unknown) {
 
 const test = suite("client/guards/redis");
 
-test("all keys are passed to the script, and every command with its length", async () => {
+test("keys are passed to the script only as keys, and every command with its layout", async () => {
   const client = replying([1, "OK", 2]);
   const replies = await fencedRedisCommands(client, {
     fenceKey: "{a}:fence",
@@ -31,7 +31,7 @@ test("all keys are passed to the script, and every command with its length", asy
   assert.equal(client.calls, [
     {
       keys: ["{a}:fence", "{a}:state", "{a}:log"],
-      arguments: ["34", "3", "SET", "{a}:state", "done", "4", "RPUSH", "{a}:log", "x", "y"],
+      arguments: ["34", "aka", "SET", "done", "akaa", "RPUSH", "x", "y"],
     },
   ]);
 });
@@ -55,6 +55,14 @@ test("an invalid token is not sent", async () => {
   const client = replying([1]);
   const error = await rejection(fencedRedisCommands(client, { fenceKey: "fence", token: 0, commands: [] }));
   assert.equal([error.code, client.calls], ["INVALID", []]);
+});
+
+test("if a command has too many words, no command is sent", async () => {
+  const client = replying([1]);
+  const commands = [["DEL", "list"] as const, ["RPUSH", "list", ...Array<string>(7_996).fill("x")] as const];
+  const error = await rejection(fencedRedisCommands(client, { fenceKey: "fence", token: 1, commands }));
+  assert.equal([error.code, client.calls], ["INVALID", []]);
+  assert.match(error.message, "RPUSH has 7998 words (maximum 7997");
 });
 
 test.run();

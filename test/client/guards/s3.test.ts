@@ -6,11 +6,11 @@ import { rejection } from "../fake-service.ts";
 const place = { bucket: "b", key: "report-7" };
 
 class Status extends Error {
-  readonly $metadata: { readonly httpStatusCode: number };
-  constructor(httpStatusCode: number, name: string) {
+  readonly $metadata: { readonly httpStatusCode: number; readonly attempts: number };
+  constructor(httpStatusCode: number, name: string, attempts = 1) {
     super(name);
     this.name = name;
-    this.$metadata = { httpStatusCode };
+    this.$metadata = { httpStatusCode, attempts };
   }
 }
 
@@ -110,6 +110,86 @@ test("a write whose response was lost is not repeated", async () => {
   store.before.put = (write) => void store.objects.set(write.Key, write.Body);
   await fencedS3Update(store, { ...place, token: 1 }, append("two"));
   assert.equal((await readFencedS3(store, place))?.value, ["one", "two"]);
+});
+
+type Store = ReturnType<typeof memoryStore>;
+
+/** A driver that sends its first PUT twice. `between` runs before the second request, which fails with `error`. */
+function repeating(store: Store, isApplied: boolean, between: () => Promise<unknown>, error: Error) {
+  let isFirst = true;
+  const putObject = async (write: S3Write) => {
+    if (!isFirst) return store.putObject(write);
+    isFirst = false;
+    if (isApplied) await store.putObject(write);
+    await between();
+    throw error;
+  };
+  return { ...store, putObject };
+}
+
+const write = (store: Store, token: number) => fencedS3Update(store, { ...place, token }, append("B"));
+
+/** Writes like a guard that keeps no list of earlier writes. */
+async function writeWithoutList(store: Store): Promise<void> {
+  const value = append("B")((await readFencedS3<string[]>(store, place))?.value);
+  store.objects.set(place.key, JSON.stringify({ token: "1", write: crypto.randomUUID(), value }));
+}
+
+async function writeOften(store: Store, times: number): Promise<void> {
+  for (let count = 0; count < times; count += 1) await write(store, 1);
+}
+
+const repeats: readonly (readonly [string, boolean, (store: Store) => Promise<unknown>, string, number])[] = [
+  // What happens between the two requests, whether the first was applied, the result, and how often "A" is stored.
+  ["a write with the same token", true, (store) => write(store, 1), "written", 1],
+  ["a write with the same token", false, (store) => write(store, 1), "written", 1],
+  ["a write with a greater token", true, (store) => write(store, 2), "written", 1],
+  ["a write with a greater token", false, (store) => write(store, 2), "STALE_TOKEN", 0],
+  ["100 writes", true, (store) => writeOften(store, 100), "written", 1],
+  ["101 writes", true, (store) => writeOften(store, 101), "UNKNOWN_OUTCOME", 1],
+  ["a write without a list", true, writeWithoutList, "UNKNOWN_OUTCOME", 1],
+  ["a write without a list", false, writeWithoutList, "UNKNOWN_OUTCOME", 0],
+];
+
+for (const [what, isApplied, between, expected, copies] of repeats) {
+  test(`a PUT that was ${isApplied ? "applied" : "lost"} and is repeated after ${what}: ${expected}`, async () => {
+    for (const exists of [false, true]) {
+      const store = memoryStore();
+      if (exists) await writeWithoutList(store);
+      const driver = repeating(store, isApplied, () => between(store), new Status(412, "PreconditionFailed", 2));
+      const result = await fencedS3Update(driver, { ...place, token: 1 }, append("A")).then(
+        (value) => (value.at(-1) === "A" ? "written" : value),
+        (error: { code: string }) => error.code,
+      );
+      const stored = (await readFencedS3<string[]>(store, place))?.value.filter((word) => word === "A");
+      assert.equal([result, stored?.length], [expected, copies]);
+    }
+  });
+}
+
+test("a PUT that was sent once and lost against a write without a list is tried again", async () => {
+  const store = memoryStore();
+  const driver = repeating(store, false, () => writeWithoutList(store), new Status(412, "PreconditionFailed"));
+  assert.equal(await fencedS3Update(driver, { ...place, token: 1 }, append("A")), ["B", "A"]);
+});
+
+test("a PUT that was applied succeeds, although the driver has given up", async () => {
+  const store = memoryStore();
+  const driver = repeating(store, true, () => write(store, 2), new Error("socket hang up"));
+  assert.equal(await fencedS3Update(driver, { ...place, token: 1 }, append("A")), ["A"]);
+});
+
+test("a PUT that is applied only after its repetition was rejected counts once", async () => {
+  const store = memoryStore();
+  let slow: S3Write | null = null;
+  const putObject = async (request: S3Write) => {
+    if (slow !== null) return store.putObject(slow).then(() => store.putObject(request));
+    slow = request;
+    throw new Status(409, "ConditionalRequestConflict", 2);
+  };
+  let calls = 0;
+  assert.is(await fencedS3Update({ ...store, putObject }, { ...place, token: 1 }, () => ++calls), 1);
+  assert.is((await readFencedS3(store, place))?.value, 1);
 });
 
 test("if other writers are always faster, the update fails after 20 attempts", async () => {
