@@ -23,8 +23,17 @@ export interface Running {
 const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 const children = new Set<ChildProcess>();
 
-export function startCommand(args: readonly string[], env: Readonly<Record<string, string>> = {}): Running {
-  const child = spawn(process.execPath, [program, ...args], {
+/** The words that start the command line. */
+export const lockmgr: readonly string[] = [process.execPath, program];
+
+/** `wrapper` is a program that prepares the process, and then executes its remaining arguments. */
+export function startCommand(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+  wrapper: readonly string[] = [],
+): Running {
+  const [executable = "", ...rest] = [...wrapper, ...lockmgr, ...args];
+  const child = spawn(executable, rest, {
     env: { PATH: process.env.PATH, ...env },
     stdio: ["ignore", "pipe", "pipe"],
   });

@@ -1,11 +1,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { nowNs } from "../../src/cli/run/deadline.ts";
 import { type Guard, type Outcome, startGuard } from "../../src/cli/run/guard.ts";
-import type { StartOptions } from "../../src/cli/run/guardian-protocol.ts";
+import { type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
 import { until } from "../cluster/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
 import { patienceMs } from "../patience.ts";
@@ -23,6 +26,10 @@ const shortMs = 3_000;
 const now = () => process.hrtime.bigint();
 const inMs = (durationMs: number) => now() + BigInt(durationMs) * 1_000_000n;
 const beforeMs = (timeNs: bigint, durationMs: number) => timeNs - BigInt(durationMs) * 1_000_000n;
+/** The clock of the guardian is ahead by the time that the machine has been suspended. */
+const forGuardian = (timeNs: bigint) => timeNs + (nowNs() - now());
+/** How much two processes can disagree about that time, which Linux reports in steps of 10 ms. */
+const skewMs = 30;
 
 const startOptions = (
   command: readonly string[],
@@ -30,7 +37,7 @@ const startOptions = (
 ): StartOptions => {
   const { deadline = inMs(10 * longMs), ...rest } = more;
   const env = { PATH: process.env.PATH ?? "", LOCK_NAME: "jobs", LOCK_TOKEN: "7" };
-  return { command, env, deadlineNs: String(deadline), graceMs: longMs, marginMs: 100, ...rest };
+  return { command, env, deadlineNs: String(forGuardian(deadline)), graceMs: longMs, marginMs: 100, ...rest };
 };
 
 async function started(given: StartOptions, onLingering?: () => void): Promise<Guard> {
@@ -67,8 +74,8 @@ async function renewed(): Promise<{ readonly ran: boolean; readonly outcome: Out
   await guard.ready;
   const first = inMs(startMs);
   guard.start(startOptions(log.command(), { deadline: first, graceMs: shortMs }));
-  guard.setDeadline(inMs(10 * longMs));
-  guard.setDeadline(inMs(startMs / 2));
+  guard.setDeadline(forGuardian(inMs(10 * longMs)));
+  guard.setDeadline(forGuardian(inMs(startMs / 2)));
   await until("the first deadline has passed", () => now() > first);
   await log.untilStarted();
   const ran = runs(log.pid());
@@ -124,7 +131,7 @@ test("the outcome of a command that cannot be started is the error", async () =>
 
 test("a command that could not be stopped before the deadline is not started", async () => {
   const log = newLog();
-  const guard = await started(startOptions(log.command(), { deadline: inMs(shortMs + 90), graceMs: shortMs }));
+  const guard = await started(startOptions(log.command(), { deadline: inMs(shortMs + 90 - skewMs), graceMs: shortMs }));
   assert.equal(await guard.outcome, { type: "tooLate" });
   assert.is(log.hasStarted(), false);
 });
@@ -195,6 +202,29 @@ test("a group is stopped even if its guardian is suspended", async () => {
   assert.is(runs(log.pid()), false);
 });
 
+test("a command whose deadline has passed while the machine was suspended is killed without a grace", async () => {
+  // After a suspension, the uptime has grown, while the monotonic clock and the timers have not advanced.
+  const suspension = `import os from "node:os"; import { syncBuiltinESMExports } from "node:module";
+    const { uptime } = os; let seconds = 0; os.uptime = () => uptime() + seconds; syncBuiltinESMExports();
+    process.on("SIGURG", () => { seconds += 86400; });`;
+  const program = fileURLToPath(new URL("../../src/cli/run/guardian.js", import.meta.url));
+  const guardian = spawn(
+    process.execPath,
+    [`--import=data:text/javascript,${encodeURIComponent(suspension)}`, program],
+    {
+      stdio: ["ignore", "inherit", "inherit", "pipe"],
+    },
+  );
+  const socket = guardian.stdio[3] as Socket;
+  const log = newLog();
+  const given = startOptions(log.command(), { graceMs: 2 * longMs });
+  socket.write(toLine({ type: "start", options: { ...given, env: { ...given.env, IGNORES: "SIGTERM" } } }));
+  await log.untilStarted();
+  guardian.kill("SIGURG");
+  await until("the command is gone", () => !runs(log.pid()));
+  socket.destroy();
+});
+
 test("a command does not inherit the socket of the guardian", async () => {
   const list = join(directory, "descriptors");
   const guard = await started(startOptions(["sh", "-c", `ls -l /proc/self/fd > ${list}`]));
@@ -218,7 +248,7 @@ test("a guardian without a command exits when its parent is killed", async () =>
 test("without a new deadline the group gets SIGTERM one grace and one margin before the deadline", async () => {
   const { log, deadline, outcome } = await concurrent.obeying;
   assert.equal(outcome, { type: "gone", code: null, signal: "SIGTERM", stopReason: "deadline" });
-  assert.ok(log.receivedAt("SIGTERM") >= beforeMs(deadline, 2 * longMs), "SIGTERM is not sent too early");
+  assert.ok(log.receivedAt("SIGTERM") >= beforeMs(deadline, 2 * longMs + skewMs), "SIGTERM is not sent too early");
   assert.ok(log.receivedAt("SIGTERM") < beforeMs(deadline, longMs), "SIGTERM leaves time for the grace");
 });
 
@@ -226,7 +256,7 @@ test("a command that ignores SIGTERM is killed one margin before the deadline", 
   const { log, deadline, outcome, endNs } = await concurrent.ignoring;
   assert.equal(outcome, { type: "gone", code: null, signal: "SIGKILL", stopReason: "deadline" });
   assert.is(log.hasReceived("SIGTERM"), true);
-  assert.ok(endNs >= beforeMs(deadline, longMs), "it had its grace");
+  assert.ok(endNs >= beforeMs(deadline, longMs + skewMs), "it had its grace");
   assert.ok(endNs < deadline);
   assert.is(runs(log.pid()), false);
 });

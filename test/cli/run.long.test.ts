@@ -1,11 +1,12 @@
+import { existsSync, readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
 import { type Cluster, startCluster, until } from "../cluster/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
 import { freePort } from "../cluster/ports.ts";
 import { suite } from "../suite.ts";
-import { newCommandLog, runs } from "./command-log.ts";
-import { command, endCommands, startCommand } from "./commands.ts";
+import { newCommandLog, parentOf, runs } from "./command-log.ts";
+import { command, endCommands, lockmgr, startCommand } from "./commands.ts";
 
 const directory = temporaryDirectory();
 let cluster: Cluster;
@@ -144,11 +145,11 @@ test("commands run at the same time within the permits of a semaphore, or in sha
   await reader.ended;
 });
 
-test("the lock is released only when the whole process group has ended", async () => {
+test("the lock is released only when all processes have ended, including daemons", async () => {
   const { name, log } = fresh();
   const [node = "", ...rest] = log.command(600);
-  // The command ends at once, and leaves a process of its group running.
-  const words = ["sh", "-c", '"$@" & exit 9', "sh", node, ...rest];
+  // The command ends at once, and leaves a daemon running.
+  const words = ["sh", "-c", 'setsid -f "$@"; exit 9', "sh", node, ...rest];
   const running = run(name, [], words);
   await log.untilStarted();
   await using _ = await client.acquire(name);
@@ -199,6 +200,101 @@ test("with a lock delay a force-released command gets its grace, and ends before
   assert.is(runs(log.pid()), false);
   assert.is(log.hasReceived("SIGTERM"), true);
   assert.is((await running.ended).code, 20);
+});
+
+test("if another client releases the lock, the command gets no grace, because no lock delay begins", async () => {
+  const { name, log } = fresh();
+  const options = ["--ttl", "10m", "--delay", "5m", "--grace", "5m"];
+  const running = run(name, options, log.command(), { IGNORES: "SIGTERM" });
+  await log.untilStarted();
+  const [holder] = (await client.check(name)).holders;
+  await command(["release", name, "--lease", String(holder?.leaseId), "--token", String(holder?.token)], env);
+  await until("the command is gone", () => !runs(log.pid())).catch((error) => {
+    process.kill(log.pid(), "SIGKILL");
+    throw error;
+  });
+  assert.is((await running.ended).code, 20);
+});
+
+test("if the guardian is killed, run stops a daemon of the command", async () => {
+  const { name, log } = fresh();
+  const running = run(name, [], ["setsid", "-f", ...log.command()]);
+  await log.untilStarted();
+  await until("the command has ended", () => running.stderr().includes("still run"));
+  const guardian = parentOf(log.pid());
+  assert.is(parentOf(guardian), running.pid);
+  process.kill(guardian, "SIGKILL");
+  const { code, stderr } = await running.ended;
+  assert.equal([code, runs(log.pid()), log.hasReceived("SIGTERM")], [70, false, true]);
+  assert.match(stderr, "the command was stopped");
+});
+
+test("if the guardian is killed, a child that run has inherited is left alone", async () => {
+  const { name, log } = fresh();
+  const { log: unrelated } = fresh();
+  const wrapper = ["sh", "-c", `'${unrelated.command().join("' '")}' & exec "$@"`, "sh"];
+  const running = startCommand(["run", name, ...ttl, "--", ...log.command()], env, wrapper);
+  await Promise.all([log.untilStarted(), unrelated.untilStarted()]);
+  process.kill(parentOf(log.pid()), "SIGKILL");
+  const { stderr } = await running.ended;
+  assert.equal([runs(log.pid()), runs(unrelated.pid())], [false, true]);
+  process.kill(unrelated.pid(), "SIGKILL");
+  assert.match(stderr, "may still run (lockmgr has inherited other child processes)");
+});
+
+test("the command of an inner run gets a signal once, and ends with the outer lock", async () => {
+  const { name, log } = fresh();
+  const inner = [...lockmgr, "run", fresh().name, ...ttl, "--", ...log.command()];
+  const running = run(name, [], inner, { IGNORES: "SIGTERM,SIGUSR2,SIGHUP" });
+  await log.untilStarted();
+  for (const signal of ["SIGUSR2", "SIGHUP"] as const) {
+    running.signal(signal);
+    await until(`the command has had ${signal}`, () => log.hasReceived(signal));
+  }
+  await client.forceRelease(name, { reason: "it hangs" });
+  assert.is((await running.ended).code, 20);
+  assert.is(runs(log.pid()), false);
+  assert.is(log.lines().filter((line) => line.startsWith("SIGUSR2")).length, 1);
+});
+
+const isRoot = process.getuid?.() === 0;
+if (!isRoot) console.warn("skipped, because they need root: the tests of run with another user and without /proc");
+const testAsRoot = isRoot ? test : test.skip;
+
+testAsRoot("a process of another user keeps the lock held, and is reported when the lock is lost", async () => {
+  const { name, log } = fresh();
+  // Without this capability, root may signal only its own processes, like every other user.
+  const wrapper = ["setpriv", "--bounding-set=-kill", "--inh-caps=-kill"];
+  const script = `setpriv --reuid=65534 sh -c 'echo $$; exec sleep 600' > ${log.file}; true`;
+  const running = startCommand(["run", name, ...ttl, "--grace", "100ms", "--", "sh", "-c", script], env, wrapper);
+  await until("the process runs", () => existsSync(log.file) && readFileSync(log.file, "utf8") !== "");
+  const pid = Number(readFileSync(log.file, "utf8"));
+  try {
+    await command(["yield", name, "--reason", "maintenance"], env);
+    await until("it is reported", () =>
+      running.stderr().includes(`cannot stop process ${pid} (sleep) of another user`),
+    );
+    assert.is((await client.check(name)).holders.length, 1);
+    await client.forceRelease(name, { reason: "it hangs" });
+    const { code, stderr } = await running.ended;
+    assert.is(code, 20);
+    assert.match(stderr, `the command still runs, because process ${pid} (sleep) of another user cannot be stopped`);
+    assert.not.match(stderr, "was stopped");
+  } finally {
+    process.kill(pid, "SIGKILL");
+  }
+});
+
+testAsRoot("without /proc the process group is stopped, and run says what it cannot see", async () => {
+  const { name, log } = fresh();
+  const wrapper = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"];
+  const running = startCommand(["run", name, ...ttl, "--", ...log.command()], env, wrapper);
+  await log.untilStarted();
+  await client.forceRelease(name, { reason: "it hangs" });
+  const { code, stderr } = await running.ended;
+  assert.equal([code, runs(log.pid())], [20, false]);
+  assert.match(stderr, "may still run (this system has no /proc of Linux)");
+  assert.not.match(stderr, "was stopped");
 });
 
 test("yield stops the command", async () => {

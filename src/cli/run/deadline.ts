@@ -1,5 +1,10 @@
 // When `run` has to stop its command, so that no process of it is left when others can get the lock. Durations are in
-// milliseconds. Deadlines are nanoseconds of the monotonic clock, which all processes of a machine share.
+// milliseconds. Deadlines are times of `nowNs`.
+
+import { nowMs } from "../../client/monotonic.ts";
+
+/** The clock of the SDK, in nanoseconds. All processes of a machine share it. */
+export const nowNs = (): bigint => toNs(nowMs());
 
 /** How long before the deadline the command must be gone. Covers the delivery of a signal and a late timer. */
 export const marginMs = (ttlMs: number): number => Math.min(1_000, Math.max(100, ttlMs / 20));

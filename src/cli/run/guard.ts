@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { nowNs, toNs } from "./deadline.ts";
 import {
   type ForwardedSignal,
   type FromGuardian,
@@ -14,7 +15,9 @@ import {
   type ToGuardian,
   toLine,
 } from "./guardian-protocol.ts";
-import { isGone, signalGroup } from "./process-group.ts";
+import { descendantsOf, hasProcessTable } from "./process-table.ts";
+import { adoptedProcesses, type Processes, survivorsOf, visibleProcesses } from "./processes.ts";
+import type { Subreaper } from "./subreaper.ts";
 
 /** How the command ended. None of its processes runs any more. */
 export type Outcome =
@@ -30,11 +33,15 @@ export interface Guard {
   readonly start: (options: StartOptions) => void;
   readonly setDeadline: (deadlineNs: bigint) => void;
   readonly forward: (signal: ForwardedSignal) => void;
-  /** Sends SIGTERM to the group, and SIGKILL after the grace. If the guardian does not, this side does. */
+  /** Sends SIGTERM to all processes, and SIGKILL after the grace. If the guardian does not, this side does. */
   readonly terminate: (graceMs: number) => void;
-  /** Kills the whole group at once, and the guardian too: it should have stopped the group before. */
+  /** Kills all processes at once, and the guardian too: it should have stopped them before. */
   readonly kill: () => void;
   readonly outcome: Promise<Outcome>;
+  /** Resolves with the names of processes that SIGKILL does not end. `outcome` still waits for them. */
+  readonly survivors: Promise<string>;
+  /** The reason why processes of the command may have been missed; null if none can have been. */
+  readonly blindSpot: () => string | null;
   /** Closes the connection. A guardian without a command then exits. */
   readonly disconnect: () => void;
 }
@@ -42,55 +49,100 @@ export interface Guard {
 /** How long after the grace this side waits for the guardian, which may itself be stopped. */
 const guardianLateMs = 500;
 
-export function startGuard(graceMs: number, onLingering: () => void = () => undefined): Guard {
+/** How often this side checks the processes of the command after the guardian has ended. */
+const pollMs = 5;
+const survivorsPollMs = 100;
+
+/**
+ * `subreaper` is the result of `becomeSubreaper`. A subreaper inherits the processes of a killed guardian. It must
+ * start no other child, because all its descendants count as processes of the command.
+ */
+export function startGuard(
+  graceMs: number,
+  onLingering: (names: string) => void = () => undefined,
+  subreaper: Subreaper | string = "this process is not a subreaper",
+): Guard {
   const child = spawnGuardian();
   const socket = child.stdio[3] as Socket;
-  let group: number | null = null;
   const send = (message: ToGuardian) => void (socket.writable && socket.write(toLine(message)));
   const ready = newDeferred<void>();
   const outcome = newDeferred<Outcome>();
+  const survivors = newDeferred<string>();
+  let group: number | null = null;
+  let blindSpot: string | null = null;
   let isFinished = false;
-  let lastResort: NodeJS.Timeout | undefined;
+  /** The processes of the command, once this side has to stop them. */
+  let inherited: Processes | null = null;
+  let deadlineNs = 0n;
+  let marginNs = 0n;
+  const lastResorts: NodeJS.Timeout[] = [];
   const finish = (result: Outcome) => {
     isFinished = true;
-    group = null;
-    clearTimeout(lastResort);
+    lastResorts.forEach(clearTimeout);
     outcome.resolve(result);
   };
   onMessages<FromGuardian>(socket, (message) => {
     if (message.type === "ready") ready.resolve();
-    else if (message.type === "started") group = message.group;
-    else if (message.type === "lingering") onLingering();
-    else if (message.type !== "terminating") finish(message);
+    else if (message.type === "started") ({ group, blindSpot } = message);
+    else if (message.type === "groupEnded") group = null;
+    else if (message.type === "lingering") onLingering(message.names);
+    else if (message.type === "survivors") {
+      // The guardian is not late: it does all that can be done.
+      lastResorts.forEach(clearTimeout);
+      survivors.resolve(message.names);
+    } else if (message.type !== "terminating") finish(message);
   });
+  const guardianPid = () => (child.exitCode === null && child.signalCode === null ? (child.pid ?? null) : null);
+  const inherit = (): Processes => {
+    if (typeof subreaper !== "string") return adoptedProcesses(subreaper, guardianPid);
+    blindSpot ??= subreaper;
+    const pid = guardianPid();
+    return visibleProcesses(group, pid !== null && hasProcessTable() ? descendantsOf(pid) : []);
+  };
+  let graceEndNs: bigint | null = null;
+  const kill = () => {
+    if (isFinished) return;
+    graceEndNs = 0n;
+    inherited ??= inherit();
+    child.kill("SIGKILL");
+    inherited.signal("SIGKILL");
+  };
   const onGuardianExit = async (error?: Error) => {
     ready.reject(error ?? new Error("the guardian process of the command has ended"));
     if (isFinished) return;
-    isFinished = true;
-    if (group !== null) await endGroup(group, graceMs);
+    inherited ??= inherit();
+    graceEndNs ??= nowNs() + toNs(graceMs);
+    const isGraceOver = () => nowNs() >= (graceEndNs ?? 0n) || nowNs() >= deadlineNs - marginNs;
+    await stop(inherited, isGraceOver, survivors.resolve);
     finish({ type: "unguarded" });
-  };
-  const kill = () => {
-    if (group === null) return;
-    signalGroup(group, "SIGKILL");
-    child.kill("SIGKILL");
   };
   // Prevents an unhandled rejection if the caller no longer waits for the guardian.
   ready.promise.catch(() => undefined);
   socket.on("error", () => undefined);
-  socket.once("close", () => void onGuardianExit());
+  // All messages have been read then, and the children of the guardian have their new parent.
+  child.once("close", () => void onGuardianExit());
   child.once("error", (error) => void onGuardianExit(error));
   return {
     ready: ready.promise,
-    start: (options) => send({ type: "start", options }),
-    setDeadline: (deadlineNs) => send({ type: "deadline", deadlineNs: String(deadlineNs) }),
-    forward: (signal) => send({ type: "signal", signal }),
+    start: (options) => {
+      deadlineNs = BigInt(options.deadlineNs);
+      marginNs = toNs(options.marginMs);
+      send({ type: "start", options });
+    },
+    setDeadline: (next) => {
+      if (next > deadlineNs) deadlineNs = next;
+      send({ type: "deadline", deadlineNs: String(next) });
+    },
+    forward: (signal) =>
+      inherited === null || isFinished ? send({ type: "signal", signal }) : inherited.signal(signal),
     terminate: (ms) => {
       send({ type: "terminate", graceMs: ms });
-      lastResort ??= setTimeout(kill, ms + guardianLateMs);
+      lastResorts.push(setTimeout(kill, inherited === null ? ms + guardianLateMs : ms));
     },
     kill,
     outcome: outcome.promise,
+    survivors: survivors.promise,
+    blindSpot: () => blindSpot,
     disconnect: () => void socket.destroy(),
   };
 }
@@ -121,12 +173,23 @@ function spawnGuardian(): ChildProcess {
   });
 }
 
-async function endGroup(group: number, graceMs: number): Promise<void> {
-  signalGroup(group, "SIGTERM");
-  signalGroup(group, "SIGCONT");
-  const killAt = performance.now() + graceMs;
-  while (!isGone(group)) {
-    if (performance.now() >= killAt) signalGroup(group, "SIGKILL");
-    await pause(20);
+/** Sends SIGTERM, and SIGKILL after the grace. Resolves when all processes have ended. */
+async function stop(
+  processes: Processes,
+  isGraceOver: () => boolean,
+  onSurvivors: (names: string) => void,
+): Promise<void> {
+  processes.signal("SIGTERM");
+  processes.signal("SIGCONT");
+  let killedAtMs: number | null = null;
+  let names: string | null = null;
+  while (!processes.isGone()) {
+    if (isGraceOver()) {
+      processes.signal("SIGKILL");
+      killedAtMs ??= performance.now();
+      names ??= survivorsOf(processes, performance.now() - killedAtMs);
+      if (names !== null) onSurvivors(names);
+    }
+    await pause(names === null ? pollMs : survivorsPollMs);
   }
 }

@@ -17,7 +17,7 @@ export const forwardedSignals: readonly ForwardedSignal[] = [
 export interface StartOptions {
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** When the lock may be lost, in nanoseconds of the monotonic clock. */
+  /** When the lock may be lost, as a time of `nowNs`. */
   readonly deadlineNs: string;
   /** How long before the deadline the command must be gone. */
   readonly marginMs: number;
@@ -36,7 +36,7 @@ export type ToGuardian =
 /** Why the guardian stopped the command: the deadline was near, `run` requested it, or `run` itself has ended. */
 export type StopReason = "deadline" | "request" | "disconnect";
 
-/** No process of the group runs any more. */
+/** No process of the command runs any more. */
 export interface Gone {
   readonly type: "gone";
   /** The exit code or the signal of the command itself. The other one is null. */
@@ -48,13 +48,18 @@ export interface Gone {
 
 export type FromGuardian =
   | { readonly type: "ready" }
-  | { readonly type: "started"; readonly group: number }
+  /** `blindSpot` is the reason why the guardian cannot see all processes of the command; null if it can. */
+  | { readonly type: "started"; readonly group: number; readonly blindSpot: string | null }
+  /** The process group of the command is empty, so its number can be given to an unrelated process. */
+  | { readonly type: "groupEnded" }
   /** Too little time was left before the deadline to start the command. */
   | { readonly type: "tooLate" }
   | { readonly type: "failed"; readonly code: string; readonly message: string }
   | { readonly type: "terminating"; readonly stopReason: StopReason }
-  /** The command has ended, but other processes of its group still run. */
-  | { readonly type: "lingering" }
+  /** The command has ended, but processes that it started still run. */
+  | { readonly type: "lingering"; readonly names: string }
+  /** SIGKILL does not end these processes. The guardian keeps trying. */
+  | { readonly type: "survivors"; readonly names: string }
   | Gone;
 
 export const toLine = (message: ToGuardian | FromGuardian): string => `${JSON.stringify(message)}\n`;

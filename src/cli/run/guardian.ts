@@ -1,11 +1,13 @@
-// The guardian of `run`: a separate process, in its own session, that starts the command in a process group and stops
-// the group before the lock can go to another client. It knows nothing about locks. `run` sends it deadlines; if no new
-// deadline arrives because `run` is stopped, blocked, disconnected or dead, the guardian stops the group in time. It
-// exits only when no process of the group is left.
+// The guardian of `run`: a separate process, in its own session, that starts the command and stops all its processes
+// before the lock can go to another client. It knows nothing about locks. `run` sends it deadlines; if no new deadline
+// arrives because `run` is stopped, blocked, disconnected or dead, the guardian stops the command in time. It exits
+// only when no process of the command is left.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { writeSync } from "node:fs";
 import { Socket } from "node:net";
-import { toNs } from "./deadline.ts";
+import { escaped } from "../output.ts";
+import { nowNs, toNs } from "./deadline.ts";
 import {
   type FromGuardian,
   forwardedSignals,
@@ -15,10 +17,17 @@ import {
   type ToGuardian,
   toLine,
 } from "./guardian-protocol.ts";
-import { isGone, signalGroup } from "./process-group.ts";
+import { adoptedProcesses, groupExists, namesOf, type Processes, survivorsOf, visibleProcesses } from "./processes.ts";
+import { becomeSubreaper } from "./subreaper.ts";
 
-/** How often to check whether the group still runs, once it is ending. */
+/** How often to check whether processes still run, once the command is ending. */
 const pollMs = 20;
+
+/** How often to repeat SIGKILL, for the processes that were started in the meantime. */
+const killMs = 1;
+
+/** Timers do not count the time in which the machine is suspended, so the clock is read at least this often. */
+const sleepMsMax = 100;
 
 /** How long after the end of the command its other processes may run before the user is notified. */
 const lingeringMs = 1_000;
@@ -28,19 +37,26 @@ for (const signal of [...forwardedSignals, "SIGTSTP"] as const) process.on(signa
 
 const socket = new Socket({ fd: 3 });
 
+const subreaper = becomeSubreaper();
+
 let options: StartOptions | null = null;
+/** Null unless the command has started and is not yet gone. */
+let processes: Processes | null = null;
+/** The process group of the command itself, while it exists. */
 let group: number | null = null;
 let deadlineNs = 0n;
 let stopReason: StopReason | null = null;
 /** When to send SIGKILL; null before SIGTERM was sent. */
 let graceEndNs: bigint | null = null;
+/** When SIGKILL was first sent. */
+let killedAtNs: bigint | null = null;
+let hasSurvivors = false;
 let exit: { readonly code: number | null; readonly signal: NodeJS.Signals | null } | null = null;
 let lingersAtNs: bigint | null = null;
 let timer: NodeJS.Timeout | undefined;
 let isConnected = true;
 
-const now = (): bigint => process.hrtime.bigint();
-const msUntil = (timeNs: bigint): number => Math.max(0, Math.floor(Number(timeNs - now()) / 1e6));
+const msUntil = (timeNs: bigint): number => Math.max(0, Math.floor(Number(timeNs - nowNs()) / 1e6));
 
 function send(message: FromGuardian): void {
   if (isConnected) socket.write(toLine(message));
@@ -48,13 +64,13 @@ function send(message: FromGuardian): void {
 
 const earlier = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 
-/** When to send SIGTERM to the group. */
+/** When to send SIGTERM. */
 const terminateAtNs = ({ graceMs, marginMs }: StartOptions): bigint => deadlineNs - toNs(graceMs + marginMs);
 
 function start(given: StartOptions): void {
   options = given;
   deadlineNs = BigInt(given.deadlineNs);
-  if (now() >= terminateAtNs(given)) return leave({ type: "tooLate" });
+  if (nowNs() >= terminateAtNs(given)) return leave({ type: "tooLate" });
   const [executable = "", ...args] = given.command;
   let child: ChildProcess;
   try {
@@ -65,46 +81,69 @@ function start(given: StartOptions): void {
   child.once("error", cannotStart);
   child.once("exit", (code, signal) => {
     exit = { code, signal };
-    lingersAtNs = now() + toNs(lingeringMs);
+    lingersAtNs = nowNs() + toNs(lingeringMs);
     guard();
   });
   if (child.pid === undefined) return;
-  group = child.pid;
-  send({ type: "started", group });
+  const { pid } = child;
+  group = pid;
+  if (typeof subreaper === "string") {
+    processes = visibleProcesses(pid);
+  } else {
+    processes = adoptedProcesses(subreaper, () => (exit === null ? pid : null));
+    // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
+    process.on("SIGCHLD", () => subreaper.reap(exit === null ? pid : null));
+  }
+  send({ type: "started", group, blindSpot: typeof subreaper === "string" ? subreaper : null });
   guard();
 }
 
 function cannotStart(error: NodeJS.ErrnoException): void {
-  if (group === null) leave({ type: "failed", code: error.code ?? "", message: error.message });
+  if (processes === null) leave({ type: "failed", code: error.code ?? "", message: error.message });
 }
 
-/** Stops the group when it is time to, and sets a timer for the next check. */
+/** Stops the command when it is time to, and sets a timer for the next check. */
 function guard(): void {
   clearTimeout(timer);
-  if (group === null || options === null) return;
-  if (exit !== null && isGone(group)) return leave({ type: "gone", ...exit, stopReason });
-  if (stopReason === null && now() >= terminateAtNs(options)) terminate("deadline", options.graceMs);
+  if (processes === null || options === null) return;
+  if (exit !== null && processes.isGone()) return leave({ type: "gone", ...exit, stopReason });
+  if (stopReason === null && nowNs() >= terminateAtNs(options)) terminate("deadline", options.graceMs);
   const dueNs = graceEndNs === null ? terminateAtNs(options) : earlier(graceEndNs, deadlineNs - toNs(options.marginMs));
-  if (graceEndNs !== null && now() >= dueNs) signalGroup(group, "SIGKILL");
-  const dueMs = graceEndNs === null ? msUntil(dueNs) : Math.min(msUntil(dueNs), pollMs);
-  if (lingersAtNs !== null && now() >= lingersAtNs) {
-    lingersAtNs = null;
-    send({ type: "lingering" });
+  if (graceEndNs !== null && nowNs() >= dueNs) kill(processes);
+  if (exit !== null && group !== null && !groupExists(group)) {
+    group = null;
+    send({ type: "groupEnded" });
   }
-  timer = setTimeout(guard, exit === null ? dueMs : Math.min(dueMs, pollMs));
+  if (lingersAtNs !== null && nowNs() >= lingersAtNs) {
+    lingersAtNs = null;
+    if (killedAtNs === null) send({ type: "lingering", names: namesOf(processes.running()) });
+  }
+  const sleepMs = Math.min(msUntil(dueNs), exit === null ? sleepMsMax : pollMs);
+  timer = setTimeout(guard, hasSurvivors ? sleepMsMax : Math.max(sleepMs, killMs));
 }
 
-/** Sends SIGTERM to the group and sets the time of SIGKILL, which the deadline can move forward. */
+/** Sends SIGKILL, and reports once which processes it does not end. */
+function kill(remaining: Processes): void {
+  remaining.signal("SIGKILL");
+  killedAtNs ??= nowNs();
+  const names = hasSurvivors ? null : survivorsOf(remaining, Number(nowNs() - killedAtNs) / 1e6);
+  if (names === null) return;
+  hasSurvivors = true;
+  if (isConnected) send({ type: "survivors", names });
+  else writeSync(2, `lockmgr: cannot stop ${escaped(names)}\n`);
+}
+
+/** Sends SIGTERM and sets the time of SIGKILL, which the deadline can move forward. */
 function terminate(reason: StopReason, graceMs: number): void {
-  if (group === null || options === null) return;
-  const end = now() + toNs(graceMs);
+  if (processes === null) return;
+  const end = nowNs() + toNs(graceMs);
   graceEndNs = graceEndNs === null ? end : earlier(graceEndNs, end);
   if (stopReason !== null) return;
   stopReason = reason;
   send({ type: "terminating", stopReason });
-  signalGroup(group, "SIGTERM");
+  processes.signal("SIGTERM");
   // A stopped process handles SIGTERM only after SIGCONT.
-  signalGroup(group, "SIGCONT");
+  processes.signal("SIGCONT");
 }
 
 function receive(message: ToGuardian): void {
@@ -115,8 +154,7 @@ function receive(message: ToGuardian): void {
       if (BigInt(message.deadlineNs) > deadlineNs) deadlineNs = BigInt(message.deadlineNs);
       return guard();
     case "signal":
-      if (group !== null) signalGroup(group, message.signal);
-      return;
+      return processes?.signal(message.signal);
     case "terminate":
       terminate("request", message.graceMs);
       return guard();
@@ -127,7 +165,7 @@ function receive(message: ToGuardian): void {
 function onDisconnect(): void {
   if (!isConnected) return;
   isConnected = false;
-  if (group === null) process.exit();
+  if (processes === null) process.exit();
   terminate("disconnect", options?.graceMs ?? 0);
   guard();
 }
@@ -138,13 +176,13 @@ function onDisconnect(): void {
  */
 function leave(message: FromGuardian): void {
   clearTimeout(timer);
-  group = null;
+  processes = null;
   if (!isConnected) process.exit();
   socket.end(toLine(message));
 }
 
 process.on("uncaughtException", (error) => {
-  if (group !== null) signalGroup(group, "SIGKILL");
+  processes?.signal("SIGKILL");
   process.stderr.write(`lockmgr: the guardian process of the command failed: ${error.stack}\n`);
   process.exit(70);
 });

@@ -1,4 +1,4 @@
-// `lockmgr run`: holds a lock while a command runs, and releases it when no process of the command's process group is
+// `lockmgr run`: holds a lock while a command runs, and releases it when no process that the command has started is
 // left. If the lock is about to be lost, the command is stopped before another client can get the lock. The guardian
 // does that even if this process cannot.
 
@@ -11,9 +11,10 @@ import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped, reportQueued } from "../output.ts";
 import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
-import { heartbeatMs, isTtlLongEnough, marginMs, renewMs, toNs, ttlMsMin } from "./deadline.ts";
+import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, renewMs, toNs, ttlMsMin } from "./deadline.ts";
 import { type Guard, type Outcome, startGuard } from "./guard.ts";
 import { forwardedSignals } from "./guardian-protocol.ts";
+import { becomeSubreaper } from "./subreaper.ts";
 
 interface Plan {
   readonly name: string;
@@ -26,13 +27,26 @@ interface Plan {
   readonly holdAtLeastMs: number;
 }
 
+/** How holding the lock ended. */
+interface Ending {
+  /** `abandoned`: the lock is lost, and the survivors still run. */
+  readonly outcome: Outcome | { readonly type: "abandoned" };
+  /** The processes that SIGKILL did not end. */
+  readonly survivors: string | null;
+  /** The reason why processes of the command may have been missed. */
+  readonly blindSpot: string | null;
+}
+
 export async function run(call: Call): Promise<number> {
   const plan = planOf(call);
   const { owner } = ownerAndMetadata(call);
   let isStarted = false;
-  const guard = startGuard(plan.graceMs, () =>
-    call.output.note("the command has ended, but processes that it started still run: holding the lock until they end"),
-  );
+  const onLingering = (names: string) =>
+    call.output.note(
+      "the command has ended, but processes that it started still run: " +
+        `holding the lock until they end: ${escaped(names)}`,
+    );
+  const guard = startGuard(plan.graceMs, onLingering, becomeSubreaper());
   const interrupts = catchInterrupts(forwardedSignals, (signal) => {
     if (isStarted) guard.forward(signal);
   });
@@ -49,10 +63,10 @@ export async function run(call: Call): Promise<number> {
     });
     const lock = await acquire(call, plan, client, interrupts);
     isStarted = true;
-    const outcome = await hold(call, plan, lock, guard);
+    const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
     await lock.release();
-    return exitCodeOf(plan, outcome, { lock, wasTaken });
+    return exitCodeOf(plan, ending, { lock, wasTaken });
   } catch (error) {
     const first = interrupts.first();
     if (!isStarted && first !== null) return signalBase + signalNumbers[first];
@@ -109,14 +123,15 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
   throw new CommandError("ABORTED", exitCodes.notAcquired, "interrupted");
 }
 
-/** Runs the command. Resolves when none of its processes runs any more. */
+/** Runs the command. Resolves when none of its processes runs any more, or the lock is lost and some survive. */
 async function hold(
   call: Call,
   { command, name, ttlMs, graceMs, delayMs }: Plan,
+  client: Client,
   lock: Lock,
   guard: Guard,
-): Promise<Outcome> {
-  const deadlineNs = () => process.hrtime.bigint() + toNs(lock.remainingMs);
+): Promise<Ending> {
+  const deadlineNs = () => nowNs() + toNs(lock.remainingMs);
   const margin = marginMs(ttlMs);
   const env = Object.entries(process.env).filter((entry): entry is [string, string] => entry[1] !== undefined);
   guard.start({
@@ -129,12 +144,32 @@ async function hold(
   const heartbeat = setInterval(() => {
     if (lock.state !== "lost") guard.setDeadline(deadlineNs());
   }, heartbeatMs(ttlMs));
+  let survivors: string | null = null;
+  let resolveLost = () => {};
+  const lost = new Promise<void>((resolve) => {
+    resolveLost = resolve;
+  });
+  const abandoned = guard.survivors.then(async (names) => {
+    survivors = names;
+    if (!lock.signal.aborted) call.output.note(`cannot stop ${escaped(names)}: waiting as long as the lock is held`);
+    await lost;
+    return { type: "abandoned" } as const;
+  });
+  // A release with the token of this grant starts no lock delay, and the news of a loss can arrive late.
+  const fitGraceIntoDelay = async () => {
+    const { delays } = await client.check(name);
+    const remainingMs = delays.find(({ token }) => token === lock.token)?.remainingMs ?? 0;
+    guard.terminate(Math.min(graceMs, remainingMs - Math.min(margin, remainingMs / 2)));
+  };
   const onLost = () => {
     const isTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
     // A lock that was taken can go to another client at once, unless there is a lock delay. A lock that expired is
     // still free, and the guardian should have stopped the command already; if not, this is the last chance.
     if (isTaken) guard.terminate(Math.min(graceMs, delayMs));
     else guard.kill();
+    // Without a response, the delay that was requested is the best knowledge.
+    if (isTaken && delayMs > 0) fitGraceIntoDelay().catch(() => undefined);
+    resolveLost();
   };
   lock.signal.addEventListener("abort", onLost);
   if (lock.signal.aborted) onLost();
@@ -145,7 +180,8 @@ async function hold(
     guard.terminate(asked.graceMs > 0 ? Math.max(0, asked.graceMs - margin) : graceMs);
   });
   try {
-    return await guard.outcome;
+    const outcome = await Promise.race([guard.outcome, abandoned]);
+    return { outcome, survivors, blindSpot: guard.blindSpot() };
   } finally {
     clearInterval(heartbeat);
     stopListening();
@@ -155,10 +191,12 @@ async function hold(
 
 function exitCodeOf(
   { name, command }: Plan,
-  outcome: Outcome,
+  ending: Ending,
   { lock, wasTaken }: { readonly lock: Lock; readonly wasTaken: boolean },
 ): number {
   const program = escaped(command[0] ?? "");
+  const { outcome } = ending;
+  const stopped = (why: string) => new CommandError("LOST", exitCodes.lost, `${resultOfStopping(ending)}: ${why}`);
   switch (outcome.type) {
     case "failed": {
       if (outcome.code === "ENOENT") {
@@ -173,12 +211,14 @@ function exitCodeOf(
         exitCodes.lost,
         `${escaped(name)} was granted, but too late to start the command safely; try again`,
       );
+    case "abandoned":
+      throw stopped(lossMessage(lock));
     case "unguarded":
       if (lock.state === "lost") throw stopped(lossMessage(lock));
       throw new CommandError(
         "INTERNAL",
         exitCodes.server,
-        "the guardian process was killed, so the command was stopped",
+        `the guardian process was killed, so ${resultOfStopping(ending)}`,
       );
     case "gone": {
       if (outcome.stopReason === null && !wasTaken)
@@ -195,5 +235,10 @@ function exitCodeOf(
 
 const lossMessage = (lock: Lock): string => (lock.signal.reason as Error).message;
 
-const stopped = (why: string): CommandError =>
-  new CommandError("LOST", exitCodes.lost, `the command was stopped: ${why}`);
+/** Says that the command was stopped only if that is certain. */
+function resultOfStopping({ outcome, survivors, blindSpot }: Ending): string {
+  if (outcome.type === "abandoned") return `the command still runs, because ${survivors} cannot be stopped`;
+  if (survivors !== null) return `the command ended late, because ${survivors} could not be stopped`;
+  if (blindSpot === null) return "the command was stopped";
+  return `the command was signalled, but processes that left its process group may still run (${blindSpot})`;
+}

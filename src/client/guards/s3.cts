@@ -47,8 +47,8 @@ interface FencedDocument {
    */
   readonly write: string;
   /**
-   * The ids of the writes before this one, newest first and without gaps. A writer whose response was lost looks for its
-   * id here. Other versions of the guard may omit the list.
+   * The ids of the writes before this one, newest first and without gaps. A writer whose response was lost looks for
+   * its id here. Other versions of the guard may omit the list.
    */
   readonly previous?: readonly string[];
   readonly value: unknown;
@@ -92,8 +92,8 @@ const attemptsMax = 20;
  * permission `s3:ListBucket`: without it, S3 responds with 403 instead of 404 while the document does not exist.
  *
  * @throws LockError `STALE_TOKEN` if the document was written with a greater token. Nothing has been written then.
- * @throws LockError `UNKNOWN_OUTCOME` if a response may have been lost, and the document does not show whether the change
- * was made. An error of the driver, such as a timeout, leaves that open too.
+ * @throws LockError `UNKNOWN_OUTCOME` if a response may have been lost, and the document does not show whether the
+ * change was made. An error of the driver, such as a timeout, leaves that open too.
  */
 export async function fencedS3Update<Value>(
   store: S3Store,

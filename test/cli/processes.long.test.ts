@@ -1,0 +1,133 @@
+// The guardian finds every process that a command has started, with the real tools that move processes elsewhere, and
+// touches no other process.
+
+import { spawn, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { nowNs, toNs } from "../../src/cli/run/deadline.ts";
+import { type Guard, startGuard } from "../../src/cli/run/guard.ts";
+import { until } from "../cluster/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
+import { patienceMs } from "../patience.ts";
+import { runs } from "./command-log.ts";
+
+const directory = temporaryDirectory();
+
+/** A step that notes its pid and SIGUSR1, and ends only by SIGKILL or when its script is removed. */
+const step = `trap 'echo >> signals' USR1; trap '' TERM; echo $$ > pid; while [ -e step ]; do sleep 0.1; done`;
+
+interface Scene {
+  readonly folder: string;
+  readonly guard: Guard;
+  readonly read: (file: string) => string;
+  /** Resolves with the pid in a file, once it is written. */
+  readonly pidIn: (file: string) => Promise<number>;
+  readonly lingering: () => string;
+}
+
+let scenes = 0;
+
+/** Runs a script of bash in a new folder, which contains the script `step`. */
+async function begin(script: string): Promise<Scene> {
+  const folder = join(directory, String(++scenes));
+  mkdirSync(folder);
+  writeFileSync(join(folder, "step"), step);
+  let lingering = "";
+  const guard = startGuard(patienceMs, (names) => {
+    lingering = names;
+  });
+  await guard.ready;
+  guard.start({
+    command: ["bash", "-c", `cd '${folder}'; exec 2> errors; ${script}`],
+    env: { PATH: process.env.PATH ?? "" },
+    deadlineNs: String(nowNs() + toNs(10 * patienceMs)),
+    graceMs: patienceMs,
+    marginMs: 100,
+  });
+  const read = (file: string) => (existsSync(join(folder, file)) ? readFileSync(join(folder, file), "utf8") : "");
+  const pidIn = async (file: string) => {
+    await until(`${file} is written`, () => read(file) !== "");
+    return Number(read(file));
+  };
+  return { folder, guard, read, pidIn, lingering: () => lingering };
+}
+
+const test = suite("cli/run, processes");
+
+test.after(() => removeDirectory(directory));
+
+const escapes = {
+  "under timeout": "timeout 600 sh step; true",
+  "in a job of a shell with job control": "set -m; sh step & wait",
+  "under setsid": "setsid sh step & wait",
+  "after a double fork": "(setsid sh step &); sleep 600",
+  "without parent, session, environment and descriptors": "env -i setsid -f sh step <&- >&- 2>&-",
+};
+
+for (const [how, script] of Object.entries(escapes)) {
+  test(`a process ${how} gets signals, and is killed`, async () => {
+    const { guard, read, pidIn } = await begin(script);
+    const pid = await pidIn("pid");
+    guard.forward("SIGUSR1");
+    await until("the signal has arrived", () => read("signals") !== "");
+    guard.terminate(0);
+    await guard.outcome;
+    assert.is(runs(pid), false);
+  });
+}
+
+test("the outcome waits for a daemon, which is named", async () => {
+  const { guard, pidIn, lingering } = await begin("env -i setsid -f sh step; exit 3");
+  const pid = await pidIn("pid");
+  await until("the daemon is reported", () => lingering() !== "");
+  assert.match(lingering(), `${pid} (sh)`);
+  process.kill(pid, "SIGKILL");
+  assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null });
+});
+
+test("the pid of a daemon that has ended disappears while the command runs", async () => {
+  const { guard } = await begin(
+    "pid=$(setsid -f sh -c 'echo $$; sleep 0.1'); while kill -0 $pid; do sleep 0.05; done; exit 4",
+  );
+  assert.equal(await guard.outcome, { type: "gone", code: 4, signal: null, stopReason: null });
+});
+
+const forkers = {
+  "start daemons all the time": "while [ -e step ]; do setsid -f sh step; sleep 0.02; done",
+  "replace themselves all the time": `echo '[ -e step ] && echo $$ >> pid && exec setsid -f sh hop' > hop; sh hop`,
+};
+
+for (const [what, script] of Object.entries(forkers)) {
+  test(`processes that ${what} are all killed`, async () => {
+    // All processes inherit the lock of the file, so it is free only when all have ended.
+    const { folder, guard, read } = await begin(`trap '' TERM; exec 9> held; flock 9; ${script}`);
+    const isFree = () => spawnSync("flock", ["-n", join(folder, "held"), "true"]).status === 0;
+    await until("processes are being started", () => read("pid") !== "");
+    assert.is(isFree(), false);
+    guard.terminate(100);
+    await guard.outcome;
+    assert.is(isFree(), true);
+  });
+}
+
+test("neither the command of another guardian nor a process with the same environment is touched", async () => {
+  const script = "env -0 > environment; setsid -f sh step";
+  const [stopped, sibling] = await Promise.all([begin(script), begin(script)]);
+  const [, siblingPid] = await Promise.all([stopped.pidIn("pid"), sibling.pidIn("pid")]);
+  // What a daemon starts for a request of the command.
+  const variables = stopped.read("environment").split("\0");
+  const worker = spawn("env", ["-i", ...variables.filter(Boolean), "sleep", "600"], { detached: true });
+  try {
+    stopped.guard.terminate(0);
+    await stopped.guard.outcome;
+    assert.equal([runs(siblingPid), runs(worker.pid ?? 0)], [true, true]);
+  } finally {
+    worker.kill();
+    sibling.guard.terminate(0);
+    await sibling.guard.outcome;
+  }
+});
+
+test.run();
