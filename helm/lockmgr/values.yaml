@@ -54,6 +54,7 @@ access:
   tokenSecret: ""
 
 # Environment variables of the nodes: see docs/CONFIGURATION.md. They are stored in a config map, so do not use secrets.
+# FIRST_TOKEN is `clock` unless you set it. README.md describes CREATE_CLUSTER.
 config: {}
 #  LOG_LEVEL: debug
 #  QUORUM_TIMEOUT_MS: 5000
@@ -135,6 +136,11 @@ serviceAccount:
   create: true
   name: ""
   annotations: {}
+
+# A small pod that ends the list of founders when the cluster exists, and holds updates while a node is unhealthy. It
+# needs a role in the namespace. README.md describes what you must do without it.
+supervisor:
+  enabled: true
 
 podDisruptionBudget:
   enabled: true

@@ -11,6 +11,7 @@ import { newReport } from "../interop/report.ts";
 import { root, run } from "../interop/run.ts";
 import { settingsOf } from "../transport/config/builders.ts";
 import { type Bench, checkRegions, checkRouting, checkUpgrades } from "./chart-rules.ts";
+import { checkFounding } from "./founding.ts";
 import { checkInstallation } from "./installing.ts";
 import { type Kubernetes, startKubernetes } from "./kubernetes.ts";
 import { objectsIn, submit } from "./objects.ts";
@@ -21,6 +22,7 @@ import { checkScaling } from "./scaling.ts";
 import { checkSecured } from "./secured.ts";
 import { checkSecurity } from "./security.ts";
 import { withTools } from "./tools.ts";
+import { checkSilentMembers, checkUnsupervised, checkUpdating } from "./updating.ts";
 
 const goldens = join(root, "test", "deploy", "goldens");
 const report = newReport();
@@ -65,6 +67,9 @@ async function checkCharts(kubernetes: Kubernetes): Promise<void> {
     checkScaling(bench),
     checkUpgrades(bench).then(() => checkInstallation(bench)),
     checkReleases(bench),
+    checkFounding(bench),
+    checkUpdating(bench),
+    checkSilentMembers(bench).then(() => checkUnsupervised(bench)),
     checkSecurity(report, texts)
       .then(() => checkSecured(report, texts))
       .then(() => checkNodes(texts)),
@@ -161,6 +166,19 @@ async function checkRules(texts: ReadonlyMap<string, string>): Promise<void> {
         );
       }
     }
+  });
+  await report.rule("tokens begin with the time, unless the values say otherwise", () => {
+    const firstTokens = (name: string) => text(name).match(/(?<=^ +FIRST_TOKEN=).*/gm);
+    deepEqual([firstTokens("lockmgr-defaults"), firstTokens("lockmgr settings")], [["clock"], ["1"]]);
+  });
+  await report.rule("the nodes find each other while they are not ready, as a learner is", () => {
+    const services = objectsIn(text("lockmgr regions elsewhere")).filter(
+      ({ kind, spec }) => kind === "Service" && JSON.stringify(spec.ports).includes('"targetPort":"region"'),
+    );
+    deepEqual(
+      services.map(({ spec }) => spec.publishNotReadyAddresses),
+      [true, true, true, true],
+    );
   });
   await report.rule("a node accepts the names of its peers in Kubernetes", () => {
     const files = objectsIn(text("lockmgr-us-east")).flatMap(({ data }) => Object.entries(data ?? {}));

@@ -25,6 +25,8 @@ export interface Kubernetes {
   readonly must: (line: string) => Promise<string>;
   /** Sends a request to the API server. A string is applied as a manifest, and an object is a merge patch. */
   readonly call: (method: "GET" | "PATCH", path: string, body?: string | object) => Promise<Response>;
+  /** The port of the API server on 127.0.0.1, and the certificate of its authority. */
+  readonly server: { readonly port: number; readonly ca: string };
   /** Ends the processes and deletes their data. This also happens when this process exits. */
   readonly stop: () => void;
 }
@@ -141,6 +143,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
       "tls-private-key-file": keyFile,
       "token-auth-file": file("tokens.csv", `${token},admin,admin,system:masters\n`),
       "anonymous-auth": false,
+      "authorization-mode": "RBAC",
       "service-account-issuer": server,
       "service-account-key-file": keyFile,
       "service-account-signing-key-file": keyFile,
@@ -167,5 +170,5 @@ export async function startKubernetes(): Promise<Kubernetes> {
     stop();
     throw error;
   }
-  return { shell, must, call, stop };
+  return { shell, must, call, server: { port, ca: authority.cert }, stop };
 }

@@ -30,7 +30,7 @@ export async function runAsPod(
   const folder = mkdtempSync(join(tmpdir(), "lockmgr-pod-"));
   await configFiles(rendered, folder);
   const files = ["common.env", `${pod}.env`].map((file) => join(folder, file)).filter(existsSync);
-  const http = await freePort();
+  const http = env.HTTP_PORT ?? (await freePort());
   const child = spawn(
     process.execPath,
     [...files.map((file) => `--env-file=${file}`), join(root, "dist", "src", "main.js")],

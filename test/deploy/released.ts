@@ -9,6 +9,7 @@ import { parseYaml } from "@redocly/openapi-core";
 import { releases } from "../../tools/releases.ts";
 import { root, run } from "../interop/run.ts";
 import type { Bench } from "./chart-rules.ts";
+import { releaseIn } from "./live.ts";
 import { submit } from "./objects.ts";
 
 type Values = Readonly<Record<string, unknown>>;
@@ -117,6 +118,12 @@ async function checkUpgrade({ report, kubernetes }: Bench, release: string, old:
       await kubernetes.must(`${helm} install ${chart} '${join(old, chart)}' --create-namespace ${values}`);
       await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} --reuse-values`);
       await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} ${values}`);
+      if (chart !== "lockmgr") return;
+      const { status } = await kubernetes.call("GET", `/api/v1/namespaces/${namespace}/configmaps/lockmgr-founders`);
+      equal(status, 404, "this list of founders would survive an uninstall");
+      // No pod has become ready, so the cluster may not exist yet. Only 9e4d005c has a list to take over.
+      const { CREATE_CLUSTER } = await releaseIn(kubernetes, namespace).settingsOf(0);
+      equal(CREATE_CLUSTER, `${release === "9e4d005c"}`);
     });
   }
 }

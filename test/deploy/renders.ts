@@ -125,6 +125,7 @@ export const renders: readonly Render[] = [
     "settings",
     "config.LOG_LEVEL=debug",
     "config.QUORUM_TIMEOUT_MS=2500",
+    "config.FIRST_TOKEN=1",
     "existingSecret=locks",
     "maxOldSpaceMiB=0",
   ),

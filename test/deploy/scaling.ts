@@ -2,6 +2,10 @@
 // nodes must join the cluster, and never create another one.
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { until } from "../cluster/cluster.ts";
 import { freePort } from "../cluster/ports.ts";
@@ -10,6 +14,8 @@ import type { Bench } from "./chart-rules.ts";
 import { type Kubernetes, unvalidated } from "./kubernetes.ts";
 import { objectsIn, type Rendered, submit } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
+import { managerToken } from "./renders.ts";
+import { accessFile } from "./security.ts";
 
 interface JobTemplate {
   readonly spec: {
@@ -22,7 +28,16 @@ const upgrade = (nodes: number): string =>
 /** The objects that an upgrade would create, including its hooks. */
 const preview = (nodes: number): string =>
   `helm template locks helm/lockmgr --is-upgrade --dry-run=server --set replicaCount=${nodes}`;
-const founders = "/api/v1/namespaces/default/configmaps/locks-lockmgr-founders";
+/** Access rights without TLS. */
+const tokens = [
+  "access.tokenSecret=manager",
+  `access.file.principals.manager.tokens={sha256:${createHash("sha256").update(managerToken).digest("hex")}}`,
+]
+  .map((set) => `--set '${set}'`)
+  .concat(`--set-json 'access.file.principals.manager.manage=[""]'`)
+  .join(" ");
+const service = "locks-lockmgr.default.svc.cluster.local:9090";
+const created = "/api/v1/namespaces/default/configmaps/locks-lockmgr-created";
 const volume = "/api/v1/namespaces/default/persistentvolumeclaims/data-locks-lockmgr";
 const pod = "/api/v1/namespaces/default/pods/locks-lockmgr";
 const pods = [0, 1, 2].map((number) => `locks-lockmgr-${number}`);
@@ -40,42 +55,33 @@ export async function checkScaling({ report, kubernetes }: Bench): Promise<void>
   let grown = "";
   let hook: readonly string[] = [];
 
-  await report.rule(
-    "only the first installation lists founders, and a change of the members deletes the list",
-    async () => {
-      installed = await must("helm template locks helm/lockmgr --set replicaCount=1");
-      await must(upgrade(1));
-      await untilVolumes(1);
-      ok(await has(founders));
-      await must(`${upgrade(1)} --set config.LOG_LEVEL=debug`);
-      ok(await has(founders), "the cluster may not exist yet");
-      await must("helm uninstall locks");
-      await must(upgrade(1));
-      const { data } = JSON.parse((await call("GET", founders)).body) as { data: object };
-      deepEqual(Object.keys(data), [`${pods[0]}.env`], "a release with old volumes has the same founders");
-      grown = await must(preview(3));
-      const { code, output } = await withHook(kubernetes, upgrade(3), "Failed");
-      equal(code, 1, output);
-      match(output, /pre-upgrade hooks failed/);
-      ok(await has(founders), "the hook has not found the cluster");
-      await resize(3);
-      ok(!(await has(founders)));
-      await must("helm rollback locks 1");
-      ok(!(await has(founders)));
-      await must("helm uninstall locks");
-      await must(upgrade(3));
-      ok(!(await has(founders)), "nodes without data would create a second cluster");
-    },
-  );
+  await report.rule("a change of the members ends the founding, when its hook has found the cluster", async () => {
+    installed = await must(`helm template locks helm/lockmgr --set replicaCount=1 ${tokens}`);
+    await must(upgrade(1));
+    await untilVolumes(1);
+    grown = await must(`${preview(3)} ${tokens}`);
+    const { code, output } = await withHook(kubernetes, upgrade(3), "Failed");
+    equal(code, 1, output);
+    match(output, /pre-upgrade hooks failed/);
+    ok(!(await has(created)), "the hook has not found the cluster");
+    await resize(3);
+    ok(await has(created));
+  });
 
   await report.rule("a hook removes the members of the pods that an upgrade deletes", async () => {
-    const manifest = await must(`${preview(1)} --set istio.enabled=true,tls.existingSecret=certificates`);
-    await submit(kubernetes, manifest, { namespace: "rendered" });
-    const jobs = objectsIn(manifest).filter(({ kind }) => kind === "Job");
-    hook = jobs.flatMap(({ spec }) =>
-      (spec.template as JobTemplate).spec.containers.flatMap(({ command, args }) => [...command, ...args]),
-    );
-    deepEqual(hook.slice(-3), ["locks-lockmgr.default.svc.cluster.local:9090", pods[2], pods[1]]);
+    const commandWith = async (sets: string): Promise<readonly string[]> => {
+      const manifest = await must(`${preview(1)} ${sets}`);
+      await submit(kubernetes, manifest, { namespace: "rendered" });
+      const jobs = objectsIn(manifest).filter(({ kind }) => kind === "Job");
+      return jobs.flatMap(({ spec }) =>
+        (spec.template as JobTemplate).spec.containers.flatMap(({ command, args }) => [...command, ...args]),
+      );
+    };
+    const secured = await commandWith("--set istio.enabled=true,tls.existingSecret=certificates");
+    deepEqual(secured.slice(-3), [`https://${service}`, pods[2], pods[1]]);
+    hook = await commandWith(tokens);
+    // Without the scheme, the command line would refuse to send its token.
+    deepEqual(hook.slice(-3), [`http://${service}`, pods[2], pods[1]]);
   });
 
   await report.rule("a new node never gets the volume of a removed member", async () => {
@@ -89,8 +95,18 @@ export async function checkScaling({ report, kubernetes }: Bench): Promise<void>
     await resize(3);
   });
 
-  await report.rule("new pods join the cluster even if they start first, and the hook removes them", () =>
-    growAndShrink({ installed, grown, hook }),
+  await report.rule(
+    "with a token and without TLS, new pods join even if they start first, and the hook removes them",
+    async () => {
+      const secrets = mkdtempSync(join(tmpdir(), "lockmgr-secrets-"));
+      try {
+        writeFileSync(join(secrets, "access.json"), accessFile(installed));
+        writeFileSync(join(secrets, "token"), managerToken);
+        await growAndShrink(secrets, { installed, grown, hook });
+      } finally {
+        rmSync(secrets, { recursive: true, force: true });
+      }
+    },
   );
 }
 
@@ -111,20 +127,23 @@ async function withHook({ shell, call }: Kubernetes, line: string, phase: "Succe
 }
 
 /** Runs real nodes with the settings of a release of one node, and of its upgrade to three. */
-async function growAndShrink(texts: {
-  readonly installed: string;
-  readonly grown: string;
-  readonly hook: readonly string[];
-}): Promise<void> {
+async function growAndShrink(
+  secrets: string,
+  texts: {
+    readonly installed: string;
+    readonly grown: string;
+    readonly hook: readonly string[];
+  },
+): Promise<void> {
   const endpoint = `127.0.0.1:${await freePort()}`;
-  const local = (text: string): string => text.replaceAll("locks-lockmgr.default.svc.cluster.local:9090", endpoint);
+  const local = (text: string): string =>
+    text.replaceAll(service, endpoint).replaceAll(/\/etc\/lockmgr-(access|token)/g, secrets);
+  const options = { cwd: root, env: { LOCKMGR_TOKEN_FILE: join(secrets, "token") } };
   const members = async (): Promise<readonly { readonly node_id: string; readonly role: string }[]> => {
     const { stdout } = await run(
       "node",
       ["dist/src/cli/main.js", "--endpoints", endpoint, "--json", "member", "list"],
-      {
-        cwd: root,
-      },
+      options,
     );
     return JSON.parse(stdout || "[]");
   };
@@ -141,7 +160,7 @@ async function growAndShrink(texts: {
       const voters = (await members()).filter(({ role }) => role !== "learner");
       return pods.every((pod) => voters.some((member) => member.node_id === pod));
     });
-    const { code, output } = await run("node", texts.hook.slice(1).map(local), { cwd: root });
+    const { code, output } = await run("node", texts.hook.slice(1).map(local), options);
     equal(code, 0, output);
     deepEqual(
       (await members()).map((member) => member.node_id),

@@ -13,5 +13,7 @@ access:
   tokenSecret: ""
 regionService:
   address: ""
+supervisor:
+  enabled: true
 serviceMonitor:
   tokenSecret: ""

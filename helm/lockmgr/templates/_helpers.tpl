@@ -299,6 +299,105 @@ lockmgr/regions: {{ include "lockmgr.regionNames" . | quote }}
 {{- if lookup "v1" "PersistentVolumeClaim" .root.Release.Namespace $name }}{{ $name }}{{ end }}
 {{- end }}
 
+{{/* Whether the pod with this number is ready; empty if not. */}}
+{{- define "lockmgr.isReady" -}}
+{{- $pod := lookup "v1" "Pod" .root.Release.Namespace (printf "%s-%d" (include "lockmgr.fullname" .root) .number) }}
+{{- range dig "status" "conditions" list $pod }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}true{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Whether the nodes of this release may create a cluster; empty if one may exist already. */}}
+{{- define "lockmgr.mayFound" -}}
+{{- $fullname := include "lockmgr.fullname" . }}
+{{- $wish := toString (dig "CREATE_CLUSTER" "" (default dict .Values.config)) }}
+{{- $may := not (or .Values.join (eq $wish "false")) }}
+{{- if .Release.IsInstall }}
+{{- range $number := until 5 }}
+{{- if and (ne $wish "true") (include "lockmgr.volume" (dict "root" $ "number" $number)) }}{{ $may = false }}{{ end }}
+{{- end }}
+{{- else }}
+{{- /* An upgrade only keeps a list. The release 9e4d005c has it under the second name. */}}
+{{- $list := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $fullname) }}
+{{- $list = or $list (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-founders" $fullname)) }}
+{{- $isRecorded := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-created" $fullname) }}
+{{- if or (not $list.data) $isRecorded (include "lockmgr.changesMembers" .) }}{{ $may = false }}{{ end }}
+{{- /* With several regions, a node also becomes ready without a leader. */}}
+{{- range $number := until (int (include "lockmgr.replicas" .)) }}
+{{- if and $may (not $.Values.regions) (include "lockmgr.isReady" (dict "root" $ "number" $number)) }}{{ $may = false }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if $may }}true{{ end }}
+{{- end }}
+
+{{/* The pods that are not ready, and for which Kubernetes would not wait: it begins an update with the last pod. */}}
+{{- define "lockmgr.unhealthy" -}}
+{{- $fullname := include "lockmgr.fullname" . }}
+{{- $running := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $fullname) }}
+{{- $pods := list }}
+{{- range $number := until (sub (min $running (include "lockmgr.replicas" .)) 1 | max 0 | int) }}
+{{- if not (include "lockmgr.isReady" (dict "root" $ "number" $number)) }}
+{{- $pods = append $pods (printf "%s-%d" $fullname $number) }}
+{{- end }}
+{{- end }}
+{{- join ", " $pods }}
+{{- end }}
+
+{{/* The pod of a program in files/ that is a client of the nodes. It gets `args`, and the credentials of the nodes. */}}
+{{- define "lockmgr.clientPod" -}}
+{{- $values := .root.Values }}
+{{- $secrets := pick (include "lockmgr.secrets" .root | fromYaml) "tls" "token" -}}
+metadata:
+  labels:
+    # A different name than that of the nodes, so that the services do not select this pod.
+    {{- include "lockmgr.clientSelector" . | nindent 4 }}
+    {{- if $values.istio.enabled }}
+    sidecar.istio.io/inject: "true"
+  annotations:
+    proxy.istio.io/config: |
+      holdApplicationUntilProxyStarts: true
+    {{- end }}
+spec:
+  {{- toYaml .spec | nindent 2 }}
+  enableServiceLinks: false
+  {{- range $name := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- with get $values $name }}
+  {{ $name }}:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  securityContext:
+    {{- toYaml $values.podSecurityContext | nindent 4 }}
+  containers:
+    - name: {{ .program }}
+      image: {{ include "lockmgr.image" .root }}
+      imagePullPolicy: {{ $values.image.pullPolicy }}
+      command: [node, --input-type=module, --eval]
+      args:
+        - |
+          {{- .root.Files.Get (printf "files/%s.mjs" .program) | trim | nindent 10 }}
+        - --
+        {{- toYaml .args | nindent 8 }}
+      resources:
+        requests: { cpu: 50m, memory: 64Mi }
+        limits: { memory: 256Mi }
+      securityContext:
+        {{- toYaml $values.securityContext | nindent 8 }}
+      {{- with $secrets }}
+      env:
+        {{- include "lockmgr.credentials" . | trim | nindent 8 }}
+      volumeMounts:
+        {{- include "lockmgr.secretMounts" . | trim | nindent 8 }}
+  volumes:
+    {{- include "lockmgr.secretVolumes" . | trim | nindent 4 }}
+      {{- end }}
+{{- end }}
+
+{{- define "lockmgr.clientSelector" -}}
+app.kubernetes.io/name: {{ include "lockmgr.name" .root | trunc 52 }}-{{ .program }}
+app.kubernetes.io/instance: {{ .root.Release.Name }}
+{{- end }}
+
 {{/* The maximum JavaScript heap of each thread in MiB; empty for the default of Node. */}}
 {{- define "lockmgr.heapMiB" -}}
 {{- $limit := "" }}

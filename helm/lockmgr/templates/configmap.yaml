@@ -12,6 +12,7 @@ data:
     REGION_ID={{ .Values.regionId }}
     REGION_PEERS={{ include "lockmgr.regionPeers" . }}
     JOIN={{ include "lockmgr.join" . }}
+    CREATE_CLUSTER=false
     DATA_DIR=/data
     {{- $secrets := include "lockmgr.secrets" . | fromYaml }}
     {{- range $prefix, $secret := dict "TLS" "tls" "PEER_TLS" "peer-tls" }}
@@ -27,6 +28,8 @@ data:
     {{- if $secrets.token }}
     JOIN_TOKEN_FILE=/etc/lockmgr-token/token
     {{- end }}
-    {{- range $name, $value := .Values.config }}
+    {{- $config := omit (default dict .Values.config) "CREATE_CLUSTER" }}
+    {{- if not $config.FIRST_TOKEN }}{{ $_ := set $config "FIRST_TOKEN" "clock" }}{{ end }}
+    {{- range $name, $value := $config }}
     {{ $name }}={{ if kindIs "float64" $value }}{{ if eq (floor $value) $value }}{{ int64 $value }}{{ else }}{{ $value }}{{ end }}{{ else }}{{ $value }}{{ end }}
     {{- end }}

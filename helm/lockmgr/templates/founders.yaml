@@ -1,33 +1,55 @@
 {{- include "lockmgr.addValues" . -}}
 {{- $fullname := include "lockmgr.fullname" . }}
-{{- $isNew := and .Release.IsInstall (not .Values.join) (not (include "lockmgr.volume" (dict "root" . "number" 0))) }}
-{{- $isChange := include "lockmgr.changesMembers" . }}
-{{- if or $isNew $isChange }}
-# The nodes that create the cluster. A node that is not in this list, or does not find it, joins instead. This is a hook
-# and not a part of the release, so that no upgrade and no rollback writes the list again.
+{{- $mayFound := include "lockmgr.mayFound" . }}
+{{- $list := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $fullname) }}
+{{- $isRecorded := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-created" $fullname) }}
+# The nodes that create the cluster. A node that is not in this list joins instead.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $fullname }}-founders
+  name: {{ $fullname }}-bootstrap
   labels:
     {{- include "lockmgr.labels" . | nindent 4 }}
-  annotations:
-    {{- if $isNew }}
-    helm.sh/hook: pre-install
-    helm.sh/hook-delete-policy: before-hook-creation
-    {{- else }}
-    # Deletes the list, after the job has found the cluster. From now on, every node without data joins.
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-weight: "1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    {{- end }}
-immutable: true
-{{- if $isNew }}
+{{- if $mayFound }}
 data:
   {{- range $number := until (int (include "lockmgr.replicas" .)) }}
   {{ $fullname }}-{{ $number }}.env: |
     RAFT_PEERS={{ include "lockmgr.raftPeers" (dict "root" $ "number" $number) }}
     JOIN=
+    CREATE_CLUSTER=true
   {{- end }}
+{{- end }}
+{{- if and .Release.IsUpgrade $list (not $mayFound) (not $isRecorded) }}
+---
+# Overrides the list. It is a hook, so that it remains when a rollback restores the list, and Kubernetes deletes it with
+# its owner. Usually files/supervisor.mjs has created it already.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $fullname }}-created
+  ownerReferences:
+    - { apiVersion: v1, kind: ConfigMap, name: {{ $list.metadata.name }}, uid: {{ $list.metadata.uid | quote }} }
+  annotations:
+    helm.sh/hook: pre-upgrade
+    # After the job of members.yaml has found the cluster.
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation
+data:
+  created.env: |
+    CREATE_CLUSTER=false
+{{- end }}
+{{- /* The release 9e4d005c keeps its list in a hook, which survives an uninstall. */}}
+{{- range $suffix := ternary (list "founders" "created") (list "founders") (and .Release.IsInstall (not (empty $mayFound))) }}
+{{- if lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-%s" $fullname $suffix) }}
+---
+# Deletes an object that an earlier installation has left behind.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $fullname }}-{{ $suffix }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 {{- end }}

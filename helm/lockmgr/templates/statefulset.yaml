@@ -9,6 +9,17 @@
 {{- range dig "spec" "volumeClaimTemplates" list $running }}
 {{- $installed = pick .metadata.annotations "lockmgr/nodes" "lockmgr/regions" }}
 {{- end }}
+{{- /*
+The supervisor owns the update strategy. The chart omits it, so that an upgrade or a rollback leaves it alone. It sets
+the strategy only without a supervisor, or for a hold that is not in place yet. It then repeats such a hold, because
+Helm would remove an omitted field that it has set before.
+*/}}
+{{- $strategy := dig "spec" "updateStrategy" dict $running }}
+{{- $isHeld := or (eq (dig "type" "" $strategy) "OnDelete") (dig "rollingUpdate" "partition" 0 $strategy) }}
+{{- $supervisor := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-supervisor" $fullname) }}
+{{- $isOwn := or (not $supervisor) (dig "metadata" "annotations" "lockmgr/partition" "" $running) }}
+{{- $partition := ternary 0 (min (dig "spec" "replicas" 0 $running) (include "lockmgr.replicas" .)) (empty (include "lockmgr.unhealthy" .)) }}
+{{- $setsStrategy := or (not .Values.supervisor.enabled) (and $partition (or $isOwn (not $isHeld))) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -16,17 +27,24 @@ metadata:
   labels:
     {{- include "lockmgr.labels" . | nindent 4 }}
   annotations:
-    # An upgrade that changes the last two changes the members: see members.yaml.
+    # An upgrade that changes the nodes or the regions changes the members: see members.yaml.
     {{- $identity | nindent 4 }}
     {{- include "lockmgr.membership" . | nindent 4 }}
+    {{- if $setsStrategy }}
+    lockmgr/partition: {{ $partition | quote }}
+    {{- end }}
 spec:
   serviceName: {{ include "lockmgr.headless" . }}
   replicas: {{ include "lockmgr.replicas" . }}
   # Starts all nodes at once: a node is ready when its region has a leader, so a single node would never become ready.
-  # Updates still restart the nodes one by one.
+  # With this policy, an update does not wait for pods with a lower number: see files/supervisor.mjs.
   podManagementPolicy: Parallel
+  {{- if $setsStrategy }}
   updateStrategy:
     type: RollingUpdate
+    rollingUpdate:
+      partition: {{ $partition }}
+  {{- end }}
   minReadySeconds: {{ .Values.minReadySeconds }}
   revisionHistoryLimit: 5
   persistentVolumeClaimRetentionPolicy:
@@ -124,6 +142,7 @@ spec:
             - --enable-source-maps
             - --env-file=/etc/lockmgr/common.env
             - --env-file-if-exists=/etc/lockmgr-founders/$(NODE_ID).env
+            - --env-file-if-exists=/etc/lockmgr-founders/created.env
             - /app/dist/src/main.js
           env:
             - name: NODE_ID
@@ -214,9 +233,10 @@ spec:
             name: {{ $fullname }}
         # See founders.yaml.
         - name: founders
-          configMap:
-            name: {{ $fullname }}-founders
-            optional: true
+          projected:
+            sources:
+              - configMap: { name: {{ $fullname }}-bootstrap, optional: true }
+              - configMap: { name: {{ $fullname }}-created, optional: true }
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi

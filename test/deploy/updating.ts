@@ -1,0 +1,158 @@
+// Updates a release while its pods fail and recover. The real controller of StatefulSets must never delete a healthy
+// pod while another one is unhealthy.
+
+import { deepEqual, match } from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import type { Bench } from "./chart-rules.ts";
+import { eventually, type Release, releaseIn } from "./live.ts";
+
+const longAgo = { sinceMs: 3_600_000 };
+
+/** Watches which pods of a release are replaced. */
+async function watch(release: Release, nodes: number) {
+  const uids = async () => (await release.pods()).map(({ uid }) => uid);
+  for (let number = 0; number < nodes; number++) await release.setReady(number, true);
+  let known = await uids();
+  const replaced = async () => (await uids()).flatMap((uid, number) => (known.includes(uid) ? [] : [number]));
+  return {
+    /** The controller deletes a pod before it reports in the status what it has seen. */
+    expectNone: async (ready: number): Promise<void> => {
+      await eventually(`the controller has seen ${ready} ready pods`, async () => {
+        const { metadata, status } = await release.statefulSet();
+        return status.observedGeneration === metadata.generation && (status.readyReplicas ?? 0) === ready;
+      });
+      deepEqual(await uids(), known);
+    },
+    /** Exactly this pod is replaced, by one of the newest revision. */
+    expect: async (number: number): Promise<void> => {
+      await eventually(`pod ${number} is updated`, async () => {
+        const pod = (await release.pods()).find(({ name }) => name === `lockmgr-${number}`);
+        const { updateRevision } = (await release.statefulSet()).status;
+        return pod?.labels["controller-revision-hash"] === updateRevision && !known.includes(pod.uid);
+      });
+      deepEqual(await replaced(), [number]);
+      known = await uids();
+    },
+    untilHeld: (): Promise<void> =>
+      eventually("the update is held", async () => {
+        return (await release.statefulSet()).spec.updateStrategy.rollingUpdate?.partition === nodes;
+      }),
+  };
+}
+
+/** Runs the supervisor with a server that lists these members, or none if there is no leader. */
+async function withMembers(release: Release, members: () => readonly object[] | null, check: () => Promise<void>) {
+  const server = createServer((_, response) =>
+    response.writeHead(members() === null ? 503 : 200).end(JSON.stringify({ members: members() })),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  try {
+    await release.supervised(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, check);
+  } finally {
+    server.close();
+  }
+}
+
+export async function checkUpdating({ report, kubernetes }: Bench): Promise<void> {
+  await report.rule("an update waits for unhealthy pods, repairs a broken one, and can be rolled back", async () => {
+    const release = releaseIn(kubernetes, "updating");
+    const apply = (level: string) => release.apply("minReadySeconds=0", `config.LOG_LEVEL=${level}`);
+    await apply("info");
+    const pods = await watch(release, 3);
+
+    // The chart holds the update by itself, also for a second time.
+    await release.setReady(0, false, longAgo);
+    for (const level of ["warn", "error"]) {
+      match(await apply(level), /WARNING: no healthy pod is updated while these pods are not ready: lockmgr-0\./);
+      await pods.expectNone(2);
+    }
+
+    await withMembers(
+      release,
+      () => null,
+      async () => {
+        // The broken pod gets the update first.
+        await pods.expect(0);
+        await pods.untilHeld();
+        await pods.expectNone(2);
+        await release.setReady(0, true);
+        await pods.expect(2);
+        await release.setReady(2, true);
+        await pods.expect(1);
+        await release.setReady(1, true);
+        await pods.expectNone(3);
+
+        // A pod fails during an update.
+        await apply("debug");
+        await pods.expect(2);
+        await release.setReady(0, false);
+        await pods.untilHeld();
+        await release.setReady(2, true);
+        await pods.expectNone(2);
+        await release.setReady(0, true);
+        await pods.expect(1);
+
+        // The update has broken pod 1. Kubernetes would begin the rollback with pod 2.
+        await release.setReady(1, false, longAgo);
+        await pods.untilHeld();
+        await release.helm("rollback lockmgr 1");
+        await pods.expect(1);
+        await pods.untilHeld();
+        await pods.expectNone(2);
+        await release.setReady(1, true);
+        await pods.expect(2);
+      },
+    );
+  });
+}
+
+export async function checkSilentMembers({ report, kubernetes }: Bench): Promise<void> {
+  const member = (node_id: string, last_contact_ms: number) => {
+    const region_id = node_id.split("/")[0];
+    return { node_id, region_id, role: "follower", match_index: 1, last_contact_ms };
+  };
+  for (const [rule, nodes, silent] of [
+    ["a ready pod that does not respond to the leader holds an update", 3, "east/lockmgr-0"],
+    ["the only node of a region is not updated while a node of another region is silent", 1, "west/lockmgr-0"],
+  ] as const) {
+    await report.rule(rule, async () => {
+      const release = releaseIn(kubernetes, `silent-${nodes}`);
+      const values = [`replicaCount=${nodes}`, "regionId=east", "minReadySeconds=600"];
+      await release.apply(...values);
+      const pods = await watch(release, nodes);
+      let members = [member(silent, 60_000)];
+      await withMembers(
+        release,
+        () => members,
+        async () => {
+          await pods.untilHeld();
+          await release.apply(...values, "config.LOG_LEVEL=debug");
+          await pods.expectNone(nodes);
+          members = [member(silent, 10)];
+          await pods.expect(nodes - 1);
+          // The updated pod becomes ready, but does not reach the leader.
+          members = [member(`east/lockmgr-${nodes - 1}`, 60_000)];
+          await release.setReady(nodes - 1, true, { sinceMs: 10_000 });
+          await pods.untilHeld();
+        },
+      );
+    });
+  }
+}
+
+export async function checkUnsupervised({ report, kubernetes }: Bench): Promise<void> {
+  await report.rule("without a supervisor, an upgrade is held until it is repeated with healthy pods", async () => {
+    const release = releaseIn(kubernetes, "unsupervised");
+    await release.apply("supervisor.enabled=false");
+    const pods = await watch(release, 3);
+    const upgrade = () => release.apply("supervisor.enabled=false", "config.LOG_LEVEL=debug");
+    await release.setReady(1, false);
+    match(await upgrade(), /Repeat this command when they are ready/);
+    await pods.expectNone(2);
+    await release.setReady(1, true);
+    await upgrade();
+    await pods.expect(2);
+  });
+}
