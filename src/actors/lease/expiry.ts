@@ -29,6 +29,13 @@ const tickMsMax = millis(100);
 const tickMsMin = millis(10);
 /** The maximum number of expiries and alarms that are proposed in one tick. */
 const proposalsMax = 512;
+/**
+ * The maximum number of those that the log has not decided yet. The confirmation of a renewal queues behind them. A
+ * late expiry is safe, but a late renewal costs a live client its locks.
+ */
+const undecidedMax = 2_048;
+/** The same while renewals wait for their responses. Not 0, because renewals may never pause. */
+const undecidedWhileRenewingMax = 512;
 /** If a tick was due and no message has arrived for longer than this, the event loop was stalled. */
 const stallMsMin = millis(2 * tickMsMax);
 /** The shortest step of a minimum hold, except for its last one. Every step costs a log entry. */
@@ -66,7 +73,7 @@ export function startTimers(state: LeaseState, now: Instant): Effects {
   const { leading } = state;
   invariant(leading !== null, "timers run only on the leader");
   const deadlines = noDeadlines<LeaseId | AlarmId>();
-  state.timing = { deadlines, stalled: millis(0), tickAt: null, lastReceive: now };
+  state.timing = { deadlines, stalled: millis(0), tickAt: null, lastReceive: now, undecided: 0 };
   const commands: Command[] = [];
   for (const lease of state.leases.values()) {
     if (isExpiring(state, lease)) commands.push(expireCommand(lease, leading));
@@ -76,6 +83,7 @@ export function startTimers(state: LeaseState, now: Instant): Effects {
     if (isProposed(state, alarm)) commands.push(alarmCommand(alarm, leading));
     else startAlarmTimer(state, alarm, now);
   }
+  state.timing.undecided = commands.length;
   return [...propose(commands), ...armTick(state, now)];
 }
 
@@ -162,13 +170,22 @@ export function onTick(state: LeaseState, now: Instant): Effects {
     return typeof key === "string" ? alarmDeadline(state, key) : leaseDeadline(state, key);
   };
   const commands: Command[] = [];
-  while (commands.length < proposalsMax) {
+  const isRenewing = state.round !== null || state.queries.size > 0;
+  const room = (isRenewing ? undecidedWhileRenewingMax : undecidedMax) - timing.undecided;
+  while (commands.length < Math.min(room, proposalsMax)) {
     const due = takeOverdue(timing.deadlines, clock, currentDeadline);
     if (due === null) break;
     const command = typeof due === "string" ? proposeAlarm(state, due, leading) : proposeExpiry(state, due, leading);
     commands.push(command);
   }
+  timing.undecided += commands.length;
   return [...propose(commands), ...armTick(state, now)];
+}
+
+/** Must be called before the log ends or restarts a lease or an alarm. That decides what was proposed for it. */
+export function noteDecided(state: LeaseState, timed: TimedLease | TimedAlarm | undefined): void {
+  if (state.timing === null || timed === undefined) return;
+  if ("alarm" in timed ? isProposed(state, timed) : isExpiring(state, timed)) state.timing.undecided -= 1;
 }
 
 /** Null if the lease has ended or its expiry is proposed. */

@@ -11,6 +11,7 @@ import {
   armTick,
   detectStall,
   dropOutdatedDeadlines,
+  noteDecided,
   onTick,
   remaining,
   remainingOfAlarm,
@@ -92,16 +93,19 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
         releaseHeld(state, change.lease, results);
         break;
       case "ended":
+        noteDecided(state, state.leases.get(change.lease));
         state.leases.delete(change.lease);
         releaseHeld(state, change.lease, results);
         break;
       case "alarmSet": {
         const alarm: TimedAlarm = { alarm: change.alarm, span: change.span, deadline: now, proposedIn: null };
+        noteDecided(state, state.alarms.get(change.alarm));
         state.alarms.set(change.alarm, alarm);
         startAlarmTimer(state, alarm, now);
         break;
       }
       case "alarmCancelled":
+        noteDecided(state, state.alarms.get(change.alarm));
         state.alarms.delete(change.alarm);
         break;
       case "termBegun":
@@ -111,7 +115,7 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
       case "cleared":
         state.leases.clear();
         state.alarms.clear();
-        if (state.timing !== null) state.timing.deadlines = noDeadlines();
+        if (state.timing !== null) state.timing = { ...state.timing, deadlines: noDeadlines(), undecided: 0 };
     }
   }
   dropOutdatedDeadlines(state);
@@ -126,6 +130,7 @@ function onRenewed(state: LeaseState, change: Extract<LeaseChange, { type: "rene
   const lease = state.leases.get(change.lease);
   invariant(lease !== undefined, "a lease is renewed between its opening and its end");
   const isNotQueued = isExpiring(state, lease);
+  noteDecided(state, lease);
   lease.renewals = change.renewals;
   lease.expiringIn = null;
   if (isNotQueued) startLeaseTimer(state, lease, now);

@@ -44,6 +44,8 @@ export interface Timing {
   /** When the next tick is due. Null if there is nothing to time. */
   tickAt: Instant | null;
   lastReceive: Instant;
+  /** The number of expiries and alarms that are proposed, and that the log has not decided yet. */
+  undecided: number;
 }
 
 export interface LeaseState {
