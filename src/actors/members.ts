@@ -8,11 +8,13 @@ import type { LogIndex, Millis, NodeId, RegionId } from "./scalars.ts";
  * stored or sent to other nodes never changes. A new version adds rows, and uses them only when the cluster has their
  * level.
  */
-export const formatLevel = 2;
+export const formatLevel = 3;
 /** The level of a cluster whose log does not define one yet. */
 export const firstLevel = 1;
 /** Adds minimum holds: the fields `hold`, and the command `countdown`. */
 export const holdLevel = 2;
+/** Adds leader time: the commands `leaderTime` and `renew`, and the field `leaderTime` of snapshots. */
+export const leaderTimeLevel = 3;
 
 export interface Membership {
   /** Distinguishes this cluster from all others. Nodes of clusters with different ids reject each other. */

@@ -15,7 +15,7 @@ import type {
   WatchOptions,
 } from "./operations.ts";
 import type { LocalQuotas, Principal } from "./principals.ts";
-import type { LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts";
+import type { LeaderTimePart, LeaseRecord, SnapshotPosition, SnapshotSlice } from "./records.ts";
 import type * as region from "./region-messages.ts";
 import type { AlarmId, Command, Entry, HardState, RaftMessage, SnapshotChunk, StateDigest } from "./replication.ts";
 import type { Instant, LeaseId, LogIndex, Millis, NodeId, RegionId, RequestId, Term, WallTime } from "./scalars.ts";
@@ -424,11 +424,15 @@ export type LeaseChange =
   /** Renewed through the log: the full ttl starts again, and an expiry with a lower count of renewals is void. */
   | { readonly type: "renewed"; readonly lease: LeaseId; readonly renewals: number }
   | { readonly type: "ended"; readonly lease: LeaseId }
-  /** The lease actor must propose an `alarm` entry after `span`. A new leader restarts the span. */
+  /** The lease actor must propose an `alarm` entry after `span`. */
   | { readonly type: "alarmSet"; readonly alarm: AlarmId; readonly span: Millis }
   | { readonly type: "alarmCancelled"; readonly alarm: AlarmId }
   /** The first entry of `term` has been applied. */
   | { readonly type: "termBegun"; readonly term: Term }
+  /** A leader has reported its time. */
+  | { readonly type: "leaderTime"; readonly time: Millis }
+  /** The cluster has reached `leaderTimeLevel`, or this is a part of a snapshot, after its leases and alarms. */
+  | { readonly type: "leaderTimeLoaded"; readonly part: LeaderTimePart }
   /** The lock table is replaced by a snapshot. Its leases follow as `opened`. */
   | { readonly type: "cleared" };
 

@@ -128,10 +128,27 @@ export interface SnapshotCounters {
   readonly marks: readonly TimeMark[];
 }
 
+/** The leader time (see leader-time.ts), and some of the leases and alarms that it lists. */
+export interface LeaderTimePart {
+  readonly time: Millis;
+  /** The number of the current cohort. */
+  readonly current: number;
+  readonly cohorts: readonly CohortRecord[];
+}
+
+export interface CohortRecord {
+  readonly number: number;
+  readonly silentSince: Millis;
+  readonly leases: readonly LeaseId[];
+  readonly alarms: readonly string[];
+}
+
 /** A part of the lock table. All slices together contain the complete table. */
 export interface SnapshotSlice {
   readonly position: SnapshotPosition;
   readonly slice: number;
+  /** In every slice from `leaderTimeLevel` on, but not in backups. */
+  readonly leaderTime?: LeaderTimePart;
   readonly last: boolean;
   readonly counters: SnapshotCounters;
   readonly records: SliceRecords;

@@ -40,7 +40,11 @@ export type Command =
   /** The span of an alarm has passed. Valid only in this term, and only if the alarm is still set. */
   | { readonly type: "alarm"; readonly alarm: AlarmId; readonly term: Term }
   /** At most `left` remains of the minimum hold that this alarm measures. That stays true in every later term. */
-  | { readonly type: "countdown"; readonly alarm: AlarmId; readonly left: Millis };
+  | { readonly type: "countdown"; readonly alarm: AlarmId; readonly left: Millis }
+  /** The leader time has reached `time` (see leader-time.ts). Valid only in this term. */
+  | { readonly type: "leaderTime"; readonly time: Millis; readonly term: Term }
+  /** Renews those of these leases that are live. The first renewal of a lease in a term goes through the log. */
+  | { readonly type: "renew"; readonly leases: readonly LeaseId[] };
 
 /** Identifies a span that the lease actor measures for the lock table; see alarms.ts. */
 export type AlarmId = string;

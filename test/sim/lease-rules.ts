@@ -4,7 +4,9 @@
 import type {
   ActorName,
   AlarmId,
+  Command,
   GatewayToLease,
+  LeaseChange,
   LeaseToRaft,
   LockToLease,
   RaftToLease,
@@ -31,6 +33,13 @@ interface Life {
   begun: number;
   /** When the timers started, by the clock of the node. */
   timersSince: number;
+  /** The last term in which they started. From the level of leader time on, they only pause within a term. */
+  timersTerm: number;
+  /** The leader time; null below its level. And what it was when the timers started. */
+  time: number | null;
+  timeAtStart: number;
+  /** The silent leases and alarms, each with the earliest leader time since which it can be silent. */
+  readonly silent: Map<LeaseId | AlarmId, number>;
   /** Proposed expiries as `lease/renewals/term`, and alarms as `alarm/since/term`. */
   readonly proposed: Set<string>;
   /** When each renewal arrived, and when each ticket was requested, by `clock`. */
@@ -48,6 +57,10 @@ const newLife = (): Life => ({
   leading: null,
   begun: 0,
   timersSince: 0,
+  timersTerm: 0,
+  time: null,
+  timeAtStart: 0,
+  silent: new Map(),
   proposed: new Set(),
   renewals: new Map(),
   tickets: new Map(),
@@ -97,6 +110,8 @@ export function leaseRulesOf(timing: LeaseTiming): Witness {
     for (const command of asked.commands) {
       if (command.type === "alarm") checkAlarm(life, node, command, timing);
       else if (command.type === "countdown") checkCountdown(life, node, command, timing);
+      else if (command.type === "leaderTime") checkReport(life, node, command, timing);
+      else if (command.type === "renew") checkLogRenewal(life, node, command);
       else checkExpiry(life, node, command, timing);
     }
   };
@@ -122,9 +137,12 @@ interface Expiry {
   readonly term: number;
 }
 
+type Report = Extract<Command, { type: "leaderTime" }>;
+type LogRenewal = Extract<Command, { type: "renew" }>;
+
 type Asked =
   | Extract<LeaseToRaft, { type: "read" }>
-  | { readonly type: "propose"; readonly commands: readonly (Expiry | Alarm | Countdown)[] };
+  | { readonly type: "propose"; readonly commands: readonly (Expiry | Alarm | Countdown | Report | LogRenewal)[] };
 
 function noteRenewals(life: Life, { renewals }: GatewayToLease, now: number): void {
   for (const { requestId, lease, by } of renewals) {
@@ -140,7 +158,46 @@ function noteRenewals(life: Life, { renewals }: GatewayToLease, now: number): vo
 
 function noteRaft(life: Life, message: RaftToLease, now: number): void {
   life.leading = message.type === "leading" ? message.term : null;
+  if (life.time === null) life.timersSince = now;
+  if (life.leading === life.begun) startTimers(life, now);
+}
+
+function startTimers(life: Life, now: number): void {
+  if (life.time !== null && life.timersTerm === life.begun) return;
   life.timersSince = now;
+  life.timersTerm = life.begun;
+  life.timeAtStart = life.time ?? 0;
+}
+
+function noteLeaderTime(life: Life, change: LeaseChange): void {
+  const { silent, time } = life;
+  const all = (): (LeaseId | AlarmId)[] => [...life.leases.keys(), ...life.alarms.keys()];
+  if ("lease" in change) silent.delete(change.lease);
+  else if ("alarm" in change) silent.delete(change.alarm);
+  else if (change.type === "leaderTime") life.time = Math.max(time ?? 0, change.time);
+  else if (change.type === "cleared") {
+    life.time = null;
+    silent.clear();
+  } else if (change.type === "termBegun") {
+    if (time !== null) for (const id of all()) silent.set(id, silent.get(id) ?? time);
+  } else {
+    const { part } = change;
+    life.time = part.time;
+    if (time === null && part.current > 0) for (const id of all()) silent.set(id, 0);
+    for (const { number, silentSince, leases, alarms } of part.cohorts) {
+      for (const id of [...leases, ...alarms]) {
+        if (number === part.current) silent.delete(id);
+        else silent.set(id, silentSince);
+      }
+    }
+  }
+}
+
+/** When a span began by the clock of the node: a silent one before the timers, by the time of earlier leaders. */
+function startOf(life: Life, id: LeaseId | AlarmId, since: number): number {
+  const silentSince = life.silent.get(id);
+  if (silentSince === undefined || since > life.timersSince) return Math.max(since, life.timersSince);
+  return life.timersSince - Math.max(life.timeAtStart - silentSince, 0);
 }
 
 function noteTable(life: Life, message: LockToLease, now: number): void {
@@ -151,6 +208,7 @@ function noteTable(life: Life, message: LockToLease, now: number): void {
   if (message.type === "leases") for (const { requestId } of message.results) life.vouched.add(requestId);
   if (message.type !== "changed") return;
   for (const change of message.changes) {
+    noteLeaderTime(life, change);
     switch (change.type) {
       case "opened":
         life.leases.set(change.lease, {
@@ -172,7 +230,7 @@ function noteTable(life: Life, message: LockToLease, now: number): void {
         life.begun = change.term;
         // The term of another node restarts no timer here. This node may propose its overdue expiries late, but they
         // have no effect.
-        if (life.leading === change.term) life.timersSince = now;
+        if (life.leading === change.term) startTimers(life, now);
         break;
       case "alarmSet":
         life.alarms.set(change.alarm, { span: change.span, since: now });
@@ -200,7 +258,7 @@ function checkExpiry(life: Life, node: NodeId, { lease, renewals, term }: Expiry
   const known = life.leases.get(lease);
   if (known === undefined) return;
   const span = known.ttl * (1 + timing.rateError) + timing.allowance;
-  const since = Math.max(known.since, life.timersSince);
+  const since = startOf(life, lease, known.since);
   const now = timing.clockOf(node);
   check(
     now - since > span - 0.01,
@@ -221,7 +279,7 @@ function checkAlarm(life: Life, node: NodeId, { alarm, term }: Alarm, timing: Le
   // It may be proposed again in its own term, because the first proposal may have been dropped.
   if (known === undefined || life.proposed.has(key)) return;
   life.proposed.add(key);
-  const since = Math.max(known.since, life.timersSince);
+  const since = startOf(life, alarm, known.since);
   const now = timing.clockOf(node);
   check(
     now - since > known.span - 0.01,
@@ -234,11 +292,28 @@ function checkCountdown(life: Life, node: NodeId, { alarm, left }: Countdown, ti
   const known = life.alarms.get(alarm);
   if (known === undefined) return;
   const now = timing.clockOf(node);
+  const since = life.silent.has(alarm) ? Math.min(startOf(life, alarm, known.since), known.since) : known.since;
   check(
-    now - known.since > (known.span - left) * (1 + timing.rateError) + timing.allowance - 0.01,
+    now - since > (known.span - left) * (1 + timing.rateError) + timing.allowance - 0.01,
     "a countdown subtracts only time that has passed on every clock",
     () => `${node}: ${JSON.stringify({ alarm, left, known, now })}`,
   );
+}
+
+function checkReport(life: Life, node: NodeId, { time, term }: Report, timing: LeaseTiming): void {
+  const led = timing.clockOf(node) - life.timersSince;
+  const seen = (): string => `${node}: ${JSON.stringify({ time, term, led, timeAtStart: life.timeAtStart })}`;
+  check(
+    life.leading === term && time - life.timeAtStart < led - timing.allowance + 0.01,
+    "a leader reports only the time since its timers started, less ε, so that no lease ends early",
+    seen,
+  );
+  check(life.silent.size > 0, "leader time is reported only while something is silent", seen);
+}
+
+function checkLogRenewal(life: Life, node: NodeId, { leases }: LogRenewal): void {
+  const areSilent = leases.every((lease) => life.silent.has(lease));
+  check(areSilent, "only the renewal of a silent lease needs a log entry", () => `${node}: ${leases}`);
 }
 
 function checkRenewal(life: Life, node: NodeId, { requestId, result }: RequestResult): void {
@@ -257,5 +332,10 @@ function checkRenewal(life: Life, node: NodeId, { requestId, result }: RequestRe
     known !== undefined && !life.proposed.has(`${result.lease}/${known.renewals}/${life.leading}`),
     "no renewal is acknowledged while an expiry is proposed, so that no lease ends early",
     () => `${node} in term ${life.leading}: ${JSON.stringify({ result, known })}`,
+  );
+  check(
+    !life.silent.has(result.lease) || life.begun !== life.leading,
+    "no renewal of a silent lease is acknowledged, so that no lease ends early",
+    () => `${node} in term ${life.leading}: ${JSON.stringify(result)}`,
   );
 }

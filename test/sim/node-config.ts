@@ -35,8 +35,9 @@ interface Fleet {
   readonly upgraded: ReadonlySet<NodeId>;
 }
 
-/** Nodes begin with the oldest version that can run the plan. */
-export const initialLevel = ({ queues }: Plan): number => (queues?.minimumHoldMax ? holdLevel : firstLevel);
+/** Nodes begin with the oldest version that can run the plan, unless it names a level. */
+export const initialLevel = ({ level, queues }: Plan): number =>
+  level ?? (queues?.minimumHoldMax ? holdLevel : firstLevel);
 
 export function configFor(plan: Plan, { electorate, founders, joining, upgraded }: Fleet, node: Process): Config {
   const region = regionOf(electorate, node.id);

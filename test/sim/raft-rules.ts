@@ -23,6 +23,10 @@ function commandText(command: Command): string {
       return `${command.write.type} ${command.requestId} after ${command.committedAtArrival}`;
     case "expire":
       return `expire ${command.lease}/${command.renewals} of term ${command.term}`;
+    case "leaderTime":
+      return `leader time ${command.time} of term ${command.term}`;
+    case "renew":
+      return `renew ${command.leases.join(" ")}`;
     case "countdown":
       return `countdown ${command.alarm} ${command.left}`;
     case "alarm":

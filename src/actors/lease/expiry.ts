@@ -1,11 +1,12 @@
 // The deadlines of leases and alarms. Timers run only on the leader, and only after it has applied the first entry of
-// its term. Every live lease and every alarm then starts with its full span. A late expiry is safe, an early one is
-// not.
+// its term. Every live lease and every alarm then starts with its span, less the leader time for which it has been
+// silent. A late expiry is safe, an early one is not.
 
 import { cancelTimer, type Effect, send, setTimer } from "../actor.ts";
 import { isHoldAlarm } from "../alarms.ts";
 import { addDeadline, nextDeadline, noDeadlines, takeOverdue } from "../deadlines.ts";
 import { invariant } from "../invariant.ts";
+import { type SpanId, silenceOf } from "../leader-time.ts";
 import type { AlarmId, Command } from "../messages.ts";
 import { after, between, type Instant, type LeaseId, type Millis, millis, type Term } from "../scalars.ts";
 import {
@@ -17,6 +18,7 @@ import {
   type TimedLease,
   type Timing,
 } from "./state.ts";
+import { dueReports, startReports } from "./time-reports.ts";
 
 type Effects = Effect<"lease">[];
 
@@ -45,7 +47,8 @@ const holdStepMsMin = 5_000;
  * The clock for deadlines: the machine's clock without the time during which the event loop was stalled. So a stall
  * extends all deadlines at once.
  */
-export const leaseClock = (timing: Timing, now: Instant): Instant => after(now, millis(-timing.stalled));
+export const leaseClock = (timing: Timing, now: Instant): Instant =>
+  after(now, millis(-timing.stalled - timing.paused));
 
 /**
  * Detects a stall of the event loop. Renewals that arrived in the meantime are still in the mailbox, so their leases
@@ -64,7 +67,7 @@ export function detectStall(state: LeaseState, now: Instant): void {
 }
 
 /**
- * Starts the full span of every live lease and every alarm. Exception: if the expiry of a lease was already proposed in
+ * Starts the timer of every live lease and every alarm. Exception: if the expiry of a lease was already proposed in
  * this term, that entry may still be in the log, so renewals must wait for its outcome. The expiry is proposed again,
  * because raft may have dropped the first proposal. A second expiry of the same lease has no effect. The same applies
  * to alarms.
@@ -72,31 +75,46 @@ export function detectStall(state: LeaseState, now: Instant): void {
 export function startTimers(state: LeaseState, now: Instant): Effects {
   const { leading } = state;
   invariant(leading !== null, "timers run only on the leader");
+  const pause = state.pause?.term === leading ? state.pause : null;
   const deadlines = noDeadlines<LeaseId | AlarmId>();
-  state.timing = { deadlines, stalled: millis(0), tickAt: null, lastReceive: now, undecided: 0 };
+  const paused = between(pause?.clock ?? now, now);
+  const reports = pause === null ? startReports(state, now) : pause.reports;
+  state.timing = { deadlines, stalled: millis(0), paused, tickAt: null, lastReceive: now, undecided: 0, reports };
+  state.pause = null;
+  const startOf = (id: SpanId): Instant => after(now, millis(-(silenceOf(state, id) ?? 0)));
   const commands: Command[] = [];
   for (const lease of state.leases.values()) {
     if (isExpiring(state, lease)) commands.push(expireCommand(lease, leading));
-    else startLeaseTimer(state, lease, now);
+    else if (pause !== null) addDeadline(deadlines, lease.id, lease.deadline);
+    else startLeaseTimer(state, lease, startOf(lease.id));
   }
   for (const alarm of state.alarms.values()) {
     if (isProposed(state, alarm)) commands.push(alarmCommand(alarm, leading));
-    else startAlarmTimer(state, alarm, now);
+    else if (pause !== null) addDeadline(deadlines, alarm.alarm, alarm.deadline);
+    else startAlarmTimer(state, alarm, startOf(alarm.alarm));
   }
   state.timing.undecided = commands.length;
   return [...propose(commands), ...armTick(state, now)];
 }
 
-export function stopTimers(state: LeaseState): Effects {
-  const isTicking = state.timing !== null && state.timing.tickAt !== null;
+/** Must be called before `leading` changes. */
+export function stopTimers(state: LeaseState, now: Instant): Effects {
+  const { timing, leading } = state;
+  if (timing === null || leading === null) return [];
+  if (state.leaderTime !== null)
+    state.pause = { term: leading, clock: leaseClock(timing, now), reports: timing.reports };
   state.timing = null;
-  return isTicking ? [cancelTimer("tick")] : [];
+  return timing.tickAt === null ? [] : [cancelTimer("tick")];
 }
+
+/** The lease clock, if the timers run or pause. */
+const clockOf = ({ timing, pause }: LeaseState, now: Instant): Instant | null =>
+  timing === null ? (pause?.clock ?? null) : leaseClock(timing, now);
 
 /** Sets the deadline of a lease to its full span from now: ttl·(1+ρ) + ε. The heap does not change. */
 export function resetDeadline(state: LeaseState, lease: TimedLease, now: Instant): void {
-  if (state.timing === null) return;
-  lease.deadline = after(leaseClock(state.timing, now), millis(lease.ttl + allowance(state, lease.ttl)));
+  const clock = clockOf(state, now);
+  if (clock !== null) lease.deadline = after(clock, millis(lease.ttl + allowance(state, lease.ttl)));
 }
 
 /** Sets the deadline of a lease that is not in the heap, and adds it. */
@@ -107,18 +125,19 @@ export function startLeaseTimer(state: LeaseState, lease: TimedLease, now: Insta
 
 /**
  * What is left of an alarm's span at its deadline. A minimum hold can last a day, so it is counted down through the log
- * in steps, and a new leader repeats only the current step (ADR 027).
+ * in steps, and a new leader repeats at most the current step (ADR 027).
  */
 const leftAtDeadline = ({ alarm, span }: TimedAlarm): Millis =>
   millis(isHoldAlarm(alarm) ? Math.max(span - Math.max(Math.ceil(span / 10), holdStepMsMin), 0) : 0);
 
 /** Starts the span of an alarm. Only a minimum hold has an allowance for clock errors: clients rely on its length. */
 export function startAlarmTimer(state: LeaseState, alarm: TimedAlarm, now: Instant): void {
-  if (state.timing === null) return;
+  const clock = clockOf(state, now);
+  if (clock === null) return;
   const step = millis(alarm.span - leftAtDeadline(alarm));
   const span = isHoldAlarm(alarm.alarm) ? millis(step + allowance(state, step)) : step;
-  alarm.deadline = after(leaseClock(state.timing, now), span);
-  addDeadline(state.timing.deadlines, alarm.alarm, alarm.deadline);
+  alarm.deadline = after(clock, span);
+  if (state.timing !== null) addDeadline(state.timing.deadlines, alarm.alarm, alarm.deadline);
 }
 
 /**
@@ -158,7 +177,7 @@ export function remainingOfAlarm(state: LeaseState, id: AlarmId, now: Instant): 
 /**
  * Proposes the expiry of overdue leases, and alarms that are due. Proposals are not repeated by a timer: raft drops one
  * only if this node no longer leads the term, or during a leadership transfer. In both cases it then sends `following`
- * or `leading`, and all timers restart.
+ * or `leading`, and the timers start again.
  */
 export function onTick(state: LeaseState, now: Instant): Effects {
   const { timing, leading } = state;
@@ -170,7 +189,7 @@ export function onTick(state: LeaseState, now: Instant): Effects {
     return typeof key === "string" ? alarmDeadline(state, key) : leaseDeadline(state, key);
   };
   const commands: Command[] = [];
-  const isRenewing = state.round !== null || state.queries.size > 0;
+  const isRenewing = state.round !== null || state.queries.size > 0 || state.held.size > 0;
   const room = (isRenewing ? undecidedWhileRenewingMax : undecidedMax) - timing.undecided;
   while (commands.length < Math.min(room, proposalsMax)) {
     const due = takeOverdue(timing.deadlines, clock, currentDeadline);
@@ -179,7 +198,7 @@ export function onTick(state: LeaseState, now: Instant): Effects {
     commands.push(command);
   }
   timing.undecided += commands.length;
-  return [...propose(commands), ...armTick(state, now)];
+  return [...propose([...commands, ...dueReports(state, leading, clock)]), ...armTick(state, now)];
 }
 
 /** Must be called before the log ends or restarts a lease or an alarm. That decides what was proposed for it. */

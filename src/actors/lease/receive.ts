@@ -5,6 +5,7 @@
 import type { Behaviour, Effect, Inbox } from "../actor.ts";
 import { noDeadlines } from "../deadlines.ts";
 import { invariant } from "../invariant.ts";
+import { trackChange } from "../leader-time.ts";
 import type { LeaseChange, RequestResult } from "../messages.ts";
 import type { Instant, Term } from "../scalars.ts";
 import {
@@ -43,28 +44,29 @@ function receive(state: LeaseState, message: Inbox<"lease">, now: Instant): Effe
     case "leading":
       return onLeading(state, message.term, now);
     case "following":
-      return onFollowing(state);
+      return onFollowing(state, now);
     case "timeout":
       return onTick(state, now);
   }
 }
 
 /**
- * Restarts all timers, also if the term is the same. Pending renewals are processed again: the gateway may have sent
+ * Starts all timers, also if the term is the same. Pending renewals are processed again: the gateway may have sent
  * them after it learned of this leadership and before this actor did, and would not resend them.
  */
 function onLeading(state: LeaseState, term: Term, now: Instant): Effects {
-  const stopped = stopTimers(state);
+  const stopped = stopTimers(state, now);
   state.early = takeUnacknowledged(state);
   state.leading = term;
   return state.begun === term ? [...stopped, ...beginTerm(state, now)] : stopped;
 }
 
 /** Stops all timers. The gateway also learns of this change, and resends pending renewals to the new leader. */
-function onFollowing(state: LeaseState): Effects {
+function onFollowing(state: LeaseState, now: Instant): Effects {
+  const stopped = stopTimers(state, now);
   takeUnacknowledged(state);
   state.leading = null;
-  return stopTimers(state);
+  return stopped;
 }
 
 /** Everything that earlier leaders granted has been applied, so the timers can start. */
@@ -79,6 +81,7 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
   const results: RequestResult[] = [];
   const begun: Effects = [];
   for (const change of changes) {
+    trackChange(state, change);
     switch (change.type) {
       case "opened": {
         const { lease: id, ttl, renewals, principal } = change;
@@ -90,7 +93,6 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
       }
       case "renewed":
         onRenewed(state, change, now);
-        releaseHeld(state, change.lease, results);
         break;
       case "ended":
         noteDecided(state, state.leases.get(change.lease));
@@ -112,12 +114,17 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
         state.begun = change.term;
         if (state.leading === change.term && state.timing === null) begun.push(...beginTerm(state, now));
         break;
+      case "leaderTime":
+      case "leaderTimeLoaded":
+        break;
       case "cleared":
         state.leases.clear();
         state.alarms.clear();
         if (state.timing !== null) state.timing = { ...state.timing, deadlines: noDeadlines(), undecided: 0 };
     }
   }
+  // Only now, because a later change may have ended the lease.
+  for (const change of changes) if (change.type === "renewed") releaseHeld(state, change.lease, results);
   dropOutdatedDeadlines(state);
   return [...respond(results), ...begun, ...armTick(state, now)];
 }

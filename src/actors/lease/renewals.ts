@@ -1,11 +1,13 @@
-// Renewals of leases, which need no log entry. The deadline is reset when the renewal arrives. The response follows
-// after a confirmation round that started later, provided that the lease is still live and no expiry is proposed. So
-// any later leader was elected after the client sent its renewal, and starts the full ttl again. Negative responses are
-// confirmed in the same way.
+// Renewals of leases. The deadline is reset when the renewal arrives. The response follows after a confirmation round
+// that started later, provided that the lease is still live and no expiry is proposed. So any later leader was elected
+// after the client sent its renewal, and counts the ttl from then on. Negative responses are confirmed in the same way.
+//
+// Only the renewal of a silent lease needs a log entry, because later leaders would count its silence against it.
 
 import { type Effect, send } from "../actor.ts";
 import { invariant } from "../invariant.ts";
-import type { LockToLease, Query, Renewal, RequestResult } from "../messages.ts";
+import { silenceOf } from "../leader-time.ts";
+import type { Command, LockToLease, Query, Renewal, RequestResult } from "../messages.ts";
 import { mayUse } from "../principals.ts";
 import type { Instant, LeaseId } from "../scalars.ts";
 import { resetDeadline } from "./expiry.ts";
@@ -14,6 +16,9 @@ import { isExpiring, type LeaseState, type TimedLease } from "./state.ts";
 type Effects = Effect<"lease">[];
 type LeaseResults = Extract<LockToLease, { type: "leases" }>["results"];
 
+/** The maximum number of leases in one `renew` entry. */
+const leasesPerEntryMax = 256;
+
 /** Before the timers run, renewals wait: the table may not be complete, and there are no deadlines to reset. */
 export function onRenew(state: LeaseState, renewals: readonly Renewal[], now: Instant): Effects {
   if (state.timing === null) {
@@ -21,6 +26,7 @@ export function onRenew(state: LeaseState, renewals: readonly Renewal[], now: In
     return [];
   }
   const queries: Query[] = [];
+  const silent: LeaseId[] = [];
   for (const renewal of renewals) {
     const lease = state.leases.get(renewal.lease);
     if (lease === undefined) {
@@ -30,11 +36,25 @@ export function onRenew(state: LeaseState, renewals: readonly Renewal[], now: In
       queries.push({ type: "lease", requestId: renewal.requestId, lease: renewal.lease });
       continue;
     }
-    if (!isExpiring(state, lease) && mayUse(renewal.by, lease)) resetDeadline(state, lease, now);
+    if (!isExpiring(state, lease) && mayUse(renewal.by, lease)) {
+      resetDeadline(state, lease, now);
+      if (isSilent(state, lease)) silent.push(lease.id);
+    }
     state.waiting.push(renewal);
   }
   const reads: Effects = queries.length === 0 ? [] : [send("raft", { type: "read", queries })];
-  return [...reads, ...beginRound(state)];
+  return [...renewThroughLog(silent), ...reads, ...beginRound(state)];
+}
+
+const isSilent = (state: LeaseState, lease: TimedLease): boolean => silenceOf(state, lease.id) !== null;
+
+/** Raft drops a proposal only when the leadership changes, and then every renewal is processed again. */
+function renewThroughLog(leases: readonly LeaseId[]): Effects {
+  const commands: Command[] = [];
+  for (let from = 0; from < leases.length; from += leasesPerEntryMax) {
+    commands.push({ type: "renew", leases: leases.slice(from, from + leasesPerEntryMax) });
+  }
+  return commands.length === 0 ? [] : [send("raft", { type: "propose", commands })];
 }
 
 const unknown = ({ requestId, lease }: Pick<Renewal, "requestId" | "lease">): RequestResult => ({
@@ -65,6 +85,7 @@ export function onConfirmed(state: LeaseState, ticket: number): Effects {
     if (lease === undefined) results.push({ requestId, result: { type: "leaseEnded", lease: id } });
     else if (!mayUse(by, lease)) results.push(unknown(renewal));
     else if (isExpiring(state, lease)) hold(state, id, requestId);
+    else if (isSilent(state, lease)) hold(state, id, requestId);
     else results.push(renewed(lease, requestId));
   }
   return [...respond(results), ...beginRound(state)];
@@ -76,6 +97,7 @@ export function onConfirmed(state: LeaseState, ticket: number): Effects {
  */
 export function onLeases(state: LeaseState, results: LeaseResults, now: Instant): Effects {
   const responses: RequestResult[] = [];
+  const silent: LeaseId[] = [];
   for (const { requestId, lease: id, outcome } of results) {
     const renewal = state.queries.get(requestId);
     if (renewal === undefined) continue;
@@ -99,21 +121,24 @@ export function onLeases(state: LeaseState, results: LeaseResults, now: Instant)
           break;
         }
         resetDeadline(state, lease, now);
-        responses.push(renewed(lease, requestId));
+        if (isSilent(state, lease)) {
+          silent.push(id);
+          hold(state, id, requestId);
+        } else responses.push(renewed(lease, requestId));
       }
     }
   }
-  return respond(responses);
+  return [...renewThroughLog(silent), ...respond(responses)];
 }
 
-/** While an expiry is proposed, the response depends on the log, so the renewal waits. */
+/** While an expiry or a renewal is proposed, the response depends on the log, so the renewal waits. */
 function hold(state: LeaseState, lease: LeaseId, requestId: Renewal["requestId"]): void {
   const held = state.held.get(lease);
   if (held === undefined) state.held.set(lease, [requestId]);
   else held.push(requestId);
 }
 
-/** Responds to the renewals that waited for a proposed expiry: renewed if the lease is live, otherwise ended. */
+/** Responds to the renewals that waited for the log: renewed if the lease is live, otherwise ended. */
 export function releaseHeld(state: LeaseState, id: LeaseId, results: RequestResult[]): void {
   const held = state.held.get(id);
   if (held === undefined) return;

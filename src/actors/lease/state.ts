@@ -4,6 +4,7 @@
 import type { Config } from "../config.ts";
 import type { Deadlines } from "../deadlines.ts";
 import { LargeMap } from "../large-map.ts";
+import type { LeaderTimeOwner } from "../leader-time.ts";
 import type { AlarmId, Renewal } from "../messages.ts";
 import type { LeaseId, Millis, RequestId } from "../scalars.ts";
 import { type Instant, millis, type Term, term } from "../scalars.ts";
@@ -16,7 +17,7 @@ export interface TimedLease {
   readonly ttl: Millis;
   /** The number of renewals that went through the log. */
   renewals: number;
-  /** A moment of the lease clock (see `leaseClock`). Has no meaning while the timers are stopped. */
+  /** A moment of the lease clock (see `leaseClock`). Has a meaning while the timers run or pause. */
   deadline: Instant;
   /** The term in which its expiry with this count of renewals was proposed. In any other term that proposal is void. */
   expiringIn: Term | null;
@@ -41,14 +42,34 @@ export interface Timing {
   deadlines: Deadlines<LeaseId | AlarmId>;
   /** The total time for which the event loop was stalled. The lease clock is behind by this time. */
   stalled: Millis;
+  /** How far it was behind in addition when the timers continued after a pause. */
+  readonly paused: Millis;
   /** When the next tick is due. Null if there is nothing to time. */
   tickAt: Instant | null;
   lastReceive: Instant;
   /** The number of expiries and alarms that are proposed, and that the log has not decided yet. */
   undecided: number;
+  /** Null if nothing was silent when the term began. */
+  readonly reports: TimeReports | null;
 }
 
-export interface LeaseState {
+/** How the leader reports its time to the log. The moments are those of the lease clock. */
+export interface TimeReports {
+  readonly startedAt: Instant;
+  /** The leader time at that moment. */
+  readonly timeAtStart: Millis;
+  dueAt: Instant;
+}
+
+/** The timers have stopped. They continue if this node leads the same term again, after a failed transfer. */
+export interface Pause {
+  readonly term: Term;
+  /** The lease clock stands at this moment. */
+  readonly clock: Instant;
+  readonly reports: TimeReports | null;
+}
+
+export interface LeaseState extends LeaderTimeOwner {
   /** ρ */
   readonly clockRateErrorMax: number;
   /** ε */
@@ -60,6 +81,8 @@ export interface LeaseState {
   /** The last term whose first entry has been applied. */
   begun: Term;
   timing: Timing | null;
+  /** Null while the timers run, and below `leaderTimeLevel`. */
+  pause: Pause | null;
   /** Renewals that arrived before the timers started. */
   early: Renewal[];
   /** The renewals that the current confirmation round is for. */
@@ -69,8 +92,8 @@ export interface LeaseState {
   /** Renewals of leases that this actor does not know. The lock table has been queried for them. */
   readonly queries: LargeMap<RequestId, Renewal>;
   /**
-   * Confirmed renewals of leases whose expiry is proposed. They get a response when the lease has ended or was renewed
-   * through the log.
+   * Confirmed renewals of leases that are silent, or whose expiry is proposed. They get a response when the lease has
+   * ended or was renewed through the log.
    */
   readonly held: Map<LeaseId, RequestId[]>;
   /** The last ticket that was used. */
@@ -89,6 +112,9 @@ export const startLease = ({ cluster, node }: Config): LeaseState => ({
   leading: null,
   begun: term(0),
   timing: null,
+  pause: null,
+  hashSeed: node.hashSeed,
+  leaderTime: null,
   early: [],
   round: null,
   waiting: [],

@@ -21,7 +21,7 @@ import { endGrant, replaceLock } from "./grants.ts";
 import { compareWaiters, putDelay, queueLength, removeWaiter } from "./queue-table.ts";
 import { type Sorted, sortedOf } from "./sorted-list.ts";
 import { countHold, countWait, type Statistics } from "./statistics.ts";
-import { putLease, type QueuePosition, removeLease, type Table } from "./table.ts";
+import { putLease, type QueuePosition, removeLease, type Table, trackLeaderTime } from "./table.ts";
 
 export interface ApplyContext {
   readonly table: Table;
@@ -33,6 +33,8 @@ export interface ApplyContext {
   readonly statistics: Statistics | null;
   /** Messages to the lease actor, in order. */
   readonly changes: LeaseChange[];
+  /** How many of them the leader time of the table includes. */
+  changesTracked: number;
   /** The results of requests that have waited. */
   readonly results: RequestResult[];
   readonly events: LockEvent[];
@@ -68,12 +70,29 @@ export const newApplyContext = (table: Table, at: Instant, statistics: Statistic
   at,
   statistics,
   changes: [],
+  changesTracked: 0,
   results: [],
   events: [],
   tasks: [],
   changed: [],
   ready: sortedOf(compareWaiters),
 });
+
+/** Brings the leader time of the table up to date. */
+export function trackChanges(context: ApplyContext): void {
+  const { table, changes } = context;
+  while (context.changesTracked < changes.length) {
+    trackLeaderTime(table, changes[context.changesTracked] as LeaseChange);
+    context.changesTracked += 1;
+  }
+}
+
+/** Removes and returns the changes for the lease actor. */
+export function takeChanges(context: ApplyContext): LeaseChange[] {
+  trackChanges(context);
+  context.changesTracked = 0;
+  return context.changes.splice(0);
+}
 
 /** The terms of a plain exclusive grant, as the older interfaces create it. */
 export const plainTerms: GrantTerms = {

@@ -6,6 +6,8 @@
 // restart.
 
 import { invariant } from "../invariant.ts";
+import { firstLeaderTime } from "../leader-time.ts";
+import { firstLevel, leaderTimeLevel } from "../members.ts";
 import type { Command, Entry, LeaseOutcome, LockRecord } from "../messages.ts";
 import { type Demand, mayWait, type Outcome, type Write } from "../operations.ts";
 import { isWithin, mayUse, type Principal } from "../principals.ts";
@@ -20,7 +22,7 @@ import {
   millis,
   type RequestId,
 } from "../scalars.ts";
-import { type ApplyContext, addLease, endUnusedLease, finishGrant, termsOf } from "./apply-context.ts";
+import { type ApplyContext, addLease, endUnusedLease, finishGrant, termsOf, trackChanges } from "./apply-context.ts";
 import {
   acquireAll,
   applyAlarm,
@@ -65,7 +67,11 @@ export function begin(context: ApplyContext, entry: Entry, now: Instant): Applic
   invariant(entry.index === context.table.index + 1, "entries are applied once, in order");
   context.index = entry.index;
   context.at = now;
-  return { outcome: applyCommand(context, entry) };
+  const outcome = applyCommand(context, entry);
+  if (context.table.leaderTime === null && (entry.membership?.level ?? firstLevel) >= leaderTimeLevel) {
+    context.changes.push({ type: "leaderTimeLoaded", part: firstLeaderTime });
+  }
+  return { outcome };
 }
 
 function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
@@ -87,11 +93,18 @@ function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
       applyExpire(context, entry, command);
       return null;
     case "alarm":
-      // A new leader restarts every span, so an alarm of an earlier term is void.
+      // A new leader sets its own deadlines, so an alarm of an earlier term is void.
       if (entry.term === command.term) applyAlarm(context, command.alarm);
       return null;
     case "countdown":
       countDown(context, command.alarm, command.left);
+      return null;
+    case "leaderTime":
+      // Otherwise a leader in between may have counted the same time.
+      if (entry.term === command.term) changes.push({ type: "leaderTime", time: command.time });
+      return null;
+    case "renew":
+      for (const lease of command.leases) if (table.leases.has(lease)) renew(context, lease);
       return null;
   }
   invariant(false, `the type of every log entry is known: ${JSON.stringify(command)}`);
@@ -104,6 +117,7 @@ export function proceed(context: ApplyContext, entry: Entry, budget: Budget): bo
     budget.stepsLeft -= 1;
   } while (runNextStep(context));
   const { table } = context;
+  trackChanges(context);
   table.index = entry.index;
   table.term = entry.term;
   budget.stepsLeft -= trimHistory(table);
@@ -305,8 +319,8 @@ function release(context: ApplyContext, { lock: name, grant: named, by }: WriteO
 // Expiry.
 
 /**
- * Ends a lease that was overdue on the leader of `command.term`. Void in any other term, because a new leader restarts
- * every ttl, and void if a retry has renewed the lease through the log since then.
+ * Ends a lease that was overdue on the leader of `command.term`. Void in any other term, because another leader may
+ * have renewed it, and void if the lease has been renewed through the log since then.
  *
  * A void expiry sends nothing to the lease actor: it received `renewed` before. A second message could cancel a newer
  * expiry that it has proposed with the current count of renewals.

@@ -6,7 +6,7 @@ import { counterAt, headStartUnit, perSecond } from "../counters.ts";
 import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../scalars.ts";
 import { outcomeOf } from "./deduplication.ts";
-import { type Capture, capture, nextSlice, release } from "./snapshot.ts";
+import { type Capture, captureForBackup, nextSlice, release } from "./snapshot.ts";
 import type { Table } from "./table.ts";
 
 type Effects = Effect<"lock">[];
@@ -39,7 +39,7 @@ const endOf = (call: CallId): Effects[number] => send("gateway", { type: "backed
 export function beginBackup(state: BackupOwner): Effects {
   const { backup, table } = state;
   if (backup === null || backup.capture !== null || outcomeOf(table, backup.after) === undefined) return [];
-  backup.capture = capture(table);
+  backup.capture = captureForBackup(table);
   return continueBackup(state);
 }
 
@@ -103,12 +103,12 @@ export function headStartFor(
  * had followed. The first leader raises tokens and lease ids again, because only it knows the time.
  *
  * Waiting requests are left out. Clients that still wait repeat their requests. The others would be granted locks that
- * they do not know of.
+ * they do not know of. Leader time is left out too, because the old cluster may have renewed any lease since.
  */
 export function forNewCluster(slice: SnapshotSlice, beginning: Beginning): SnapshotSlice {
-  const { position, counters, records } = slice;
+  const { position, counters, records, leaderTime: _, ...rest } = slice;
   return {
-    ...slice,
+    ...rest,
     // No leader can raise the index.
     position: { ...position, index: logIndex(raised(position.index, { ...beginning, headStart: 0 }) + room) },
     counters: {

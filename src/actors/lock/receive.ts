@@ -5,6 +5,7 @@
 import { type Behaviour, type Effect, type Inbox, send, setTimer } from "../actor.ts";
 import { dropOldest, fifoSize, oldest, pushLast } from "../fifo.ts";
 import { invariant } from "../invariant.ts";
+import { captureLeaderTime, partOf } from "../leader-time.ts";
 import { isAtLimit } from "../limits.ts";
 import type { Membership } from "../members.ts";
 import type { Audience, Command, Entry, LeaseChange, LockToLease, Query, RequestResult } from "../messages.ts";
@@ -12,7 +13,7 @@ import type { Outcome } from "../operations.ts";
 import { needsRemainingTime } from "../remaining-time.ts";
 import { type Instant, millis } from "../scalars.ts";
 import { type Budget, begin, leaseOutcome, proceed } from "./apply.ts";
-import { newApplyContext, openingOf } from "./apply-context.ts";
+import { newApplyContext, openingOf, takeChanges } from "./apply-context.ts";
 import { abandonBackup, backUp, beginBackup, continueBackup, endBackup } from "./backup.ts";
 import { alarmsOf } from "./commands.ts";
 import { holder } from "./grants.ts";
@@ -20,7 +21,7 @@ import { continueScan, keepDeadlocks, onQuery } from "./local-queries.ts";
 import { addSlice, capture, finishRestoration, nextSlice } from "./snapshot.ts";
 import { type Applying, type LockMessage, type LockState, startLock } from "./state.ts";
 import { inspectStatistics, markTimelines, restartTimelines } from "./statistics.ts";
-import { stateDigest } from "./table.ts";
+import { stateDigest, type Table } from "./table.ts";
 import { evaluateView } from "./views.ts";
 import { paceOf, updatePaces } from "./wait-estimate.ts";
 import { nextWatchTurn, serveWatch } from "./watch-turns.ts";
@@ -153,7 +154,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
     }
   }
   state.applying = applying.next < entries.length ? applying : null;
-  const changes = context.changes.splice(0);
+  const changes = takeChanges(context);
   const events = context.events.splice(0);
   const effects: Effects = [];
   if (changes.length > 0) effects.push(send("lease", { type: "changed", changes }));
@@ -281,8 +282,21 @@ function onRestore(state: LockState, { slice }: Extract<LockMessage, { type: "re
   for (let from = 0; from < changes.length; from += changesMax) {
     effects.push(send("lease", { type: "changed", changes: changes.slice(from, from + changesMax) }));
   }
+  effects.push(...leaderTimeOf(table));
   effects.push(reportToGateway(state, []), ...restartWatches(state.watching, table.index));
   effects.push(send("raft", { type: "restored", index: table.index }));
+  return effects;
+}
+
+/** Sends the leader time of a restored table to the lease actor, in at least one part. */
+function leaderTimeOf({ leaderTime }: Table): Effects {
+  if (leaderTime === null) return [];
+  const captured = captureLeaderTime(leaderTime);
+  const effects: Effects = [];
+  for (let from = 0; from <= captured.ids.length; from += changesMax) {
+    const change: LeaseChange = { type: "leaderTimeLoaded", part: partOf(captured, from, from + changesMax) };
+    effects.push(send("lease", { type: "changed", changes: [change] }));
+  }
   return effects;
 }
 

@@ -4,6 +4,7 @@
 // names, and the former holder of a lock that changes before its turn is kept.
 
 import { invariant } from "../invariant.ts";
+import { type CapturedLeaderTime, captureLeaderTime, partOf, type SpanId } from "../leader-time.ts";
 import { bytesOf } from "../limits.ts";
 import type { Membership } from "../members.ts";
 import type {
@@ -23,7 +24,7 @@ import { putLock, sharersOf } from "./grants.ts";
 import { setMarks } from "./log-time.ts";
 import { park, putDelay, putWaiter } from "./queue-table.ts";
 import { countUntil, find, sliceOf } from "./sorted-list.ts";
-import { type CapturedHolders, putLease, type Table } from "./table.ts";
+import { type CapturedHolders, putLease, type Table, trackLeaderTime } from "./table.ts";
 
 /** The table at `position`. */
 export interface Capture {
@@ -38,6 +39,9 @@ export interface Capture {
   readonly ended: Part<EndedGrant>;
   readonly waiters: Part<WaiterRecord>;
   readonly delays: Part<DelayRecord>;
+  readonly leaderTime: CapturedLeaderTime | null;
+  /** The leases and alarms that `leaderTime` lists. */
+  readonly spans: Part<SpanId>;
   slices: number;
 }
 
@@ -57,6 +61,7 @@ export interface Restoration {
 }
 
 export function capture(table: Table, membership?: Membership): Capture {
+  const leaderTime = table.leaderTime && captureLeaderTime(table.leaderTime);
   const holders: CapturedHolders = { lastToken: table.fencingToken, former: new Map(), through: null };
   table.captured.add(holders);
   return {
@@ -70,9 +75,14 @@ export function capture(table: Table, membership?: Membership): Capture {
     ended: part(table.history.ended.values()),
     waiters: part([...table.waiters.values()]),
     delays: part(table.delays.values()),
+    leaderTime,
+    spans: part(leaderTime?.ids ?? []),
     slices: 0,
   };
 }
+
+/** A backup has no leader time: clients go on renewing after it, so a restored cluster must start every ttl again. */
+export const captureForBackup = (table: Table): Capture => ({ ...capture(table), leaderTime: null, spans: part([]) });
 
 const part = <Item>(items: Item[]): Part<Item> => ({ items, next: 0 });
 
@@ -95,9 +105,9 @@ interface Room {
   bytes: number;
 }
 
-/** The next records, at most `recordsMax`: leases first, then locks, outcomes, ended grants, waiters and delays. */
+/** The next records, at most `recordsMax`: leases, locks, outcomes, ended grants, waiters, delays, then cohorts. */
 export function nextSlice(capture: Capture, recordsMax: number): SnapshotSlice {
-  const { position, counters, leases, locks, outcomes, ended, waiters, delays } = capture;
+  const { position, counters, leases, locks, outcomes, ended, waiters, delays, spans } = capture;
   const room: Room = { records: recordsMax, bytes: sliceBytesMax };
   const records = {
     leases: take(leases, room),
@@ -107,9 +117,12 @@ export function nextSlice(capture: Capture, recordsMax: number): SnapshotSlice {
     waiters: take(waiters, room),
     delays: take(delays, room),
   };
-  const parts: readonly Part<unknown>[] = [leases, locks, outcomes, ended, waiters, delays];
+  const firstSpan = spans.next;
+  take(spans, room);
+  const leaderTime = capture.leaderTime && partOf(capture.leaderTime, firstSpan, spans.next);
+  const parts: readonly Part<unknown>[] = [leases, locks, outcomes, ended, waiters, delays, spans];
   const last = !isReading(capture) && parts.every(({ items, next }) => next === items.length);
-  const slice = { position, slice: capture.slices, counters, records, last };
+  const slice = { position, slice: capture.slices, counters, records, last, ...(leaderTime && { leaderTime }) };
   capture.slices += 1;
   return slice;
 }
@@ -180,6 +193,7 @@ export function addSlice(current: Restoration | null, slice: SnapshotSlice, fres
   for (const grant of ended) putEnded(table, grant);
   for (const waiter of waiters) putWaiter(table, waiter);
   for (const delay of delays) putDelay(table, delay);
+  if (slice.leaderTime !== undefined) trackLeaderTime(table, { type: "leaderTimeLoaded", part: slice.leaderTime });
   restoration.slices += 1;
   return restoration;
 }

@@ -6,7 +6,8 @@
 import type { Retention } from "../config.ts";
 import { invariant } from "../invariant.ts";
 import { LargeMap } from "../large-map.ts";
-import type { AlarmId, DelayRecord, LeaseRecord, LockRecord, WaiterRecord } from "../messages.ts";
+import { type LeaderTimeOwner, leaderTimeBytes, trackChange } from "../leader-time.ts";
+import type { AlarmId, DelayRecord, LeaseChange, LeaseRecord, LockRecord, WaiterRecord } from "../messages.ts";
 import {
   type FencingToken,
   fencingToken,
@@ -74,7 +75,7 @@ export interface CapturedHolders {
 }
 
 /** The replicated state. It is equal on every replica that has applied the same entries. */
-export interface Table {
+export interface Table extends LeaderTimeOwner {
   /** Live leases. */
   readonly leases: LargeMap<LeaseId, LeaseRecord>;
   /** The ids of live leases, in order. Derived. */
@@ -158,6 +159,8 @@ export const emptyTable = (retention: Retention, hashSeed: number): Table => ({
   captured: new Set(),
   retention,
   time: noTime(),
+  hashSeed,
+  leaderTime: null,
   history: emptyHistory(hashSeed),
   fencingToken: fencingToken(0),
   leaseId: leaseId(0),
@@ -167,12 +170,24 @@ export const emptyTable = (retention: Retention, hashSeed: number): Table => ({
   digestOfHistory: emptyDigest(),
 });
 
-export function stateDigest({ digest, digestOfHistory, fencingToken, leaseId, history, time }: Table): string {
+export function stateDigest(table: Table): string {
+  const { digest, digestOfHistory, fencingToken, leaseId, history, time, leaderTime } = table;
   const records = emptyDigest();
   add(records, digest);
   add(records, digestOfHistory);
   const { marks } = time;
-  return digestText(records, [fencingToken, leaseId, history.forgottenThrough, marks.length, marks.at(-1)?.time ?? 0]);
+  const counters = [fencingToken, leaseId, history.forgottenThrough, marks.length, marks.at(-1)?.time ?? 0];
+  if (leaderTime !== null) {
+    counters.push(leaderTime.time, leaderTime.current.number, leaderTime.currentSize, leaderTime.cohorts.size);
+  }
+  return digestText(records, counters);
+}
+
+/** Updates the leader time, and the memory that it uses. */
+export function trackLeaderTime(table: Table, change: LeaseChange): void {
+  const before = leaderTimeBytes(table);
+  trackChange(table, change);
+  table.digest.bytes += leaderTimeBytes(table) - before;
 }
 
 /** Adds a lease, or replaces the record with the same id. */

@@ -19,7 +19,7 @@ const pingMs = millis(500);
 const unansweredMax = 3;
 /**
  * Leadership moves only after this node has led, and the other region has been healthy, for this long, because every
- * change of leader restarts every ttl. A failed transfer is repeated after the same time.
+ * change of leader delays expiries. A failed transfer is repeated after the same time.
  */
 const steadyMs = millis(30_000);
 

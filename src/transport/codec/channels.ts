@@ -24,7 +24,18 @@ import type { LocalQuotas } from "../../actors/principals.ts";
 import type { Timing } from "../../actors/timing-messages.ts";
 import { by, memberChange, operation, result, viewQuery } from "./operations.ts";
 import { event, localQuery, visible } from "./overview.ts";
-import { chunk, commands, entry, hardState, membership, position, raftMessage, since, slice } from "./replication.ts";
+import {
+  chunk,
+  commands,
+  entry,
+  hardState,
+  leaderTimePart,
+  membership,
+  position,
+  raftMessage,
+  since,
+  slice,
+} from "./replication.ts";
 import {
   type Codec,
   constant,
@@ -155,6 +166,8 @@ const leaseChanges = list(
     alarmSet: { alarm: text, span: integer },
     alarmCancelled: { alarm: text },
     termBegun: { term: integer },
+    leaderTime: { time: integer },
+    leaderTimeLoaded: { part: leaderTimePart },
     cleared: {},
   }),
 );

@@ -3,9 +3,11 @@
 
 import type { Member, Membership } from "../../actors/members.ts";
 import type {
+  CohortRecord,
   DelayRecord,
   EndedGrant,
   GrantTerms,
+  LeaderTimePart,
   LeaseRecord,
   LockRecord,
   RememberedOutcome,
@@ -56,6 +58,8 @@ const openCommand = union<Command>("command", {
   expire: [3, { lease: integer, renewals: integer, term: integer }],
   alarm: [4, { alarm: text, term: integer }],
   countdown: [5, { alarm: text, left: integer }],
+  leaderTime: [6, { time: integer, term: integer }],
+  renew: [7, { leases: list(integer) }],
 });
 
 /**
@@ -220,9 +224,18 @@ const sliceRecords = record<SliceRecords>({
   ),
 });
 
+export const leaderTimePart = record<LeaderTimePart>({
+  time: integer,
+  current: integer,
+  cohorts: list(
+    record<CohortRecord>({ number: integer, silentSince: integer, leases: list(integer), alarms: list(text) }),
+  ),
+});
+
 export const slice = record<SnapshotSlice>({
   position,
   slice: integer,
+  leaderTime: added(sealable(leaderTimePart)),
   last: flag,
   counters: record<SnapshotCounters>({
     fencingToken: integer,

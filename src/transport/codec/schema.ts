@@ -102,8 +102,8 @@ export const optional = <Value, Result>(codec: Codec<Value, Result>): OptionalCo
 
 /**
  * An optional field that a later level has added to a row. It takes no bytes if it is absent, so the row stays as it
- * was. Otherwise it begins with `addedMark`. The next field must be a `oneOf`: that never begins with this byte, and
- * older versions report an unknown kind.
+ * was. Otherwise it begins with `addedMark`. The next field must be a `oneOf` or a `flag`, which never begin with this
+ * byte. For a `oneOf`, older versions report an unknown kind.
  */
 export const added = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec<Value, Result> => ({
   ...optional(codec),

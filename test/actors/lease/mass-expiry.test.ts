@@ -36,8 +36,9 @@ function crowded(set: ChangeOf): Node {
 }
 
 const proposedIn = (effects: Effects): number =>
-  effects.flatMap((effect) => (effect.type === "send" && effect.message.type === "propose" ? effect.message.commands : []))
-    .length;
+  effects.flatMap((effect) =>
+    effect.type === "send" && effect.message.type === "propose" ? effect.message.commands : [],
+  ).length;
 
 const lease: ChangeOf = (id) => opened(id);
 const alarm: ChangeOf = (id) => alarmSet(`w:${id}`, 1_200);

@@ -3,6 +3,7 @@
 import { diskMutants } from "./disks.ts";
 import { electionMutants } from "./elections.ts";
 import { keeperMutants } from "./keeper.ts";
+import { leaderTimeMutants } from "./leader-time.ts";
 import { leaseMutants } from "./leases.ts";
 import { lockMutants } from "./locks.ts";
 import { memberMutants } from "./members.ts";
@@ -20,6 +21,7 @@ const groups: readonly Mutants[] = [
   memberMutants,
   diskMutants,
   leaseMutants,
+  leaderTimeMutants,
   lockMutants,
   queueMutants,
   principalMutants,

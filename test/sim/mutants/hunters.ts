@@ -6,6 +6,7 @@ import { type Mode, planFor } from "../seed-job.ts";
 import { simulate } from "../simulation.ts";
 import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
+import * as leaderTime from "./stories-leader-time.ts";
 import * as leases from "./stories-leases.ts";
 import * as logs from "./stories-logs.ts";
 import * as members from "./stories-members.ts";
@@ -40,6 +41,7 @@ export const stories = {
   ...logs,
   ...snapshots,
   ...leases,
+  ...leaderTime,
   ...repeats,
   ...queues,
   ...regions,

@@ -48,7 +48,7 @@ export const leaseMutants: Mutants = {
   "no-full-span": {
     bug: "a new leader measures every ttl from the creation of the lease",
     file: "actors/lease/expiry.ts",
-    search: "else startLeaseTimer(state, lease, now);",
+    search: "else startLeaseTimer(state, lease, startOf(lease.id));",
     replace: "else addDeadline(deadlines, lease.id, lease.deadline);",
     hunts: [
       { by: "fullSpan", seeds: 1, says: /no lease ends early|an expiry waits for the whole span/ },

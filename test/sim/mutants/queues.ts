@@ -124,14 +124,14 @@ export const queueMutants: Mutants = {
   "queue-alarm-early": {
     bug: "a timer fires after half of its duration",
     file: "actors/lease/expiry.ts",
-    search: "alarm.deadline = after(leaseClock(state.timing, now), span);",
-    replace: "alarm.deadline = after(leaseClock(state.timing, now), millis(span / 2));",
+    search: "alarm.deadline = after(clock, span);",
+    replace: "alarm.deadline = after(clock, millis(span / 2));",
     hunts: [{ by: "queues", seeds: 3, says: /an alarm waits for its whole span/ }],
   },
   "queue-alarm-lost-by-new-leader": {
     bug: "a new leader starts only the timers that are set in its own term",
     file: "actors/lease/expiry.ts",
-    search: "    else startAlarmTimer(state, alarm, now);",
+    search: "    else startAlarmTimer(state, alarm, startOf(alarm.alarm));",
     hunts: [
       {
         by: "queues",

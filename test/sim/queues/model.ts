@@ -30,6 +30,10 @@ export function applyEntry(model: Model, { index, term, command }: Entry): Effec
   const turn: Turn = { model, index, did, requestId: command.type === "write" ? command.requestId : noName };
   switch (command.type) {
     case "noop":
+    case "leaderTime":
+      break;
+    case "renew":
+      for (const lease of command.leases) renew(model, lease);
       break;
     case "elapsed":
       if (command.span > 0) model.times.push({ index, time: (model.times.at(-1)?.time ?? 0) + command.span });

@@ -89,6 +89,8 @@ const commands = {
   expire: fc.record({ lease: count, renewals: count, term: count }),
   alarm: fc.record({ alarm: word, term: count }),
   countdown: fc.record({ alarm: word, left: count }),
+  leaderTime: fc.record({ time: count, term: count }),
+  renew: fc.record({ leases: fc.array(count, { maxLength: 5 }) }),
 } satisfies Kinds<Command["type"]>;
 const membership = fc.record({
   uid: word,
@@ -270,15 +272,25 @@ const sliceRecords = fc.record({
     { maxLength: 5 },
   ),
 });
-export const slice = fc.record({
-  position,
-  slice: fc.nat(),
-  last: fc.boolean(),
-  counters: fc.record({
-    fencingToken: count,
-    leaseId: count,
-    forgottenThrough: count,
-    marks: fc.array(fc.record({ index: count, time: count }), { maxLength: 3 }),
-  }),
-  records: sliceRecords,
-}) as unknown as fc.Arbitrary<SnapshotSlice>;
+const cohort = fc.record({
+  number: count,
+  silentSince: count,
+  leases: fc.array(count, { maxLength: 3 }),
+  alarms: fc.array(word, { maxLength: 3 }),
+});
+export const slice = fc.record(
+  {
+    leaderTime: fc.record({ time: count, current: count, cohorts: fc.array(cohort, { maxLength: 3 }) }),
+    position,
+    slice: fc.nat(),
+    last: fc.boolean(),
+    counters: fc.record({
+      fencingToken: count,
+      leaseId: count,
+      forgottenThrough: count,
+      marks: fc.array(fc.record({ index: count, time: count }), { maxLength: 3 }),
+    }),
+    records: sliceRecords,
+  },
+  { requiredKeys: ["position", "slice", "last", "counters", "records"] },
+) as unknown as fc.Arbitrary<SnapshotSlice>;

@@ -27,7 +27,7 @@ const defaults = {
       nodeId: "node-1",
       address: null,
       version: "1.2.3",
-      level: 2,
+      level: 3,
       newClusterUid: "i",
       founding: "afterAsking",
       incarnation: "i",

@@ -1,0 +1,15 @@
+// Whole clusters with leader time under faults, in every mode.
+
+import { suite } from "uvu";
+import { passingWithLeaderTime } from "./leader-time.ts";
+import { modes } from "./seed-job.ts";
+
+const test = suite("sim/leader-time nightly");
+
+for (const mode of modes) {
+  test(`mode ${mode}: every rule holds`, () => {
+    for (let seed = 1; seed <= 4; seed += 1) passingWithLeaderTime(mode, seed);
+  });
+}
+
+test.run();
