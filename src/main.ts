@@ -9,10 +9,12 @@ import { getHeapStatistics } from "node:v8";
 import { wallTime } from "./actors/scalars.ts";
 import { canSharePort } from "./transport/api/listen.ts";
 import { accessWarnings } from "./transport/config/addresses.ts";
-import { readSettings } from "./transport/config/parse.ts";
+import { type OwnProcess, readSettings } from "./transport/config/parse.ts";
+import type { Settings } from "./transport/config/settings.ts";
 import { banner } from "./transport/host/banner.ts";
-import { exitCodes } from "./transport/host/io-actor.ts";
+import { exitCodes, StartError } from "./transport/host/io-actor.ts";
 import { openLog } from "./transport/host/logger.ts";
+import { firstSettings, type Source, settingsAfter } from "./transport/host/start-settings.ts";
 import { runNode } from "./transport/host/supervisor.ts";
 import { restoreIdIn } from "./transport/storage/data-directory.ts";
 
@@ -22,7 +24,7 @@ const stderr = 2;
 const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
   version: string;
 };
-const result = readSettings(process.argv.slice(2), process.env, {
+const own: OwnProcess = {
   version,
   // Ids of requests begin with it, so it must not look like an option of the command line.
   incarnation: randomBytes(9).toString("base64url").replace(/^-/, "_"),
@@ -34,7 +36,10 @@ const result = readSettings(process.argv.slice(2), process.env, {
   cores: availableParallelism(),
   canSharePort,
   restoreIdIn,
-});
+};
+const argv = process.argv.slice(2);
+const source: Source = { argv, env: process.env, read: (env) => readSettings(argv, env, own) };
+const result = source.read(process.env);
 
 if ("help" in result) writeSync(stdout, `${result.help}\n`);
 else if ("version" in result) writeSync(stdout, `${result.version}\n`);
@@ -42,12 +47,21 @@ else if ("problems" in result) {
   writeSync(stderr, result.problems.map((problem) => `${problem}\n`).join(""));
   process.exitCode = exitCodes.usage;
 } else {
-  const { settings } = result;
+  await serve(result.settings).catch((error) => {
+    if (!(error instanceof StartError)) throw error;
+    writeSync(stderr, `lockmgr: ${error.message}\n`);
+    process.exitCode = error.exitCode;
+  });
+}
+
+async function serve(configured: Settings): Promise<void> {
+  const settings = firstSettings(configured, source);
   const log = openLog(settings);
   for (const warning of accessWarnings(settings)) log.warn(warning);
   // Files that a node creates, such as DATA_DIR, are accessible to its own user only.
   process.umask(0o077);
-  await runNode({ settings, entry: new URL("./transport/worker.js", import.meta.url), log });
+  const entry = new URL("./transport/worker.js", import.meta.url);
+  await runNode({ settings, entry, log, settingsAfter: (discovery, last) => settingsAfter(discovery, last, source) });
   if (isatty(stdout)) writeSync(stdout, banner(settings));
   else {
     const { grpcAddress, httpAddress, regionAddress, dataDir } = settings;

@@ -41,7 +41,7 @@ export const membershipAt = ({ memberships }: Log, index: LogIndex): Membership 
  * Whether the log contains only the first entries of leaders. They append others only when the first one is committed,
  * so this log may belong to founders who have committed nothing.
  */
-export const hasOnlyFirstEntries = ({ base, entries }: Log): boolean =>
+export const hasOnlyFirstEntries = ({ base, entries }: Pick<Log, "base" | "entries">): boolean =>
   base.index === 0 && entries.every(({ term: at }, place) => at !== entries[place - 1]?.term);
 
 /** The size in bytes of the entries after `after`, up to and including `through`. */

@@ -43,7 +43,7 @@ import {
   onSnapshotResponse,
   propose,
 } from "./leader.ts";
-import { append, emptyLog, lastIndex, logBytes, membershipAt, termAt } from "./log.ts";
+import { append, emptyLog, hasOnlyFirstEntries, lastIndex, logBytes, membershipAt, termAt } from "./log.ts";
 import {
   onFounders,
   onIntroduced,
@@ -346,6 +346,7 @@ function inspect(state: RaftState): Inspection {
     durableIndex: state.durableIndex,
     snapshotIndex: state.snapshot.index,
     logEntries: state.log.entries.length,
+    isLogBlank: hasOnlyFirstEntries(state.log) ? 1 : 0,
     logBytes: logBytes(state.log),
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),

@@ -24,6 +24,7 @@ export interface ActorContext<Self extends ActorName> {
   readonly now: () => Instant;
   /**
    * Stops the node immediately with this error. For errors after which it must not continue, such as a failed flush.
+   * After a `DiscoveryError`, the node starts again in the same process.
    */
   readonly fail: (error: Error) => void;
   /** The state that each actor of the node reports, by actor. It queries all threads, and is meant for `/metrics`. */

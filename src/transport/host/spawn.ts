@@ -62,6 +62,7 @@ interface SpawnOptions {
   /** The log of the main thread. */
   readonly log: Logger;
   readonly onExit: (exit: WorkerExit) => void;
+  readonly onDiscovery?: NodeControl["restart"];
   /** How long a thread may take to end by itself before it is terminated. */
   readonly exitMsMax: number;
 }
@@ -76,14 +77,19 @@ interface SpawnOptions {
 const collectorFlags = "--no-allocation-site-pretenuring --no-parallel-scavenge";
 
 /** Creates the threads. Their actors do not run before `start` is called. */
-export function spawnThreads({ settings, entry, log, onExit, exitMsMax }: SpawnOptions): Threads {
+export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMsMax }: SpawnOptions): Threads {
   setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
   const started = new Promise<void>((resolve) => {
     noteStarted = resolve;
   });
-  const nodeControl: NodeControl = { inspectNode: () => inspect(), nodeStarted: () => started, setLogLevel };
+  const nodeControl: NodeControl = {
+    inspectNode: () => inspect(),
+    nodeStarted: () => started,
+    setLogLevel,
+    restart: (discovery) => onDiscovery?.(discovery),
+  };
   const batchTimes = newBatchTimes();
   const placed = threadsOf(settings);
   const { ends, own } = connectThreads(placed);

@@ -1,12 +1,15 @@
 // The main thread of a node. It starts the worker threads, stops them in order after a signal, and stops the node at
 // once if one of them fails. A failed thread is never restarted: the process ends, and a service manager starts it
-// again.
+// again. Only after a discovery (see restart.ts) do all threads start again in this process.
 
 import { writeSync } from "node:fs";
 import type { Logger } from "pino";
 import { between, type Instant } from "../../actors/scalars.ts";
 import type { Settings } from "../config/settings.ts";
-import { exitCodes } from "./io-actor.ts";
+import type { StartProblem } from "./control.ts";
+import { exitCodes, StartError } from "./io-actor.ts";
+import { openLog } from "./logger.ts";
+import type { Discovery } from "./restart.ts";
 import { spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
 import { now } from "./timers.ts";
 
@@ -49,13 +52,19 @@ interface NodeOptions {
   readonly entry: URL;
   readonly log: Logger;
   readonly timing?: Timing;
+  /** The settings with which the node starts again. Throws a `StartError` if it must end. */
+  readonly settingsAfter?: (discovery: Discovery, last: Settings) => Settings;
 }
 
 /** Starts a node, and ends the process after a signal or a failure. Resolves when the node accepts requests. */
-export async function runNode({ settings, entry, log, timing = defaultTiming }: NodeOptions): Promise<void> {
-  let phase: "starting" | "running" | "stopping" | "ending" = "starting";
+export async function runNode(options: NodeOptions): Promise<void> {
+  const { entry, timing = defaultTiming, settingsAfter = (_, last) => last } = options;
+  let { settings, log } = options;
+  let phase: "starting" | "running" | "restarting" | "stopping" | "ending" = "starting";
   let stoppingSince = timing.now();
-  const threads = spawnThreads({ settings, entry, log, onExit, exitMsMax: timing.exitMsMax });
+  let stopWatching = (): void => undefined;
+  const spawn = (): Threads => spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMsMax: timing.exitMsMax });
+  let threads = spawn();
 
   function end(exitCode: number): void {
     if (phase === "ending") return;
@@ -86,9 +95,12 @@ export async function runNode({ settings, entry, log, timing = defaultTiming }: 
       return;
     }
     const serving = phase === "running";
+    const isRestarting = phase === "restarting";
     phase = "stopping";
     stoppingSince = timing.now();
     log.info({ signal }, "stopping");
+    // The threads are already stopping.
+    if (isRestarting) return;
     stopCleanly({ threads, settings, log, serving }).then(
       () => {
         log.info("stopped");
@@ -98,12 +110,40 @@ export async function runNode({ settings, entry, log, timing = defaultTiming }: 
     );
   }
 
-  process.on("uncaughtException", (error) => crash(error, "uncaught exception"));
-  for (const signal of Object.keys(signalExitCodes) as Signal[]) process.on(signal, onSignal);
+  function onDiscovery(discovery: Discovery): void {
+    if (phase !== "running") return;
+    restart(discovery).catch((error) =>
+      error instanceof StartError ? refuse([error]) : crash(error, "cannot start again"),
+    );
+  }
 
-  const problems = await threads.start();
-  if (phase !== "starting") return new Promise(() => undefined);
-  if (problems.length > 0) {
+  async function restart(discovery: Discovery): Promise<void> {
+    const { type, ...details } = discovery;
+    log.warn(details, discoveryMessages[type]);
+    const next = settingsAfter(discovery, settings);
+    phase = "restarting";
+    stopWatching();
+    await stopCleanly({ threads, settings, log, serving: false });
+    if (!(await within(timing.endMsMax, threads.end()))) return crash(undefined, "its threads do not end");
+    if (phase !== "restarting") return end(0);
+    phase = "starting";
+    settings = next;
+    log = openLog(settings);
+    threads = spawn();
+    await start();
+    log.info("started again");
+  }
+
+  /** Never resolves if the node does not start. */
+  async function start(): Promise<void> {
+    const problems = await threads.start();
+    if (phase !== "starting") return new Promise(() => undefined);
+    if (problems.length > 0) return refuse(problems);
+    phase = "running";
+    stopWatching = watchHealth(threads, log, (thread) => crash(undefined, "a thread does not respond", { thread }));
+  }
+
+  async function refuse(problems: readonly StartProblem[]): Promise<never> {
     // Several threads can have the same problem, for example an invalid certificate.
     for (const message of new Set(problems.map((problem) => problem.message)))
       writeSync(process.stderr.fd, `lockmgr: ${message}\n`);
@@ -112,9 +152,17 @@ export async function runNode({ settings, entry, log, timing = defaultTiming }: 
     end(problems[0]?.exitCode ?? exitCodes.broken);
     return new Promise(() => undefined);
   }
-  phase = "running";
-  watchHealth(threads, log, (thread) => crash(undefined, "a thread does not respond", { thread }));
+
+  process.on("uncaughtException", (error) => crash(error, "uncaught exception"));
+  for (const signal of Object.keys(signalExitCodes) as Signal[]) process.on(signal, onSignal);
+  await start();
 }
+
+const discoveryMessages: Readonly<Record<Discovery["type"], string>> = {
+  otherCluster:
+    "another cluster names this node: it stops serving its own, and joins the other if nothing was written here",
+  otherRegions: "REGION_ID is not set: this node takes the region of the cluster if that has only one",
+};
 
 interface Stop {
   readonly threads: Threads;
@@ -147,9 +195,9 @@ async function stopCleanly({ threads, settings, log, serving }: Stop): Promise<v
   }
 }
 
-/** Checks periodically that every thread responds. */
-function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) => void): void {
-  for (const { name, control } of threads.all) {
+/** Checks periodically that every thread responds. Returns a function that ends the checks. */
+function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) => void): () => void {
+  const timers = threads.all.map(({ name, control }) => {
     let missed = 0;
     const timer = setInterval(() => {
       if (missed === missedBeforeWarning) log.warn({ thread: name }, "thread does not respond");
@@ -159,8 +207,11 @@ function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) =>
         missed = 0;
       });
     }, healthMs);
-    timer.unref();
-  }
+    return timer.unref();
+  });
+  return () => {
+    for (const timer of timers) clearInterval(timer);
+  };
 }
 
 /** Whether `condition` became true within `ms`. */

@@ -8,6 +8,7 @@ import type { Settings } from "../config/settings.ts";
 import { type NodeControl, reachControl, type StartProblem, serveControl, type WorkerInit } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
+import { DiscoveryError } from "./restart.ts";
 import { type ActorRegistry, type Failure, type HostedThread, hostThread } from "./thread.ts";
 import { machineClockwork } from "./timers.ts";
 
@@ -22,6 +23,7 @@ export function serveThread(registry: ActorRegistry): void {
   for (const actor of actors) void registry[actor]();
 
   const fail = ({ actor, error, cause }: Failure): void => {
+    if (error instanceof DiscoveryError) return void node.restart(error.discovery);
     log.fatal({ actor, thread, err: error }, "node stops: an actor failed");
     process.exit(cause === "io" ? exitCodes.io : exitCodes.broken);
   };

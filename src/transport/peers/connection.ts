@@ -9,6 +9,7 @@ import type { Certificates } from "../security/certificates.ts";
 import { openConnection } from "../security/tls.ts";
 import { type Chain, certificatesOf } from "../security/trust.ts";
 import { newOutgoing } from "./outgoing.ts";
+import type { Ends } from "./own-address.ts";
 import {
   decodeAnswer,
   decodeItems,
@@ -49,7 +50,7 @@ interface LinkOptions {
   readonly check: (theirs: Hello, certificates: Chain) => string | null;
   readonly timeouts: PeerTimeouts;
   readonly log: Logger;
-  readonly onUp: (theirs: Hello) => void;
+  readonly onUp: (theirs: Hello, ends: Ends) => void;
   /** The other node uses this stream as well if it has none of its own. */
   readonly onItems: (from: NodeId, items: readonly PeerItem[]) => void;
   readonly onDown: () => void;
@@ -121,7 +122,7 @@ export function openLink(options: LinkOptions): Link {
       keepAlive(attempt, timeouts);
       from = answer.hello.nodeId;
       outgoing.use(attempt);
-      connected(answer.hello);
+      connected(answer.hello, attempt);
     }
 
     readMessages(attempt, {
@@ -141,12 +142,12 @@ export function openLink(options: LinkOptions): Link {
     });
   }
 
-  function connected(theirs: Hello): void {
+  function connected(theirs: Hello, { localAddress, remoteAddress }: Ends): void {
     resting = false;
     upAt = performance.now();
     lastProblem = null;
     log.info({ peer: name, nodeId: theirs.nodeId }, "peer connected");
-    onUp(theirs);
+    onUp(theirs, { localAddress, remoteAddress });
     onAsked(false);
   }
 
@@ -209,5 +210,5 @@ export function openLink(options: LinkOptions): Link {
 }
 
 /** Whether the TLS handshake has failed. Errors of the network have a system call, or this code. */
-const isTlsError = (error: Error & { readonly code?: string; readonly syscall?: string }): boolean =>
+export const isTlsError = (error: Error & { readonly code?: string; readonly syscall?: string }): boolean =>
   ![undefined, "ECONNRESET"].includes(error.code) && error.syscall === undefined && !(error instanceof AggregateError);

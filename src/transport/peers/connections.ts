@@ -11,6 +11,7 @@ import type { Address } from "../config/settings.ts";
 import type { Certificates } from "../security/certificates.ts";
 import type { Chain } from "../security/trust.ts";
 import { type Link, openLink } from "./connection.ts";
+import type { Ends } from "./own-address.ts";
 import type { Hello, PeerItem } from "./protocol.ts";
 import type { PeerTimeouts } from "./stream.ts";
 
@@ -24,6 +25,8 @@ export interface Target extends Address {
 export interface Connections {
   /** Connects to these addresses, and to no others. */
   readonly connectTo: (targets: readonly Target[]) => void;
+  /** Replaces the streams that this node has opened, so that they begin with a new handshake. */
+  readonly reconnect: () => void;
   /** Uses a stream that another node has opened, until `leave`. */
   readonly use: (theirs: Hello, stream: Way & { readonly host: string }) => void;
   readonly leave: (node: NodeId, stream: Way) => void;
@@ -56,6 +59,8 @@ interface ConnectionsOptions {
   readonly onItems: (from: NodeId, items: readonly PeerItem[]) => void;
   readonly onUp: (node: NodeId, clientAddress: string) => void;
   readonly onDown: (node: NodeId) => void;
+  /** A stream that this node has opened is up. */
+  readonly onConnected: (theirs: Hello, ends: Ends) => void;
   readonly onAsked: (target: Target, isRejectedByCluster: boolean) => void;
 }
 
@@ -66,7 +71,7 @@ const droppedBy = (routes: readonly Route[]): number =>
   routes.reduce((total, { link }) => total + link.inspect().dropped, 0);
 
 export function openConnections(options: ConnectionsOptions): Connections {
-  const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown, onAsked } = options;
+  const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown, onConnected, onAsked } = options;
   /** All open streams to each node, the preferred one first. */
   const ways = new Map<NodeId, readonly Way[]>();
   let routes: readonly Route[] = [];
@@ -102,10 +107,11 @@ export function openConnections(options: ConnectionsOptions): Connections {
       log,
       onItems,
       onAsked: (isRejectedByCluster) => onAsked(target, isRejectedByCluster),
-      onUp: (theirs) => {
+      onUp: (theirs, ends) => {
         route.node = theirs.nodeId;
         addWay(theirs, link, { host, isOwn: true });
         for (const other of othersTo(route)) other.link.rest();
+        onConnected(theirs, ends);
       },
       onDown: () => {
         if (route.node === null) return;
@@ -126,6 +132,12 @@ export function openConnections(options: ConnectionsOptions): Connections {
       routes = [...kept, ...added.map(open)];
       droppedByClosed += droppedBy(closed);
       for (const { link } of closed) void link.close();
+    },
+    reconnect: () => {
+      for (const { link } of routes.filter((route) => route.link.inspect().up)) {
+        link.rest();
+        link.wake();
+      }
     },
     use: (theirs, stream) => addWay(theirs, stream, { host: stream.host, isOwn: false }),
     leave: removeWay,

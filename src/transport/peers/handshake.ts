@@ -100,7 +100,7 @@ export const introductionOf = ({
   ...(neverFounds !== undefined && { neverFounds }),
 });
 
-const mustBeEqual = [
+export const mustBeEqual = [
   "version",
   "clusterId",
   "clockRateErrorMax",

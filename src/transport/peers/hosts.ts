@@ -1,6 +1,7 @@
 // With TLS, a node must prove who it is: its certificate must be valid for the host that the log names for it. Founders
 // may have no address in the log, and a node that was away does not know members that have joined since. So nodes also
-// use their settings, and tell each other which hosts they know.
+// use their settings, and tell each other which hosts they know. A node that was started alone has no hosts in its
+// settings. Where its log has none either, it can only ask whether a certificate is that of some node.
 
 import type { Membership } from "../../actors/members.ts";
 import { logIndex, type NodeId, term } from "../../actors/scalars.ts";
@@ -18,7 +19,9 @@ export interface HostCheck {
 export function newHostCheck(
   settings: Pick<HandshakeSettings, "peers" | "join">,
   membership: () => Membership | null,
+  isNodeCertificate: (certificates: Chain) => boolean = () => false,
 ): HostCheck {
+  const hasNoHosts = settings.peers.length === 0 && settings.join.length === 0;
   /** From the node with the newest list of members. */
   let newest: Pick<Hello, "since" | "hosts"> = { since: { index: logIndex(0), term: term(0) }, hosts: [] };
   /** The host of each node, from the first node that has named one. */
@@ -33,8 +36,10 @@ export function newHostCheck(
       // A node that is not a member can only have joined since, and then the newest list has its host.
       if (!isMember) return identityProblem(theirs, certificates, ofNewer);
       const own = hostsIn(current, settings);
+      const isKnown = own.some((each) => each.nodeId === nodeId);
       // Nodes cannot change the hosts of others that this node knows itself.
-      const host = own.some((each) => each.nodeId === nodeId) ? undefined : named.get(nodeId);
+      const host = isKnown ? undefined : named.get(nodeId);
+      if (hasNoHosts && !isKnown && host === undefined && isNodeCertificate(certificates)) return null;
       return identityProblem(theirs, certificates, host === undefined ? [...own, ...ofNewer] : [host]);
     },
     learn: (theirs) => {

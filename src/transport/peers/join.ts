@@ -1,18 +1,21 @@
-// Asks the members of an existing cluster to add this node, until it has received the log.
+// Asks the members of an existing cluster to add this node, until it has received the log. A node without REGION_ID
+// first asks for the regions, so that it never adds one.
 
 import { readFile } from "node:fs/promises";
-import { type ChannelCredentials, Client, credentials, Metadata } from "@grpc/grpc-js";
-import type { Logger } from "pino";
+import { type ChannelCredentials, Client, credentials, Metadata, type MethodDefinition } from "@grpc/grpc-js";
+import { type RegionId, regionId } from "../../actors/scalars.ts";
 import { addressText } from "../config/kinds.ts";
 import type { Settings, TlsFiles } from "../config/settings.ts";
-import { type AddMemberResponse, ClusterServiceService } from "../generated/lockmgr/v1/cluster.ts";
+import { ClusterServiceService, type Member } from "../generated/lockmgr/v1/cluster.ts";
+import type { ActorContext } from "../host/io-actor.ts";
+import { DiscoveryError, type StartSettings } from "../host/restart.ts";
 
 const timeoutMs = 10_000;
 const retryMs = 1_000;
 
 /** Returns a function that stops it. */
 export function joinCluster(
-  { settings, log }: { readonly settings: Settings; readonly log: Logger },
+  { settings, log, fail }: Pick<ActorContext<"peers">, "log" | "fail"> & { readonly settings: StartSettings },
   directoryId: string,
 ): () => void {
   const { config, join, nodeName } = settings;
@@ -26,9 +29,24 @@ export function joinCluster(
   let timer: NodeJS.Timeout | undefined;
   let lastProblem = "";
 
+  async function askToJoin(target: string): Promise<void> {
+    if (settings.isRegionOpen) {
+      const regions = otherRegions((await call(target, listMembers, {}, settings)).members, settings);
+      if (isStopped) return;
+      if (regions !== null) {
+        isStopped = true;
+        return fail(new DiscoveryError({ type: "otherRegions", regions }));
+      }
+    }
+    await call(target, addMember, request, settings);
+  }
+
   async function attempt(number: number): Promise<void> {
     const target = addressText(join[number % join.length] as Settings["join"][number]);
-    const problem = await askFor(target, request, settings).catch(({ message }: Error) => message);
+    const problem = await askToJoin(target).then(
+      () => null,
+      ({ message }: Error) => message,
+    );
     if (isStopped) return;
     if (problem === null) log.info({ member: target }, "added to the cluster; receiving its log");
     else if (problem !== lastProblem) log.warn({ member: target, reason: problem }, "cannot join the cluster yet");
@@ -43,27 +61,34 @@ export function joinCluster(
   };
 }
 
-/** Resolves with what is wrong, or null if the node is a member. Rejects if a file cannot be read. */
-async function askFor(
+/** The regions of the members. Null if this node is one of them, or is in their only region. */
+function otherRegions(members: readonly Member[], { config }: Settings): RegionId[] | null {
+  const isMember = members.some(({ nodeId }) => nodeId === config.node.nodeId);
+  const regions = [...new Set(members.map((member) => regionId(member.regionId)))].sort();
+  return isMember || regions.every((region) => region === config.cluster.regionId) ? null : regions;
+}
+
+/** Rejects with what is wrong, also if a file cannot be read. */
+async function call<Request, Response>(
   target: string,
-  request: Parameters<typeof addMember.requestSerialize>[0],
+  { path, requestSerialize, responseDeserialize }: MethodDefinition<Request, Response>,
+  request: Request,
   { tls, joinTokenFile }: Settings,
-): Promise<string | null> {
+): Promise<Response> {
   const metadata = new Metadata();
   if (joinTokenFile !== null) metadata.set("authorization", `Bearer ${(await readFile(joinTokenFile, "utf8")).trim()}`);
   const client = new Client(target, tls === null ? credentials.createInsecure() : await sslCredentials(tls));
   try {
-    return await new Promise<string | null>((resolve) => {
-      const { path, requestSerialize, responseDeserialize } = addMember;
+    return await new Promise<Response>((resolve, reject) => {
       const options = { deadline: Date.now() + timeoutMs };
-      client.makeUnaryRequest<typeof request, AddMemberResponse>(
+      client.makeUnaryRequest<Request, Response>(
         path,
         requestSerialize,
         responseDeserialize,
         request,
         metadata,
         options,
-        (error) => resolve(error === null ? null : error.details),
+        (error, response) => (response === undefined ? reject(new Error(error?.details)) : resolve(response)),
       );
     });
   } finally {
@@ -76,4 +101,4 @@ async function sslCredentials({ cert, key, ca }: TlsFiles): Promise<ChannelCrede
   return credentials.createSsl(authorities, await readFile(key), await readFile(cert));
 }
 
-const { addMember } = ClusterServiceService;
+const { addMember, listMembers } = ClusterServiceService;

@@ -1,6 +1,7 @@
 // The peers actor: exchanges messages with the other nodes of the cluster, which it knows from the settings and from
 // the log. It connects to them when raft has loaded the log. See connections.ts for the streams.
 
+import { X509Certificate } from "node:crypto";
 import type { Logger } from "pino";
 import type { AttemptResult, ForwardedRequest } from "../../actors/messages.ts";
 import type { NodeId, RegionId } from "../../actors/scalars.ts";
@@ -8,12 +9,14 @@ import { addressIn, addressText } from "../config/kinds.ts";
 import type { Settings } from "../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../host/io-actor.ts";
 import { type Certificates, openCertificates } from "../security/certificates.ts";
-import type { Chain } from "../security/trust.ts";
+import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
 import { newFounding } from "./founding.ts";
 import { helloTo, type Identity, introductionOf, newAdmission } from "./handshake.ts";
 import { newHostCheck } from "./hosts.ts";
 import { joinCluster } from "./join.ts";
+import { isNodeCertificate, newLoneNode } from "./lone-node.ts";
+import { newOwnAddress, type OwnAddress } from "./own-address.ts";
 import type { Hello, PeerItem } from "./protocol.ts";
 import { openServer, type PeerServer } from "./server.ts";
 import { defaultTimeouts } from "./stream.ts";
@@ -50,6 +53,8 @@ function openPeerCertificates({ tls, peerTls }: Settings, log: Logger): Certific
   const setting = peerTls?.cert === tls?.cert ? "TLS_CERT" : "PEER_TLS_CERT";
   return peerTls === null ? null : openCertificates(peerTls, setting, log);
 }
+
+const ownChain = ({ options }: Certificates): Chain => [new X509Certificate(options().cert as Buffer)];
 
 /** The place at which a node without peers asks for a cluster. */
 const ownPort = "REGION_PORT";
@@ -98,14 +103,34 @@ export async function startPeers(
   const { settings, log, post, fail } = context;
   /** Null until raft has loaded the log. */
   let identity: Identity | null = null;
+  const membership = (): Identity["membership"] => identity?.membership ?? null;
 
   const admission = newAdmission(settings, () => identity as Identity, {
     onFounders: founderReport(context),
     onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
   });
   const certificates = openPeerCertificates(settings, log);
-  const hosts = certificates === null ? null : newHostCheck(settings, () => identity?.membership ?? null);
-  const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => helloTo(target, settings, identity as Identity);
+  const isOfNode = (chain: Chain): boolean =>
+    certificates === null || isNodeCertificate(chain, ownChain(certificates), settings);
+  const hosts = certificates === null ? null : newHostCheck(settings, membership, isOfNode);
+  const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => ({
+    ...helloTo(target, settings, identity as Identity),
+    address: ownAddress.get(),
+  });
+  const ownAddress: OwnAddress = newOwnAddress({
+    settings,
+    log,
+    membership,
+    port: () => server.port,
+    isCertified: certificates === null ? null : (host) => isValidFor(ownChain(certificates), host),
+    onFound: (theirs) => post("raft", { type: "introduced", introduction: introductionOf(hello(theirs)) }),
+    reconnect: () => connections.reconnect(),
+  });
+  const loneNode = newLoneNode(context, {
+    hello,
+    membership,
+    isProven: (theirs, chain) => !hosts?.problemOf(theirs, chain) || isOfNode(chain),
+  });
 
   const places = settings.peers.length > 0 ? settings.peers.map(addressText) : [ownPort];
   const founding = newFounding({
@@ -139,6 +164,7 @@ export async function startPeers(
     timeouts,
     log,
     isReady: () => identity !== null,
+    intercept: loneNode.intercept,
     responseTo: (theirs, chain) => check(theirs, chain) ?? hello(theirs),
     isAcquainted: (theirs, chain) =>
       theirs.uid !== null && theirs.uid === identity?.membership?.uid && !hosts?.problemOf(theirs, chain),
@@ -157,6 +183,7 @@ export async function startPeers(
     check,
     onItems: (from, items) => deliver(context, from, items),
     ...linkReports(context),
+    onConnected: (theirs, ends) => void ownAddress.onConnected(theirs, ends),
     onAsked: (target, isRejectedByCluster) => {
       if (isRejectedByCluster) founding.onRejectedByCluster(addressText(target));
       founding.onAsked(addressText(target));
@@ -172,7 +199,7 @@ export async function startPeers(
     if (next.membership !== null) stopJoining();
     if (identity === null) warnAboutStrangers(next);
     if (identity === null && next.membership === null) {
-      if (settings.config.node.founding === "never" && settings.join.length === 0)
+      if (settings.neverFounds && settings.restoreId === null && settings.join.length === 0)
         log.info("no data, and CREATE_CLUSTER=false: waiting for the log of an existing cluster");
       listening = setTimeout(() => founding.onAsked(ownPort), timeouts.listenMs);
     }
@@ -180,6 +207,7 @@ export async function startPeers(
     if (size < 2) warnAboutFounder(next);
     const former = identity === null ? [] : targetsOf(settings, identity);
     identity = next;
+    loneNode.onMembers();
     connections.connectTo([...targetsOf(settings, next), ...former]);
     clearTimeout(leaving);
     // A removed node still receives the responses to the requests of its clients, such as the one to remove it.
@@ -233,9 +261,10 @@ export async function startPeers(
 
   return {
     receive,
-    inspect: () => inspect(server, connections, certificates),
+    inspect: () => ({ ...inspect(server, connections, certificates), cluster: identity?.membership?.uid ?? "" }),
     stop: async () => {
       stopJoining();
+      ownAddress.stop();
       clearTimeout(leaving);
       clearTimeout(listening);
       const links = connections.links();

@@ -74,6 +74,12 @@ export interface Hello {
   readonly neverFounds?: boolean;
 }
 
+/**
+ * A handshake with this version only asks whether the node could join (see inquiry.ts). It gets the rejection `canJoin`
+ * or `cannotJoin`. A node that does not know inquiries rejects it like any other version.
+ */
+export const inquiryVersion = 0;
+
 const knownHost = record<KnownHost>({ host: text, regionId: nullable(text), nodeId: nullable(text) });
 
 const helloFields = {
@@ -126,7 +132,14 @@ export interface Rejection {
 }
 
 /** `hasCluster`: as `configurationDiffers`, and the node that rejects belongs to a cluster. */
-export type RejectionCode = "configurationDiffers" | "noHandshake" | "malformed" | "replaced" | "hasCluster";
+export type RejectionCode =
+  | "configurationDiffers"
+  | "noHandshake"
+  | "malformed"
+  | "replaced"
+  | "hasCluster"
+  | "canJoin"
+  | "cannotJoin";
 
 // Later versions must be able to read a rejection, so only new codes may be added.
 const rejection = {
@@ -136,6 +149,8 @@ const rejection = {
     malformed: 2,
     replaced: 3,
     hasCluster: 4,
+    canJoin: 5,
+    cannotJoin: 6,
   }),
   reason: text,
 };

@@ -22,6 +22,7 @@ import {
   helloBytesMax,
   messageBytesMax,
   type PeerItem,
+  type Rejection,
   type RejectionCode,
 } from "./protocol.ts";
 import { keepAlive, type PeerTimeouts, readMessages } from "./stream.ts";
@@ -43,6 +44,8 @@ interface PeerServerOptions {
   readonly log: Logger;
   /** Until this returns true, connections are rejected, and the other nodes try again. */
   readonly isReady: () => boolean;
+  /** The final answer to a handshake that begins no stream, whoever has sent it. Null for all others. */
+  readonly intercept: (theirs: Hello, certificates: Chain) => Promise<Omit<Rejection, "type">> | null;
   /** The response to a handshake, or the reason why the other node is rejected. */
   readonly responseTo: (theirs: Hello, certificates: Chain) => Hello | string;
   /** Whether the other node belongs, or has belonged, to this cluster. */
@@ -74,7 +77,7 @@ const reasonShown = 1_000;
 const configurationDiffers = "the cluster configuration differs; see the log of the node that rejected the connection";
 
 export async function openServer(options: PeerServerOptions): Promise<PeerServer> {
-  const { address, certificates, timeouts, log } = options;
+  const { address, certificates, timeouts, log, intercept } = options;
   const { isReady, responseTo, isAcquainted, hasCluster, onItems, onUp, onDown, onUnreadableEntry } = options;
   /** The newest stream of each node. */
   const streams = new Map<NodeId, { readonly theirs: Hello; readonly socket: Socket; readonly reject: Reject }>();
@@ -112,7 +115,10 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
       const details = { peer: from, from: peer, reason: logged.slice(0, reasonShown) };
       if (isStranger) logStranger(details, "peer connection rejected");
       else log.warn(details, "peer connection rejected");
-      const rejection = { type: "rejection", code, reason } as const;
+      sendLast({ type: "rejection", code, reason });
+    }
+
+    function sendLast(rejection: Rejection): void {
       socket.write(from === null ? encodeAnswer(rejection) : encodeRejection(rejection));
       // A node closes the connection when it has read this. Closing it here at once could discard the rejection.
       timer = setTimeout(() => socket.destroy(), timeouts.closeMs);
@@ -121,6 +127,11 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     function receiveHandshake(message: Buffer): void {
       if (!isReady()) return reject("noHandshake", "this node is starting");
       const theirs = decodeHello(message);
+      const answer = intercept(theirs, certificatesOf(socket));
+      if (answer !== null) {
+        end();
+        return void answer.then((last) => socket.destroyed || sendLast({ type: "rejection", ...last }));
+      }
       const ours = responseTo(theirs, certificatesOf(socket));
       if (typeof ours === "string") return reject(codeFor(theirs), told(theirs, socket, ours), ours);
       clearTimeout(timer);

@@ -34,7 +34,7 @@ export function newServer(
 
 /** Connects without TLS if `certificates` is null. Call `onReady` when the other side has proved its host. */
 export function openConnection(
-  certificates: Certificates | null,
+  certificates: Pick<Certificates, "options" | "guard"> | null,
   options: TcpNetConnectOpts & { readonly host: string },
   onReady: () => void,
 ): Socket {

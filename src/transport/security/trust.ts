@@ -42,6 +42,12 @@ const noCommonName = { subject: "never" } as const;
 export const isValidFor = ([own]: Chain, host: string): boolean =>
   own !== undefined && (isIP(host) === 0 ? own.checkHost(host, noCommonName) : own.checkIP(host)) !== undefined;
 
+/** The DNS names and IP addresses of a certificate, as they are written in it. */
+export const hostsOf = ([own]: Chain): readonly string[] =>
+  alternativeNames(own?.subjectAltName ?? "", ["DNS", "IP Address"]).map((host) =>
+    host === "0:0:0:0:0:0:0:1" ? "::1" : host.toLowerCase(),
+  );
+
 /** URIs and DNS names, then the common name. Empty without a certificate that a trusted authority has signed. */
 export function certificateNames(socket: Socket): readonly string[] {
   const [own] = socket instanceof TLSSocket && socket.authorized ? certificatesOf(socket) : [];
@@ -51,10 +57,10 @@ export function certificateNames(socket: Socket): readonly string[] {
 }
 
 /** Node.js writes them as `DNS:name, URI:name`, and in quotes if a name contains a special character. */
-export function alternativeNames(text: string): readonly string[] {
+export function alternativeNames(text: string, kinds = ["URI", "DNS"]): readonly string[] {
   const names = [...text.matchAll(/(?:^|, )(\w[\w ]*):("(?:[^"\\]|\\.)*"|[^,"]*)/g)];
-  return names.flatMap(([, kind, name = ""]) => {
-    if (kind !== "URI" && kind !== "DNS") return [];
+  return names.flatMap(([, kind = "", name = ""]) => {
+    if (!kinds.includes(kind)) return [];
     return name.startsWith('"') ? [JSON.parse(name) as string] : [name];
   });
 }

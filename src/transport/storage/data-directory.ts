@@ -1,15 +1,19 @@
 // Opens the data directory of a node. `identity.json` records which node it belongs to. A directory of another node, or
 // with foreign files, is rejected without changes. `lockmgr.lock` prevents two processes from using the directory at
-// the same time (see directory-lock.ts).
+// the same time (see directory-lock.ts). Data are discarded only if they contain no write of a client.
 
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { hasOnlyFirstEntries } from "../../actors/raft/log.ts";
+import { emptySlice } from "../../actors/records.ts";
 import type { RegionId } from "../../actors/scalars.ts";
+import { table } from "../config/table.ts";
 import { exitCodes, StartError } from "../host/io-actor.ts";
 import { readBackup } from "./backup/format.ts";
 import { flushDirectory, partialOf } from "./backup/new-file.ts";
 import { type DirectoryLock, lockDirectory, lockFile } from "./directory-lock.ts";
+import { readLog, type StoredLog } from "./write-ahead-log.ts";
 
 /** The version of the files in the directory. */
 const format = 7;
@@ -19,6 +23,8 @@ const databaseFile = "snapshots.mdb";
 const logDirectory = "log";
 /** A backup with which the node starts. `lockmgr snapshot restore` creates it, and the first start imports it. */
 const restoredFile = "restored.backup";
+/** Exists when another cluster has named this node, which had created its own. It contains the id of the caller. */
+const otherClusterFile = "other-cluster";
 
 /**
  * Files that an empty directory may contain: the directory of a file system, the directories of `npm run cluster`, and
@@ -88,13 +94,13 @@ export async function openDataDirectory(
   checkIdentity(path, identity);
   const lock = await takeLock(path, onLost);
   try {
-    const stored = checkIdentity(path, identity);
+    const stored = withoutOwnCluster(path, checkIdentity(path, identity));
     if (readRestoreId(path, stored) !== identity.restoreId) {
       throw new StartError(`DATA_DIR ${path} was changed while this node started. Start it again.`, exitCodes.usage);
     }
     const inUse = stored?.inUse ?? false;
-    const directoryId = stored?.directoryId ?? randomBytes(9).toString("base64url");
-    if (stored === null) writeIdentity(path, { ...identity, directoryId, inUse });
+    const directoryId = stored?.directoryId ?? newDirectoryId();
+    if (stored?.regionId !== identity.regionId) writeIdentity(path, { ...identity, directoryId, inUse });
     return {
       databasePath: join(path, databaseFile),
       logPath: join(path, logDirectory),
@@ -108,6 +114,69 @@ export async function openDataDirectory(
   } catch (error) {
     lock.release();
     throw error;
+  }
+}
+
+const newDirectoryId = (): string => randomBytes(9).toString("base64url");
+
+/** Records durably that another cluster names the node that runs with this directory. Throws a `StartError`. */
+export function recordOtherCluster(directory: string, caller: string): void {
+  const path = resolve(directory);
+  try {
+    writeFileSync(join(path, otherClusterFile), `${caller}\n`, { flush: true });
+    flushDirectory(path);
+  } catch (error) {
+    throw new StartError(
+      `another cluster names this node, and that cannot be recorded in DATA_DIR ${path}: ${reason(error)}`,
+      exitCodes.cannotCreate,
+    );
+  }
+}
+
+/**
+ * Empties the directory if another cluster names its node, and returns the new identity. Throws a `StartError` if
+ * something was written. After a crash between two steps, the next start repeats them.
+ */
+function withoutOwnCluster(path: string, stored: StoredIdentity | null): StoredIdentity | null {
+  const marker = join(path, otherClusterFile);
+  if (stored === null || !existsSync(marker)) return stored;
+  if (stored.inUse && !logHolds(path, isBlank)) {
+    throw new StartError(
+      `this node has created a cluster of its own and has served writes, but ${readFileSync(marker, "utf8").trim()} belongs to another cluster that names it. Both could grant the same lock. To join that cluster, stop the clients that hold locks of this node, move DATA_DIR ${path} away, and start the node with CREATE_CLUSTER=false. To keep the data of this node instead, remove it from that cluster or stop all nodes of that cluster, and then delete ${marker}.`,
+      exitCodes.usage,
+    );
+  }
+  const emptied = { ...stored, directoryId: newDirectoryId(), inUse: false };
+  writeIdentity(path, emptied);
+  for (const name of [databaseFile, `${databaseFile}-lock`, logDirectory, otherClusterFile]) {
+    rmSync(join(path, name), { recursive: true, force: true });
+    flushDirectory(path);
+  }
+  return emptied;
+}
+
+/** Whether the log is complete, and contains only the entries with which leaders begin their terms. */
+const isBlank = ({ entries, last }: StoredLog): boolean =>
+  entries.length === last && hasOnlyFirstEntries({ base: emptySlice.position, entries });
+
+/** Whether the node has never had a leader, and has never voted. */
+const isUntouched = ({ hardState, last }: StoredLog): boolean => hardState.term === 0 && last === 0;
+
+/** False if the log cannot be read: then nothing is known about it. */
+function logHolds(path: string, condition: (log: StoredLog) => boolean): boolean {
+  try {
+    return condition(readLog(join(path, logDirectory)));
+  } catch {
+    return false;
+  }
+}
+
+/** The region of the node that a directory belongs to. Null if there is none; see `restoreIdIn`. */
+export function regionIn(directory: string): RegionId | null {
+  try {
+    return readIdentity(resolve(directory))?.regionId ?? null;
+  } catch {
+    return null;
   }
 }
 
@@ -226,7 +295,7 @@ function checkIdentity(path: string, identity: Identity): StoredIdentity | null 
   }
   checkFormat(path, stored);
   const differences = (["clusterId", "regionId", "nodeId"] as const)
-    .filter((field) => stored[field] !== identity[field])
+    .filter((field) => stored[field] !== identity[field] && !(field === "regionId" && isRegionOpen(path, stored)))
     .map((field) => `${field} is "${stored[field]}" in the directory and "${identity[field]}" in the settings`);
   if (differences.length > 0) {
     throw new StartError(`DATA_DIR ${path} belongs to another node: ${differences.join(", ")}.`, exitCodes.usage);
@@ -237,6 +306,10 @@ function checkIdentity(path: string, identity: Identity): StoredIdentity | null 
   }
   return stored;
 }
+
+/** A node without REGION_ID waits in the default region until it knows that of its cluster. */
+const isRegionOpen = (path: string, { regionId, restoreId }: StoredIdentity): boolean =>
+  regionId === table.REGION_ID.defaultValue && restoreId === null && logHolds(path, isUntouched);
 
 function checkFormat(path: string, { format: found }: StoredIdentity): void {
   if (found === format) return;

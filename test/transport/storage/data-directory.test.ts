@@ -1,12 +1,13 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { nodeId, regionId } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
 import { exitCodes, StartError } from "../../../src/transport/host/io-actor.ts";
-import { type Identity, openDataDirectory } from "../../../src/transport/storage/data-directory.ts";
+import { type Identity, openDataDirectory, recordOtherCluster } from "../../../src/transport/storage/data-directory.ts";
+import { createLog, openLog, readLog } from "../../../src/transport/storage/write-ahead-log.ts";
 import { patienceMs } from "../../patience.ts";
 import { freshDirectory } from "../actor-context.ts";
 
@@ -64,6 +65,59 @@ test("the directory of another node, region or cluster is rejected unchanged, an
     assert.match(error.message, expected);
   }
   assert.equal(contents(path), before);
+});
+
+/** A directory whose log has one entry for each of these terms. */
+async function used(terms: readonly number[]): Promise<{ path: string; directoryId: string }> {
+  const path = freshDirectory();
+  const { logPath, databasePath, directoryId, markInUse, release } = await openAs(path);
+  const hardState = { term: term(terms.at(-1) ?? 0), votedFor: null };
+  writeFileSync(databasePath, "");
+  await createLog(logPath, hardState);
+  const wal = openLog(logPath, readLog(logPath));
+  const command = { type: "noop" } as const;
+  const entries = terms.map((at, place) => ({ index: logIndex(place + 1), term: term(at), command }));
+  await wal.write({ hardState, isRestart: false, entries, last: logIndex(terms.length) });
+  await wal.close();
+  markInUse();
+  release();
+  return { path, directoryId };
+}
+
+test("a node that another cluster names discards a log with only first entries, also after a crash", async () => {
+  for (const isInterrupted of [false, true]) {
+    const { path, directoryId } = await used([1, 2]);
+    recordOtherCluster(path, "b");
+    if (isInterrupted) {
+      writeFileSync(join(path, "identity.json"), JSON.stringify({ ...identityOf(path), inUse: false }));
+      rmSync(join(path, "snapshots.mdb"));
+    }
+    const opened = await openAs(path);
+    opened.release();
+    assert.is(opened.inUse, false);
+    assert.is.not(opened.directoryId, directoryId);
+    assert.equal(readdirSync(path), ["identity.json"]);
+  }
+});
+
+test("a node that another cluster names keeps what was written, and starts only without the marker", async () => {
+  const { path, directoryId } = await used([1, 1]);
+  recordOtherCluster(path, "b");
+  const error = await refusal(path);
+  assert.is(error.exitCode, exitCodes.usage);
+  assert.match(error.message, /b belongs to another cluster that names it.*move DATA_DIR.*delete .*other-cluster/);
+  rmSync(join(path, "other-cluster"));
+  const opened = await openAs(path);
+  opened.release();
+  assert.equal([opened.directoryId, readLog(opened.logPath).last], [directoryId, 2]);
+});
+
+test("a directory leaves the default region only while its node has never had a leader", async () => {
+  const inEu = { ...ours, regionId: regionId("eu") };
+  const { path } = await used([]);
+  (await openAs(path, inEu)).release();
+  assert.match((await refusal(path)).message, /regionId is "eu" in the directory/);
+  assert.match((await refusal((await used([1])).path, inEu)).message, /regionId is "default" in the directory/);
 });
 
 test("a directory with foreign files is rejected unchanged", async () => {

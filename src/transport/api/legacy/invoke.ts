@@ -8,8 +8,9 @@ import type { Operation, Result } from "../../../actors/operations.ts";
 import { type Millis, type RequestId, requestId, type WallTime } from "../../../actors/scalars.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { Caller } from "../../security/access.ts";
-import { authorize, resultFor } from "../authorization.ts";
+import { authorize, requestMessage, resultFor } from "../authorization.ts";
 import { idempotencyKeyBytesMax } from "../field-checks.ts";
+import { needsInquiry, postAfterInquiry } from "../new-member.ts";
 import { type Arrival, type RequestContext, requestBytesExtra } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 
@@ -76,7 +77,9 @@ export function procedure<Request, Response>(
     const call = calls.open((result) =>
       done(response(resultFor(audit, caller, permitted.operation, result), request, arrivedAt)),
     );
-    post({ type: "request", call, ...permitted, bytes: bytes.length + requestBytesExtra, budget, receivedAt }, carrier);
+    const message = requestMessage(permitted, { call, bytes: bytes.length + requestBytesExtra, budget, receivedAt });
+    if (needsInquiry(decoded)) void postAfterInquiry(context, decoded, { message, carrier, caller, refuse: done });
+    else post(message, carrier);
     return call;
   };
 }

@@ -13,6 +13,7 @@ import { noMemory, type Reads } from "../admission/large-reads.ts";
 import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
 import type { Queued, WatchResult } from "../calls.ts";
 import { errorMessage, refusalMessage } from "../error-messages.ts";
+import { needsInquiry, postAfterInquiry } from "../new-member.ts";
 import { type Arrival, budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 import { toEvent } from "./messages.ts";
@@ -71,6 +72,10 @@ export function beginNative<Request, Response>(
     receivedAt,
     budget: nativeBudget(left, { waitMs, requestMsMax }),
   });
+  if (needsInquiry(operation)) {
+    void postAfterInquiry(context, operation, { message, carrier, caller, refuse: done });
+    return call;
+  }
   if (!isViewQuery(operation) && !isLocalQuery(operation)) {
     post(message, carrier);
     return call;

@@ -1,0 +1,100 @@
+// Asks the node at an address whether it can join this cluster, before it is added. Once the log names it, the members
+// call it, and a node that has locks of its own would have to stop.
+
+import { readFile } from "node:fs/promises";
+import { setTimeout as pause } from "node:timers/promises";
+import type { MemberChange } from "../../actors/members.ts";
+import { logIndex, term } from "../../actors/scalars.ts";
+import { addressIn } from "../config/kinds.ts";
+import type { Address, Settings, TlsFiles } from "../config/settings.ts";
+import { openConnection } from "../security/tls.ts";
+import { isTlsError } from "./connection.ts";
+import { helloTo } from "./handshake.ts";
+import { decodeAnswer, encodeHello, type Hello, helloBytesMax, inquiryVersion } from "./protocol.ts";
+import { defaultTimeouts, readMessages } from "./stream.ts";
+
+export type Verdict =
+  /** Also if nothing listens there, or a version that knows no inquiries. */
+  | { readonly type: "noObjection" }
+  | { readonly type: "cannotJoin"; readonly reason: string }
+  /** Something listens there, but it is still starting, or silent. */
+  | { readonly type: "undecided" };
+
+interface Inquiry {
+  readonly settings: Settings;
+  /** The id of this cluster. Null if this node does not know it yet. */
+  readonly uid: string | null;
+  readonly withinMs: number;
+}
+
+const retryMs = 100;
+/** How many characters of a reason are passed on to the client. */
+const reasonShown = 300;
+
+/** Rejects if a certificate cannot be read. */
+export async function inquire(
+  { node, region, address }: Extract<MemberChange, { type: "addMember" }>,
+  { settings, uid, withinMs }: Inquiry,
+): Promise<Verdict> {
+  const nothing = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
+  const ours = helloTo({ regionId: region, nodeId: node }, settings, nothing);
+  const hello = { ...ours, version: inquiryVersion, uid, hosts: [] };
+  const certificates = settings.peerTls === null ? null : await read(settings.peerTls);
+  const deadline = performance.now() + withinMs;
+  for (;;) {
+    const verdict = await ask(addressIn(address), { hello, certificates, withinMs: deadline - performance.now() });
+    if (verdict.type !== "undecided" || performance.now() + 2 * retryMs > deadline) return verdict;
+    await pause(retryMs);
+  }
+}
+
+type Credentials = Parameters<typeof openConnection>[0];
+
+async function read({ cert, key, ca }: TlsFiles): Promise<Credentials> {
+  const options = {
+    cert: await readFile(cert),
+    key: await readFile(key),
+    ...(ca !== null && { ca: await readFile(ca) }),
+  };
+  // The connection ends long before a certificate is checked again.
+  return { options: () => options, guard: () => undefined };
+}
+
+interface Attempt {
+  readonly hello: Hello;
+  readonly certificates: Credentials;
+  readonly withinMs: number;
+}
+
+const ask = (address: Address, { hello, certificates, withinMs }: Attempt): Promise<Verdict> =>
+  new Promise((resolve) => {
+    const socket = openConnection(certificates, address, () => socket.write(encodeHello(hello)));
+    let timer = setTimeout(end, Math.min(withinMs, defaultTimeouts.helloMs), { type: "noObjection" });
+    const deadline = performance.now() + withinMs;
+
+    function end(verdict: Verdict): void {
+      clearTimeout(timer);
+      socket.destroy();
+      resolve(verdict);
+    }
+
+    socket.once("connect", () => {
+      clearTimeout(timer);
+      timer = setTimeout(end, Math.max(0, deadline - performance.now()), { type: "undecided" });
+    });
+    readMessages(socket, {
+      bytesMax: () => helloBytesMax,
+      onMessage: (message) => {
+        const answer = decodeAnswer(message);
+        if (answer.type === "hello") return end({ type: "noObjection" });
+        const { code, reason } = answer;
+        if (code === "cannotJoin") end({ type: code, reason: reason.slice(0, reasonShown) });
+        else end({ type: code === "noHandshake" ? "undecided" : "noObjection" });
+      },
+      onError: () => end({ type: "cannotJoin", reason: "this is not the REGION_PORT of a lockmgr node" }),
+    });
+    socket.on("error", (error) => {
+      if (isTlsError(error)) end({ type: "cannotJoin", reason: `the TLS handshake failed: ${error.message.trim()}` });
+    });
+    socket.on("close", () => end({ type: "noObjection" }));
+  });

@@ -1,0 +1,132 @@
+// Finds the address of a node that has created its cluster alone, and has none in its settings. The members can only
+// call it if the log has one, and their calls keep it from creating a second cluster after it has lost its data.
+
+import { lookup } from "node:dns/promises";
+import { isIPv6 } from "node:net";
+import type { Logger } from "pino";
+import type { Membership } from "../../actors/members.ts";
+import { isLoopback } from "../config/addresses.ts";
+import { addressIn, addressText } from "../config/kinds.ts";
+import type { Settings } from "../config/settings.ts";
+import type { Hello } from "./protocol.ts";
+
+/** The two ends of a connection with another node. */
+export interface Ends {
+  readonly localAddress?: string | undefined;
+  readonly remoteAddress?: string | undefined;
+}
+
+export interface OwnAddress {
+  /** From the settings, or else from a connection. */
+  readonly get: () => string | null;
+  /** This node has connected to a member. */
+  readonly onConnected: (theirs: Hello, ends: Ends) => Promise<void>;
+  readonly stop: () => void;
+}
+
+interface OwnAddressOptions extends Pick<Evidence, "isCertified"> {
+  readonly settings: Settings;
+  readonly log: Logger;
+  readonly membership: () => Membership | null;
+  /** The port on which this node listens. */
+  readonly port: () => number;
+  readonly onFound: (theirs: Hello) => void;
+  /** Repeats the handshakes. If another node leads, it learns the address only from them. */
+  readonly reconnect: () => void;
+}
+
+/** After this time, a leader that knows the address has recorded it. */
+const recordMs = 2_000;
+
+const noAddress =
+  "a member cannot call this node, so nothing keeps it from creating a second cluster if it loses its data: set REGION_ADDRESS and CREATE_CLUSTER=false";
+
+export function newOwnAddress(options: OwnAddressOptions): OwnAddress {
+  const { settings, log, membership, isCertified, onFound, reconnect } = options;
+  const { nodeId, address: configured } = settings.config.node;
+  let address = configured;
+  let isStopped = false;
+  let hasWarned = false;
+  let timer: NodeJS.Timeout | undefined;
+  const members = () => membership()?.members ?? [];
+  /** Undefined if this node is not a member. */
+  const recorded = () => members().find(({ node }) => node === nodeId)?.address;
+
+  /** An address stays, unless it is only for this machine and the new one is not. */
+  const replaces = (host: string | null, known: string | null | undefined): boolean =>
+    known === null || (known !== undefined && host !== null && isLoopback(addressIn(known).host) && !isLoopback(host));
+
+  async function onConnected(theirs: Hello, ends: Ends): Promise<void> {
+    // If there are other founders, their settings contain the address.
+    if (configured !== null || settings.peers.length > 0) return;
+    const port = options.port();
+    const isTaken = (host: string): boolean => members().some((each) => each.address === addressText({ host, port }));
+    const joinHosts = theirs.hosts.flatMap(({ host, regionId }) => (regionId === null && !isTaken(host) ? host : []));
+    const host = await ownHost({ listensOn: settings.regionAddress.host, ends, joinHosts, isCertified });
+    if (isStopped || !replaces(host, address) || !replaces(host, recorded())) return;
+    if (host === null) {
+      if (!hasWarned) log.warn({ member: theirs.nodeId }, noAddress);
+      hasWarned = true;
+      return;
+    }
+    address = addressText({ host, port });
+    log.info({ address }, "REGION_ADDRESS is not set: the members call this node at this address");
+    onFound(theirs);
+    clearTimeout(timer);
+    timer = setTimeout(() => recorded() === address || reconnect(), recordMs);
+  }
+
+  return {
+    get: () => address,
+    onConnected,
+    stop: () => {
+      isStopped = true;
+      clearTimeout(timer);
+    },
+  };
+}
+
+interface Evidence {
+  /** The host on which REGION_PORT is open. */
+  readonly listensOn: string;
+  readonly ends: Ends;
+  /** The hosts in JOIN of the other node. They may belong to other members, or to a load balancer. */
+  readonly joinHosts: readonly string[];
+  /** Whether the certificate of this node is valid for a host. Null: without TLS. */
+  readonly isCertified: ((host: string) => boolean) | null;
+}
+
+const withoutMapping = (ip: string): string => ip.replace(/^::ffff:(?=\d+\.)/, "");
+
+const addressesOf = (host: string): Promise<string[]> =>
+  lookup(host, { all: true }).then(
+    (found) => found.map(({ address }) => address),
+    // The name may be known only on the machine of the other node.
+    () => [],
+  );
+
+/**
+ * The host at which the other node reaches this one, or null if there is none. A name is better than an IP address: it
+ * outlasts the address, and certificates usually contain it.
+ */
+export async function ownHost(evidence: Evidence, resolve = addressesOf): Promise<string | null> {
+  const { joinHosts, isCertified } = evidence;
+  const ip = listeningIp(evidence);
+  if (ip === null) return null;
+  const resolved = await Promise.all(joinHosts.map(resolve));
+  const own = joinHosts.filter((host, place) => host === ip || resolved[place]?.includes(ip));
+  if (isCertified === null) return own[0] ?? ip;
+  // The others demand a certificate for the host in the log.
+  return [...own, ip, ...joinHosts.filter((host) => isLoopback(host) === isLoopback(ip))].find(isCertified) ?? null;
+}
+
+/** Where REGION_PORT is open to the other node. */
+function listeningIp({ listensOn, ends: { localAddress, remoteAddress } }: Evidence): string | null {
+  if (localAddress === undefined) return null;
+  const local = withoutMapping(localAddress);
+  const isSameMachine = localAddress === remoteAddress || isLoopback(local);
+  if (isLoopback(listensOn)) return isSameMachine ? listensOn : null;
+  if (listensOn === "0.0.0.0" && isIPv6(local)) return isSameMachine ? "127.0.0.1" : null;
+  // A link-local address names an interface of this machine.
+  return local.includes("%") ? null : local;
+}

@@ -1,0 +1,176 @@
+// What a node that was started alone does when another cluster calls it, or only inquires.
+
+import { X509Certificate } from "node:crypto";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { connect as tlsConnect } from "node:tls";
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import type { Membership } from "../../../src/actors/members.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import type { Settings } from "../../../src/transport/config/settings.ts";
+import type { DiscoveryError } from "../../../src/transport/host/restart.ts";
+import { inquire } from "../../../src/transport/peers/inquiry.ts";
+import { isNodeCertificate } from "../../../src/transport/peers/lone-node.ts";
+import { ownHost } from "../../../src/transport/peers/own-address.ts";
+import { startPeers } from "../../../src/transport/peers/peers.ts";
+import { encodeAnswer, type Hello } from "../../../src/transport/peers/protocol.ts";
+import { membershipOf } from "../../actors/raft/members.ts";
+import { freePort } from "../../cluster/ports.ts";
+import { patienceMs } from "../../patience.ts";
+import { freshDirectory, settingsOf, testContext } from "../actor-context.ts";
+import { newAuthority, writeCertificates } from "../security/certificates.ts";
+import { configurationDiffers, encodedHello, foreignClient, host, longTimeouts } from "../streams.ts";
+
+const test = suite("transport/peers lone node");
+
+const region = regionId("default");
+const since = { index: logIndex(1), term: term(1) };
+
+function clusterOf(...nodes: string[]): Membership {
+  const { members, ...rest } = membershipOf(nodes);
+  return { ...rest, uid: "own", members: members.map((each) => ({ ...each, region })) };
+}
+
+interface Scene {
+  readonly membership?: Membership | null;
+  readonly settings?: Partial<Settings>;
+  readonly isLogBlank?: number;
+}
+
+/** The node a, by default as the only member of its cluster. */
+async function startA({ membership = clusterOf("a"), settings = {}, isLogBlank = 1 }: Scene) {
+  const room = testContext<"peers">(settingsOf(settings));
+  const peers = await startPeers({ ...room, inspectNode: async () => ({ raft: { isLogBlank } }) }, longTimeouts);
+  peers.receive({ type: "members", membership, since, directory: "of a" });
+  const discoveries = () => room.failures.map((error) => (error as DiscoveryError).discovery);
+  return { room, peers, port: Number(peers.inspect().port), discoveries };
+}
+
+const callOfB = (changes: Partial<Hello> = {}) =>
+  encodedHello(settingsOf({ node: "b" }), "a", { uid: "other", since, ...changes });
+const gaveWay = [{ type: "otherCluster", caller: "b" }];
+
+const calls: [string, Scene, Partial<Hello>, boolean][] = [
+  ["a cluster that names its id", {}, {}, true],
+  ["a cluster that names its region", {}, { toNodeId: null }, true],
+  ["a cluster that expects another node", {}, { toNodeId: nodeId("z") }, false],
+  ["a cluster that expects another region", {}, { toNodeId: null, toRegionId: regionId("eu") }, false],
+  ["a cluster with another CLUSTER_ID", {}, { clusterId: "staging" }, false],
+  ["a node without a cluster", {}, { uid: null }, false],
+  ["a restored node without a cluster", {}, { since: { index: logIndex(0), term: term(0) } }, false],
+  ["a former member", {}, { uid: "own" }, false],
+  ["the cluster that its restore replaces", { settings: { restoreId: "own" } }, {}, false],
+  ["a cluster, if its own has another voter", { membership: clusterOf("a", "c") }, {}, false],
+];
+for (const [caller, scene, changes, givesWay] of calls) {
+  test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
+    const a = await startA(scene);
+    await foreignClient(a.port, callOfB(changes)).ended;
+    await a.peers.stop();
+    assert.equal(a.discoveries(), givesWay ? gaveWay : []);
+  });
+}
+
+test("a node gives way to a cluster that has called while it elected itself", async () => {
+  const a = await startA({ membership: null });
+  const b = foreignClient(a.port, callOfB());
+  await b.accepted();
+  a.peers.receive({ type: "members", membership: clusterOf("a"), since, directory: "of a" });
+  await a.peers.stop();
+  assert.equal(a.discoveries(), gaveWay);
+});
+
+const authority = newAuthority();
+
+test("the certificate of a client does not stop a node", async () => {
+  const own = authority.issue({ ips: [host] });
+  const tls = writeCertificates(freshDirectory(), own, authority);
+  const a = await startA({ settings: { tls, peerTls: tls, accessFile: "access.json" } });
+  const callWith = (certificate: typeof own) =>
+    foreignClient(a.port, callOfB(), tlsConnect({ port: a.port, host, ca: authority.cert, ...certificate })).ended;
+  await callWith(authority.issue({ dns: ["tenant.example"] }));
+  const afterClient = a.discoveries();
+  await callWith(own);
+  await a.peers.stop();
+  assert.equal([afterClient, a.discoveries()], [[], gaveWay]);
+  assert.ok(a.room.logged.some(({ msg }) => /could be that of a client/.test(String(msg))));
+});
+
+test("a certificate is that of a node if no restricted client can have it", () => {
+  const chain = (...dns: string[]) => [new X509Certificate(authority.issue({ name: "a.example", dns }).cert)];
+  const files = (ca: string | null) => ({ cert: "cert", key: "key", ca });
+  const shared = { tls: files("ca"), peerTls: files("ca"), accessFile: "access" };
+  const own = chain("a.example", "*.nodes.example", "localhost");
+  for (const [hosts, settings, expected] of [
+    [["*.nodes.example"], shared, true],
+    [["b.example", "localhost"], shared, false],
+    [["b.example"], { ...shared, peerTls: files("nodes") }, true],
+    [["b.example"], { ...shared, accessFile: null }, true],
+    [[], { ...shared, accessFile: null }, false],
+    [["b.example"], { tls: files(null), peerTls: files(null), accessFile: null }, false],
+  ] as const) {
+    assert.is(isNodeCertificate(chain(...hosts), own, settings), expected, JSON.stringify([hosts, settings]));
+  }
+});
+
+const askAt = (port: number, { node = "a", withinMs = patienceMs } = {}) =>
+  inquire(
+    { type: "addMember", node: nodeId(node), region, address: `${host}:${port}`, directory: null },
+    { settings: settingsOf({ node: "b" }), uid: "other", withinMs },
+  );
+
+test("an inquiry says why a node cannot join, and does not stop it", async () => {
+  const cases: [Scene, string, RegExp][] = [
+    [{}, "a", /^noObjection$/],
+    [{ membership: null }, "a", /^noObjection$/],
+    [{ membership: { ...clusterOf("a", "c"), uid: "other" }, isLogBlank: 0 }, "a", /^noObjection$/],
+    [{ isLogBlank: 0 }, "a", /a cluster of its own, and that has been written to/],
+    [{ settings: { restoreId: "own" } }, "a", /restored from a backup/],
+    [{ membership: clusterOf("a", "c") }, "a", /member of another cluster/],
+    [{}, "z", /another NODE_ID/],
+  ];
+  for (const [scene, node, expected] of cases) {
+    const a = await startA(scene);
+    const verdict = await askAt(a.port, { node });
+    await a.peers.stop();
+    assert.match(verdict.type === "cannotJoin" ? verdict.reason : verdict.type, expected);
+    assert.equal(a.discoveries(), []);
+  }
+});
+
+test("an inquiry passes a closed port and a release, but neither another program nor a node that starts", async () => {
+  assert.is((await askAt(await freePort())).type, "noObjection");
+  const starting = encodeAnswer({ type: "rejection", code: "noHandshake", reason: "this node is starting" });
+  for (const [answers, expected] of [
+    [[encodeAnswer(configurationDiffers)], "noObjection"],
+    [[starting, starting, "HTTP/1.1 400 Bad Request\r\n\r\n"], "cannotJoin"],
+  ] as const) {
+    const left = [...answers];
+    const server = createServer((socket: Socket) => void socket.on("error", () => undefined).write(left.shift() ?? ""));
+    await new Promise<void>((resolve) => server.listen(0, host, resolve));
+    const { type } = await askAt((server.address() as AddressInfo).port);
+    server.close();
+    assert.is(type, expected);
+  }
+});
+
+test("a founder finds a host at which it listens, and for which its certificate is valid", async () => {
+  const ends = { localAddress: "::ffff:10.0.0.1", remoteAddress: "::ffff:10.0.0.2" };
+  const remote = { listensOn: "0.0.0.0", ends, joinHosts: ["balancer"], isCertified: null };
+  const only = (valid: string) => (name: string) => name === valid;
+  const resolve = async (name: string) => [name === "first" ? "10.0.0.1" : "10.0.0.9"];
+  for (const [changes, expected] of [
+    [{}, "10.0.0.1"],
+    [{ joinHosts: ["balancer", "first"] }, "first"],
+    [{ isCertified: only("10.0.0.1") }, "10.0.0.1"],
+    [{ isCertified: only("balancer") }, "balancer"],
+    [{ isCertified: only("unknown") }, null],
+    [{ listensOn: host }, null],
+    [{ listensOn: host, ends: { localAddress: "10.0.0.1", remoteAddress: "10.0.0.1" } }, host],
+    [{ ends: { localAddress: "fd00::1", remoteAddress: "fd00::2" } }, null],
+  ] as const) {
+    assert.is(await ownHost({ ...remote, ...changes }, resolve), expected, JSON.stringify(changes));
+  }
+});
+
+test.run();
