@@ -129,20 +129,47 @@ export function loseDisks(cluster: Cluster, work: LossWork, { until, results }: 
   const { plan, timetable, ids } = cluster;
   const random = createRandom(plan.seed, "lost disks");
   const copies = new Map(ids.map((id): [NodeId, DiskContents[]] => [id, []]));
+  const strikeAt = (victim: NodeId): void => {
+    const loss = strike(cluster, victim, { random, copies: copies.get(victim) ?? [] });
+    results.set(`disk: ${loss}`, (results.get(`disk: ${loss}`) ?? 0) + 1);
+    scheduleIn(timetable, random.between(1, random.pick([50, 2000])), () => startIfDown(cluster, victim));
+  };
   const next = (): void => {
     if (timetable.now >= until) return;
     const leader = currentLeader(cluster);
     const victim = leader !== null && random.chance(0.3) ? leader : random.pick(ids);
-    if (mayLose(cluster, work, victim)) {
-      const loss = strike(cluster, victim, { random, copies: copies.get(victim) ?? [] });
-      results.set(`disk: ${loss}`, (results.get(`disk: ${loss}`) ?? 0) + 1);
-      scheduleIn(timetable, random.between(1, random.pick([50, 2000])), () => startIfDown(cluster, victim));
-    }
+    const away = random.chance(0.3) ? stopMinority(cluster, victim, random) : [];
     if (work.kind === "rollbacks") for (const id of ids) copies.get(id)?.push(copyOf(diskOf(cluster, id)));
-    scheduleIn(timetable, random.between(0, 2 * work.everyMs), next);
+    scheduleIn(timetable, random.between(0, away.length > 0 ? 3000 : 2 * work.everyMs), () => {
+      if (timetable.now >= until) return;
+      if (mayLose(cluster, work, victim)) strikeAt(victim);
+      if (away.length > 0) changeSides(cluster, [victim, ...away], random);
+      scheduleIn(timetable, away.length > 0 ? 3000 : 0, next);
+    });
   };
-  // Often during the first election.
-  scheduleIn(timetable, random.between(0, 2 * plan.node.electionMsMax), next);
+  scheduleIn(timetable, random.between(0, plan.node.electionMsMax), next);
+}
+
+// The worst moment for a loss: only the victim connects the quorum before it with the quorum after it.
+
+/** Stops as many other nodes as possible while the rest is a quorum, first those that have never started. */
+function stopMinority(cluster: Cluster, victim: NodeId, random: Random): NodeId[] {
+  const away = new Set<NodeId>();
+  for (const id of [...cluster.missing, ...random.shuffle(cluster.ids)]) {
+    if (id !== victim && isQuorum(cluster.electorate, (other) => other !== id && !away.has(other))) away.add(id);
+  }
+  for (const id of away) crash(cluster, id);
+  return [...away];
+}
+
+/** Only these nodes run for some seconds. */
+function changeSides(cluster: Cluster, running: readonly NodeId[], random: Random): void {
+  for (const id of cluster.ids) {
+    cluster.missing.delete(id);
+    if (!running.includes(id)) crash(cluster, id);
+    const wait = running.includes(id) ? random.between(1, 100) : random.between(1500, 4000);
+    scheduleIn(cluster.timetable, wait, () => startIfDown(cluster, id));
+  }
 }
 
 function mayLose(cluster: Cluster, { isReckless }: LossWork, victim: NodeId): boolean {

@@ -18,8 +18,8 @@ export const incarnationOf = ({ id, epoch }: Process): string => `${id}.${epoch}
 export const wallNow = (now: Moment): WallTime => wallTime(1_800_000_000_000 + Math.floor(now));
 
 /**
- * The clock by which a leader raises the counters. It may be an hour wrong unless entries are lost. The model of the queues
- * counts tokens one by one, so plans with queues have none.
+ * The clock by which a leader raises the counters. It may be an hour wrong unless entries are lost. The model of
+ * the queues counts tokens one by one, so plans with queues have none.
  */
 export function wallClockOf(plan: Plan, timetable: Schedule, place: number): (() => WallTime) | null {
   if (plan.queues !== null) return null;

@@ -15,11 +15,22 @@ import { createFingerprint } from "./trace.ts";
 
 const test = suite("sim");
 
-// Calm plans only measure the speed. Storms have their own test below.
-for (const mode of modes.filter((mode) => mode !== "calm" && mode !== "storm")) {
+// Calm plans only measure the speed. Storms and wipes have their own tests below.
+for (const mode of modes.filter((mode) => !["calm", "storm", "wipes"].includes(mode))) {
   for (const seed of mode === "all" ? [1, 2, 3, 4] : [1, 2]) {
     test(`seed ${seed} of mode ${mode}: every rule holds, and the cluster recovers`, () => void passing(mode, seed));
   }
+}
+
+for (const [seed, loss] of [
+  [1, "wiped"],
+  [3, "wiped"],
+  [49, "rolled back"],
+] as const) {
+  test(`seed ${seed} of mode wipes: disks are ${loss}, every rule holds, and the cluster heals`, () => {
+    const { results } = passing("wipes", seed);
+    assert.ok(results.has(`disk: ${loss}`) && results.has("cluster: healed"), JSON.stringify([...results]));
+  });
 }
 
 test("seed 20033 of sdk: a leader commits an entry under a change of the members, and loses the change in a crash", () => {

@@ -1,6 +1,6 @@
-// Logs that contradict each other. Raft rules this out, unless a member has voted with a disk that had forgotten entries
-// or a vote. The node that notices it may well be the intact one. It stops, because the others have gone on without
-// its entries.
+// Logs that contradict each other. Raft rules this out, unless a member has voted with a disk that had forgotten
+// entries or a vote. The node that notices it may well be the intact one. It stops, because the others have gone on
+// without its entries.
 
 import { invariant } from "../invariant.ts";
 import type { Entry, RaftMessage } from "../messages.ts";

@@ -5,7 +5,6 @@ import type { Mutants } from "./mutant.ts";
 
 const secondCluster = { seeds: 5, says: /there is one cluster|a term has one leader/ } as const;
 const lostEntries = {
-  by: "deposedLeaderMeetsEmptyNode",
   seeds: 5,
   says: /every node applies the same entries|a leader has every committed entry|a term has one leader/,
 } as const;
@@ -40,21 +39,21 @@ export const diskMutants: Mutants = {
     bug: "a candidate counts the vote of a data directory that its log does not record",
     file: "actors/raft/candidate.ts",
     search: " && countsAsVoter(state, voter)",
-    hunts: [lostEntries],
+    hunts: [{ by: "deposedLeaderCounts", ...lostEntries }],
   },
   "other-directory-acknowledges": {
     bug: "a leader counts the acknowledgements of a data directory that its log does not record",
     file: "actors/raft/directories.ts",
     search: "!hasOtherDirectory(state, node) && !leader.forgetful",
     replace: "!leader.forgetful",
-    hunts: [lostEntries],
+    hunts: [{ by: "deposedLeaderCounts", ...lostEntries }],
   },
   "directory-recorded-at-once": {
     bug: "a leader records a new data directory before it is committed that the member is a learner",
     file: "actors/raft/directories.ts",
     search: "if (member.isVoter)",
     replace: "if (false)",
-    hunts: [lostEntries],
+    hunts: [{ by: "deposedLeaderReplaces", ...lostEntries }],
   },
   "lost-disk-stays-out": {
     bug: "a leader does not replace a member that returns with another data directory",
@@ -65,11 +64,11 @@ export const diskMutants: Mutants = {
   "counters-not-raised": {
     bug: "a new leader continues with the tokens of its log",
     file: "actors/raft/leader.ts",
-    search: "return Math.max(counterAt(votedAt), counter ?? 0);",
+    search: "if (votedAt === null || (membership === null && counter === undefined)) return counter;",
     replace: "return counter;",
     hunts: [
       { by: "grantForgotten", seeds: 1, says: /a token is issued once/ },
-      { by: "wipes", seeds: 40, says: /a (token|lease id) is issued once/ },
+      { by: "wipes", at: 49, seeds: 80, says: /a (token|lease id) is issued once/ },
     ],
   },
   "first-token-ignored": {
@@ -78,6 +77,19 @@ export const diskMutants: Mutants = {
     search: "  const { counter } = config.node;\n",
     replace: "  const counter = undefined;\n",
     hunts: [{ by: "secondCluster", seeds: 1, says: /a token is issued once/ }],
+  },
+  "compacted-entries-uncompared": {
+    bug: "a follower continues after compacted entries that its leader lacks",
+    file: "actors/raft/follower.ts",
+    search: "  compareCommitted(state, message);\n",
+    hunts: [{ test: "test/actors/raft/contradictions.test.ts", says: /replaces a compacted entry/ }],
+  },
+  "second-election-unnoticed": {
+    bug: "a follower takes the entries of a second leader of one term for those of the first",
+    file: "actors/raft/contradictions.ts",
+    search: "own.command.counter === command.counter",
+    replace: "true",
+    hunts: [{ test: "test/actors/raft/contradictions.test.ts", says: /elected in the same term/ }],
   },
   "forgetful-voter-trusted": {
     bug: "a leader silently sends a voter the entries that it had acknowledged",

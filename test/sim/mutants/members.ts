@@ -40,7 +40,7 @@ export const memberMutants: Mutants = {
     file: "actors/raft/state.ts",
     search: "boolean => mayVote(state) && ownRegion(state)",
     replace: "boolean => ownRegion(state)",
-    hunts: [{ by: "members", at: 31, seeds: 80, says: /a leader has every committed entry|a term has one leader/ }],
+    hunts: [{ by: "founderJoinsAgain", seeds: 3, says: /a leader has every committed entry|a term has one leader/ }],
   },
   "one-upgraded-node": {
     bug: "new formats are used when the first member has been upgraded",

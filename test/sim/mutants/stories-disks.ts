@@ -1,7 +1,8 @@
 // Scripted stories about disks that forget. They pass on the service as it ships.
 
 import type { Channels } from "../../../src/actors/messages.ts";
-import type { NodeId } from "../../../src/actors/scalars.ts";
+import type { Operation } from "../../../src/actors/operations.ts";
+import { type NodeId, nodeId, regionId } from "../../../src/actors/scalars.ts";
 import { type Cluster, crash, createCluster, diskOf, goOn, nodeOf, start, startAll, stop } from "../cluster.ts";
 import { awaitHealing, copyOf, rollBack, wipe } from "../lost-disks.ts";
 import { partition, unblockAll } from "../network.ts";
@@ -55,9 +56,10 @@ export function secondCluster(seed: number): void {
 
 /**
  * The first leader is frozen before it has met the third founder. The others grant a lock. Then the second node stops,
- * and the third loses its disk. It has a version that votes without data.
+ * and the third loses its disk. It has a version that votes without data. The first leader continues, and later
+ * campaigns, but the empty node gives it no quorum.
  */
-function lateFounderWiped(seed: number): { cluster: Cluster; first: NodeId } {
+function lateFounderWiped(seed: number, lastRequest: Operation | null): void {
   const cluster = createCluster({ ...calmPlan(seed), ...losing("wipes") });
   const late = cluster.ids[2] as NodeId;
   cluster.missing.add(late);
@@ -65,9 +67,11 @@ function lateFounderWiped(seed: number): { cluster: Cluster; first: NodeId } {
   const first = awaitLeader(cluster);
   pass(cluster, 200);
   const [second] = othersThan(cluster, first) as [NodeId];
+  partition(cluster.network, [first], [second, late]);
+  if (lastRequest !== null) send(cluster, bob, { operation: lastRequest, at: first, isNamed: false });
+  pass(cluster, 20);
   stop(cluster, first);
   setClock(nodeOf(cluster, first), { rate: 0 });
-  partition(cluster.network, [first], [second, late]);
   crash(cluster, second);
   cluster.missing.clear();
   startAll(cluster);
@@ -81,17 +85,24 @@ function lateFounderWiped(seed: number): { cluster: Cluster; first: NodeId } {
   pass(cluster, 100);
   setClock(nodeOf(cluster, first), { rate: 1 });
   goOn(cluster, first);
-  return { cluster, first };
-}
-
-/** The first leader continues, and later campaigns. The empty node gives it no quorum. */
-export function deposedLeaderMeetsEmptyNode(seed: number): void {
-  const { cluster, first } = lateFounderWiped(seed);
   send(cluster, bob, { operation: acquire("job", "bob", 60_000), at: first });
   pass(cluster, 10_000);
   startAll(cluster);
   awaitHealing(cluster);
 }
+
+/** The deposed leader tries to replace the empty node. */
+export const deposedLeaderReplaces = (seed: number): void => lateFounderWiped(seed, null);
+
+/** The deposed leader still counts the third founder as a voter, because another change of the members is open. */
+export const deposedLeaderCounts = (seed: number): void =>
+  lateFounderWiped(seed, {
+    type: "addMember",
+    node: nodeId("n4"),
+    region: regionId("n"),
+    address: "n4:1",
+    directory: null,
+  });
 
 /** One node misses a grant. Then the leader stops, and the other node returns from a copy without the grant. */
 export function grantForgotten(seed: number): void {

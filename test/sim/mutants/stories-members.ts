@@ -1,9 +1,12 @@
 // Scripted stories about nodes that join and leave. They pass on the service as it ships.
 
-import type { NodeId } from "../../../src/actors/scalars.ts";
+import { type NodeId, regionId } from "../../../src/actors/scalars.ts";
+import { diskOf, start } from "../cluster.ts";
+import { wipe } from "../lost-disks.ts";
 import { partition, unblockAll } from "../network.ts";
 import { check } from "../observer.ts";
-import { acquire, begin, client, leaderOf, othersThan, pass, request, take } from "../script.ts";
+import { calmPlan } from "../plan.ts";
+import { acquire, awaitThat, begin, client, leaderOf, othersThan, pass, request, send, take } from "../script.ts";
 
 const operator = client("operator");
 
@@ -33,4 +36,26 @@ export function removedNodes(seed: number): void {
     () => `${before}, ${termsOf()}`,
   );
   take(cluster, operator, acquire("job", "operator", 1000), members[0]);
+}
+
+/**
+ * The only founder is removed, and joins again with an empty disk. It is cut off when it has only the first entry, in
+ * which it is the whole cluster.
+ */
+export function founderJoinsAgain(seed: number): void {
+  const node = { ...calmPlan(seed).node, appendEntriesMax: 1, appendsInflightMax: 1 };
+  const cluster = begin(seed, { regions: [1], members: { joining: [1], everyMs: 0 }, node });
+  const [founder, other] = cluster.ids as [NodeId, NodeId];
+  const adding = (id: NodeId) =>
+    ({ type: "addMember", node: id, region: regionId("n"), address: `${id}:1`, directory: null }) as const;
+  request(cluster, operator, adding(other));
+  pass(cluster, 1000);
+  request(cluster, operator, { type: "removeMember", node: founder });
+  wipe(cluster, founder);
+  cluster.joining.add(founder);
+  start(cluster, founder);
+  send(cluster, operator, { operation: adding(founder) });
+  awaitThat(cluster, "the first entry arrives", 5000, () => diskOf(cluster, founder).entries.length > 0);
+  partition(cluster.network, [founder], [other]);
+  pass(cluster, 5000);
 }
