@@ -28,7 +28,8 @@ export const transportMutants: Mutants = {
   "log-not-flushed": {
     bug: "an append is acknowledged without a flush",
     file: "transport/storage/write-ahead-log.ts",
-    search: "    await withinTime(flush(file));\n",
+    search: "    await withinTime(flush(file));\n    end += ",
+    replace: "    end += ",
     hunts: [{ test: "test/transport/storage/write-ahead-log.test.ts", says: /nothing is acknowledged before/ }],
   },
   "damage-taken-for-torn-write": {
