@@ -4,6 +4,7 @@
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { command } from "../cli/commands.ts";
 import { suite } from "../suite.ts";
 import { statelessClient } from "./clients.ts";
 import { at, type Cluster, leaderOf, others, until, withCluster } from "./cluster.ts";
@@ -53,8 +54,10 @@ test("a node with an empty disk is replaced, at its old address and at a new one
     await cluster.kill(2);
     wipe(site);
     await cluster.restart(2);
-    assert.match(logsOf(cluster), /"member":"default\/node-3".*a member has lost its data/);
+    assert.match(logsOf(cluster), /"member":"node-3".*a member has lost its data/);
     assert.ok((await replacedBy(cluster)) >= 1);
+    const replace = await command(["--endpoints", at(cluster.sites, 0).grpc, "member", "replace", "node-3"]);
+    assert.is(replace.code, 0, replace.stderr);
 
     await cluster.kill(2);
     wipe(site);
@@ -82,6 +85,7 @@ test("a node with an old copy of its directory is reported as damaged, and repla
     wipe(site);
     renameSync(copy, site.dataDir);
     await cluster.restart(node);
+    await until("it is a learner", async () => (await replacedBy(cluster)) > 0);
     assert.match(logsOf(cluster), /has forgotten entries that it had acknowledged/);
     await checkHealed(cluster, node);
   }));

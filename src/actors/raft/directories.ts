@@ -62,6 +62,14 @@ export function distrust(leader: Leader, node: NodeId): RaftEffect[] {
   return [send("peers", { type: "dataLost", node, problem: "forgotEntries" } as const)];
 }
 
+/** Called before `next` becomes the membership. */
+export function noteNewDirectories(state: RaftState, next: Membership): void {
+  for (const { node, directory } of next.members) {
+    const former = memberOf(state, node)?.directory ?? null;
+    if (former !== null && former !== directory) state.withNewDirectory.add(node);
+  }
+}
+
 /** The directory with which a member asks to come back. Undefined if there is none, or if its former self responds. */
 function newDirectoryOf(state: RaftState, leader: Leader, member: Member, now: Instant): string | undefined {
   const { node, directory } = member;

@@ -25,7 +25,7 @@ import {
   term,
   votersMax,
 } from "../scalars.ts";
-import { isTrusted, replacementsDue, withFoundersDirectories } from "./directories.ts";
+import { isTrusted, noteNewDirectories, replacementsDue, withFoundersDirectories } from "./directories.ts";
 import { hasOnlyFirstEntries, lastIndex } from "./log.ts";
 import { newProgress, type Progress } from "./progress.ts";
 import { appendMembership } from "./replication.ts";
@@ -42,6 +42,7 @@ export function updateMembership(state: RaftState, now: Instant): RaftEffect[] {
   state.memberChange = change;
   const level = membership?.level ?? firstLevel;
   const isNewLevel = level !== (state.membership?.level ?? firstLevel);
+  if (membership !== null) noteNewDirectories(state, membership);
   state.membership = membership;
   const effects = useElectorate(state, membership === null ? state.founders : electorateOf(membership));
   if (isNewLevel) effects.push(send("gateway", { type: "level", level }));

@@ -354,6 +354,7 @@ function inspect(state: RaftState): Inspection {
     members: members.join(" "),
     membersThatMayFound: withSetting(false),
     membersThatNeverFound: withSetting(true),
+    membersWithNewDirectory: [...state.withNewDirectory].join(" "),
     membersReplaced: state.membersReplaced,
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };

@@ -121,6 +121,8 @@ export interface RaftState {
   readonly introductions: Map<NodeId, Introduction>;
   /** Members that have asked to come back with another data directory, and when they last did. */
   readonly returned: Map<NodeId, { readonly directory: string; readonly at: Instant }>;
+  /** The members whose directory has changed in the log since this node started. */
+  readonly withNewDirectory: Set<NodeId>;
   /** How many voters this node has replaced because they had lost data. */
   membersReplaced: number;
   /** False until storage has loaded the log. Until then all messages from other nodes are dropped. */
@@ -190,6 +192,7 @@ export function start(config: Config): RaftState {
     peers: config.cluster.voters.filter((voter) => voter !== config.node.nodeId),
     introductions: new Map(),
     returned: new Map(),
+    withNewDirectory: new Set(),
     membersReplaced: 0,
     loaded: false,
     term: term(0),

@@ -58,13 +58,14 @@ async function find(call: Call, nodeId: string): Promise<Member> {
 
 /**
  * A new name is added before the old member is removed, so that the cluster never has fewer voters than before. With
- * the same name, the old member must be removed first.
+ * the same name, the old member is removed first, unless the leader has already replaced it.
  */
 async function replace(call: Call): Promise<undefined> {
   const old = argument(call, 0, "the member");
   const replacement = call.args[1] ?? old;
   const known = await find(call, old);
-  if (replacement === old) {
+  const isReplaced = known.replaced === true && responds(known);
+  if (replacement === old && !isReplaced) {
     if (responds(known)) {
       const remedy = "stop it first, or name the node that takes its place";
       throw new CommandError("USAGE", exitCodes.usage, `${escaped(old)} is running: ${remedy}`);

@@ -21,7 +21,7 @@ export interface MemberRisks {
 }
 
 /** Actors report ids of members as one text, with spaces between them. */
-const idsIn = (value: Inspection[string] | undefined): string[] =>
+export const idsIn = (value: Inspection[string] | undefined): string[] =>
   typeof value === "string" && value !== "" ? value.split(" ") : [];
 
 /** By the id of each member. */

@@ -16,7 +16,7 @@ import {
   type NodeState,
 } from "../../generated/lockmgr/v1/cluster.ts";
 import type { NodeInspection } from "../../host/control.ts";
-import { memberRisks } from "../monitoring/member-risks.ts";
+import { idsIn, memberRisks } from "../monitoring/member-risks.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
 import { beginNative, type NativeCall } from "./invoke.ts";
@@ -88,7 +88,12 @@ function afterListing<Response>(
 
 function withRisks({ settings }: RequestContext, node: NodeInspection, members: readonly Member[]): Member[] {
   const risks = memberRisks(node, settings);
-  return members.map((member) => ({ ...member, ...risks.get(member.nodeId) }));
+  const replaced = idsIn(node.raft?.membersWithNewDirectory);
+  return members.map((member) => ({
+    ...member,
+    ...risks.get(member.nodeId),
+    replaced: replaced.includes(member.nodeId),
+  }));
 }
 
 async function clusterState(context: RequestContext, listed: readonly Member[]): Promise<GetClusterResponse> {

@@ -191,7 +191,7 @@ export interface Member {
   /**
    * Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data.
    * Absent if it has an older version, or has not been connected to the node that responds. Only ListMembers and
-   * GetCluster set this field and the next one.
+   * GetCluster set this field and the next two.
    */
   mayCreateCluster?: boolean | undefined;
   /**
@@ -199,6 +199,8 @@ export interface Member {
    * responding node reaches have been no quorum without it.
    */
   critical?: boolean | undefined;
+  /** Whether it has come back with another data directory since the responding node started. */
+  replaced?: boolean | undefined;
 }
 
 /** Changes the log level of a node. */
@@ -861,6 +863,7 @@ function createBaseMember(): Member {
     version: "",
     mayCreateCluster: undefined,
     critical: undefined,
+    replaced: undefined,
   };
 }
 
@@ -904,6 +907,9 @@ export const Member: MessageFns<Member> = {
     }
     if (message.critical !== undefined) {
       writer.uint32(80).bool(message.critical);
+    }
+    if (message.replaced !== undefined) {
+      writer.uint32(88).bool(message.replaced);
     }
     return writer;
   },
@@ -999,6 +1005,14 @@ export const Member: MessageFns<Member> = {
             }
 
             message.critical = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.replaced = reader.bool();
             continue;
           }
         }
