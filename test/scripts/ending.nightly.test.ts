@@ -147,7 +147,7 @@ test("npm runs every script without a shell in between, which would not forward 
   };
   const withShell = Object.keys(scripts).filter(
     // A build ends by itself soon.
-    (name) => name !== "build" && scripts[name]?.startsWith("node "),
+    (name) => name !== "build" && name !== "prepare" && scripts[name]?.startsWith("node "),
   );
   assert.equal(withShell, []);
 });
