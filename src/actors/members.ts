@@ -48,6 +48,8 @@ export interface Introduction extends Pick<Member, "node" | "region" | "address"
   readonly level: number;
   /** Whether its settings rule out that it creates a cluster after it has lost its data. */
   readonly neverFounds?: boolean;
+  /** Its LEADER_REGIONS name only other regions, so it would pass the leadership on. */
+  readonly avoidsLeading?: true;
 }
 
 /** A change that an operator or a new node requests. */

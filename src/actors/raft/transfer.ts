@@ -53,7 +53,8 @@ export function moveLeadership(
   preferred: readonly NodeId[],
   now: Instant,
 ): RaftEffect[] {
-  const keepsIt = (node: NodeId): boolean => leader.followers.get(node)?.canLead === true;
+  const keepsIt = (node: NodeId): boolean =>
+    leader.followers.get(node)?.canLead === true && !state.introductions.get(node)?.avoidsLeading;
   return beginTransfer(state, leader, preferred.filter(keepsIt), now);
 }
 

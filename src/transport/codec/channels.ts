@@ -148,6 +148,7 @@ const introduction = record<Introduction>({
   version: text,
   level: integer,
   neverFounds: optional(flag),
+  avoidsLeading: optional(constant<true>(true)),
 });
 const isLearner = optional(constant<true>(true));
 const regionView = record<RegionView>({

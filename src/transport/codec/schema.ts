@@ -110,7 +110,7 @@ export const added = <Value, Result>(codec: Codec<Value, Result>): OptionalCodec
   shape: { type: "added", of: codec.shape },
   isAdded: true,
 });
-const addedMark = 0xff;
+export const addedMark = 0xff;
 
 export const list = <Value, Result>(codec: Codec<Value, Result>): Codec<readonly Value[], readonly Result[]> => ({
   shape: { type: "list", of: codec.shape },

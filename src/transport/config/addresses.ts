@@ -90,12 +90,8 @@ export function accessWarnings(settings: Settings): readonly string[] {
   ];
 }
 
-/** The host if none is set. A node that expects no other nodes accepts connections of nodes on this machine only. */
-function defaultHost(port: Variable, values: Values): string {
-  const { RAFT_PEERS, REGION_PEERS, JOIN, REGION_ADDRESS } = values;
-  const isAlone = REGION_ADDRESS === null && [RAFT_PEERS, REGION_PEERS, JOIN].every((others) => others?.length === 0);
-  return mayBeOpen(port, values) && !(port === "REGION_PORT" && isAlone) ? "0.0.0.0" : "127.0.0.1";
-}
+/** The host if none is set. Even a node that expects no others must hear the call of a cluster that names it. */
+const defaultHost = (port: Variable, values: Values): string => (mayBeOpen(port, values) ? "0.0.0.0" : "127.0.0.1");
 
 /** The first setting according to which other machines connect to REGION_PORT. */
 const remoteNodes = (values: Values): Variable | undefined =>

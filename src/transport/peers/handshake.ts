@@ -60,6 +60,7 @@ export function helloTo(
     hosts: hostsIn(membership, { peers, join }),
     isTracing: otlpProtocol !== null,
     neverFounds,
+    ...(node.leaderRegions.length > 0 && !node.leaderRegions.includes(cluster.regionId) && { avoidsLeading: true }),
   };
 }
 
@@ -90,6 +91,7 @@ export const introductionOf = ({
   software,
   level,
   neverFounds,
+  avoidsLeading,
 }: Hello): Introduction => ({
   node: nodeId,
   region: regionId,
@@ -98,6 +100,7 @@ export const introductionOf = ({
   version: software,
   level,
   ...(neverFounds !== undefined && { neverFounds }),
+  ...(avoidsLeading && { avoidsLeading }),
 });
 
 export const mustBeEqual = [

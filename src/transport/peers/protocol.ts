@@ -10,8 +10,10 @@ import { MalformedError } from "../codec/errors.ts";
 import { raftMessage, since } from "../codec/replication.ts";
 import {
   added,
+  addedMark,
   type Codec,
   checked,
+  constant,
   decode,
   flag,
   integer,
@@ -72,6 +74,8 @@ export interface Hello {
   readonly isTracing: boolean;
   /** See `Introduction`. Absent if its version does not know this field, nor the rejection `hasCluster`. */
   readonly neverFounds?: boolean;
+  /** See `Introduction`. */
+  readonly avoidsLeading?: true;
 }
 
 /**
@@ -103,22 +107,29 @@ const helloFields = {
   level: integer,
   hosts: list(knownHost),
 };
-const plainHello = record<Omit<Hello, "isTracing" | "neverFounds">>(helloFields);
+const plainHello = record<Omit<Hello, "isTracing" | "avoidsLeading" | "neverFounds">>(helloFields);
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
-  shape: record<Hello>({ ...helloFields, isTracing: flag, neverFounds: added(flag) }).shape,
+  shape: record<Hello>({
+    ...helloFields,
+    isTracing: flag,
+    avoidsLeading: added(constant<true>(true)),
+    neverFounds: added(flag),
+  }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
     flag.write(writer, hello.isTracing);
+    if (hello.avoidsLeading) writer.byte(addedMark);
     if (hello.neverFounds !== undefined) flag.write(writer, hello.neverFounds);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
     const isTracing = !reader.isAtEnd && flag.read(reader);
+    const avoids = reader.skipIf(addedMark) && { avoidsLeading: true as const };
     const later = reader.isAtEnd ? {} : { neverFounds: flag.read(reader) };
     reader.skipAll();
-    return { ...hello, isTracing, ...later };
+    return { ...hello, isTracing, ...avoids, ...later };
   },
 };
 

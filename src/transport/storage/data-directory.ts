@@ -338,7 +338,7 @@ function remedyFor(found: number, path: string): string {
 
 /** The remedy for a damaged directory. */
 export const howToRejoin =
-  "Nothing was changed. To replace this node, remove it with `lockmgr member remove`, move the directory away, and start it with --join and an empty one.";
+  "Nothing was changed. If the other members are a quorum, move the directory away and start this node with CREATE_CLUSTER=false: the cluster then replaces it. Otherwise restore a backup.";
 
 function listing(path: string): string[] {
   try {

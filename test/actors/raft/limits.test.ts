@@ -4,6 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftState } from "../../../src/actors/raft/state.ts";
+import { regionId } from "../../../src/actors/scalars.ts";
 import { appendRequest, appendResponse, at, b, c, follower, leader, leading, received } from "./build.ts";
 import { sentTo } from "./members.ts";
 
@@ -67,6 +68,15 @@ test("the leadership does not move to a preferred node that has no room", () => 
   assert.is(leading(state).transfer, null);
   raft.receive(state, { type: "transfer", to: [b, c] }, at(0));
   assert.is(leading(state).transfer?.to, c);
+});
+
+test("the leadership does not move to a node whose own settings prefer another region", () => {
+  const state = started();
+  const plain = { region: regionId("here"), address: null, directory: null, version: "1", level: 1 };
+  raft.receive(state, { type: "introduced", introduction: { ...plain, node: b, avoidsLeading: true } }, at(0));
+  beat(state, 0, ["b", "c"]);
+  raft.receive(state, { type: "transfer", to: [b] }, at(0));
+  assert.is(leading(state).transfer, null);
 });
 
 test.run();

@@ -22,9 +22,9 @@ test("by default only ports with authentication are open to other machines, or a
   const [own, all] = ["127.0.0.1", "0.0.0.0"];
   for (const [env, grpc, http, region] of [
     [{}, own, own, own],
-    [tls, own, own, own],
+    [tls, own, own, all],
     [access, all, all, own],
-    [open, all, all, own],
+    [open, all, all, all],
     [{ RAFT_PEERS: "b:127.0.0.1:4", REGION_PEERS: "s:[::1]:4" }, own, own, own],
     [{ ...peers, ...tls }, own, own, all],
     [{ ...peers, ...peerTls }, own, own, all],

@@ -1,7 +1,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, regionId, term } from "../../../src/actors/scalars.ts";
-import { helloTo } from "../../../src/transport/peers/handshake.ts";
+import { helloTo, introductionOf } from "../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeHello, messageBytesMax, newPeerMessages } from "../../../src/transport/peers/protocol.ts";
 import { protocolName } from "../../../src/transport/peers/stream.ts";
 import { settingsOf } from "../actor-context.ts";
@@ -35,6 +35,21 @@ test("the handshakes of earlier versions end before `neverFounds` or `isTracing`
   const { neverFounds: _, ...earlier } = hello;
   assert.equal(decodeHello(bytes.subarray(0, -1)), earlier);
   assert.equal(decodeHello(bytes.subarray(0, -2)), { ...earlier, isTracing: false });
+});
+
+test("a node says in its handshake if its LEADER_REGIONS name only other regions", () => {
+  const identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
+  const said = [[], ["default"], ["other"]].map((regions) => {
+    const { config, ...settings } = settingsOf();
+    const node = { ...config.node, leaderRegions: regions.map(regionId) };
+    const hello = helloTo(
+      { regionId: regionId("default"), nodeId: null },
+      { ...settings, config: { ...config, node } },
+      identity,
+    );
+    return introductionOf(decodeHello(encodeHello(hello).subarray(protocolName.length + 4))).avoidsLeading;
+  });
+  assert.equal(said, [undefined, undefined, true]);
 });
 
 test.run();
