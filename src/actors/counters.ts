@@ -27,7 +27,7 @@ export const headStartUnit = 2 ** 46;
 export const withHeadStart = (uid: string, headStart: number): string =>
   headStart === 0 ? uid : `${uid}+${headStart / headStartUnit}`;
 
-export const headStartOf = (uid: string | null): number => Number(/\+(\d+)$/.exec(uid ?? "")?.[1] ?? 0) * headStartUnit;
+const headStartOf = (uid: string | null): number => Number(/\+(\d+)$/.exec(uid ?? "")?.[1] ?? 0) * headStartUnit;
 
 /** Leaves a quarter of all tokens unused, whatever a clock shows. */
 const counterMax = 1.5 * firstTokenMax;

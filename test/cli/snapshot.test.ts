@@ -23,6 +23,7 @@ for (const [args, code, message] of [
     64,
     /the limit is 2251799813685248 \(2\^51\)/,
   ],
+  [["restore", file, "--data-dir=~other/data"], 64, /--data-dir: .* begins with the home directory of another user/],
   [["restore", file, "--data-dir", directory], 65, /file: this is not a backup of lockmgr/],
   [["status", file], 65, /file: this is not a backup of lockmgr/],
   [["status", join(folder, "none")], 74, /no such file.*none/],

@@ -3,6 +3,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { counterAt } from "../../src/actors/counters.ts";
+import { wallTime } from "../../src/actors/scalars.ts";
 import { leaseClient, statelessClient } from "./clients.ts";
 import { at, withCluster } from "./cluster.ts";
 
@@ -25,6 +27,7 @@ test("after kill -9 of the node every held lock is still held, and tokens go on 
     }
     const before = Math.max(...held.values());
     assert.is(before, 25);
+    const restartedAt = wallTime(Date.now());
     stateless.close();
     leases.close();
 
@@ -38,12 +41,13 @@ test("after kill -9 of the node every held lock is still held, and tokens go on 
       assert.equal([lock, found.isLocked, found.token], [lock, true, token]);
     }
     assert.is((await stateless.acquire({ lock: "held-0", client: "three", timeoutMs: 0 })).status, "ALREADY_LOCKED");
-    assert.is((await stateless.acquire({ lock: "new", client: "three", timeoutMs: 0 })).token, before + 1);
+    const { token: next } = await stateless.acquire({ lock: "new", client: "three", timeoutMs: 0 });
+    assert.ok(next > counterAt(restartedAt), "the second leader continues from the time of its election");
     assert.is((await leases.renew(lease)).ttlSeconds, 300);
     assert.ok((await leases.release({ lock: "under-lease-0", lease })).released);
     const again = await leases.acquire({ lock: "under-lease-0", owner: "two", lease });
-    assert.is(again.token, before + 2);
-    assert.is((await leases.createLease({ owner: "two", ttlSeconds: 60 })).lease, lease + 1);
+    assert.is(again.token, next + 1);
+    assert.is((await leases.createLease({ owner: "two", ttlSeconds: 60 })).lease, next);
     const released = await stateless.release({ lock: "held-1", client: "one", token: held.get("held-1") ?? 0 });
     assert.is(released.status, "OK");
     stateless.close();

@@ -3,7 +3,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { play } from "./play.ts";
 
-// `UPDATE_TRACES=1 node dist/test/traces/traces.test.js` writes the current output to the traces. Review the diff
+// `UPDATE_TRACES=1 npm test -- traces` writes the current output to the traces. Review the diff
 // before you commit it.
 const isUpdating = process.env.UPDATE_TRACES === "1";
 

@@ -66,14 +66,15 @@ export function abandonBackup(state: BackupOwner): Effects {
 // restored several times. None of these numbers may occur again.
 
 /** More than a cluster issues in years. For counters that do not follow the time. */
-const room = 2 ** 40;
+export const room = 2 ** 40;
 
 /** How far a counter may be ahead of the clock of the node that has saved it. */
 const tolerance = 16 * perSecond;
 
 /** Where a counter of a backup continues. */
-function raised(counter: number, { savedAt, firstToken, headStart = 0 }: Beginning): number {
-  const time = headStart + counterAt(savedAt);
+function raised(counter: number, { savedAt, firstToken }: Beginning): number {
+  // The cluster may have had a head start itself.
+  const time = Math.floor(counter / headStartUnit) * headStartUnit + counterAt(savedAt);
   // Otherwise a clock is wrong, or an earlier `firstToken` was high. Then later times may not be above the counter.
   const followsTime = time > 0 && counter <= time + tolerance;
   return Math.max(followsTime ? counter : counter + room, time, firstToken - 1);
@@ -84,8 +85,6 @@ interface Beginning {
   readonly savedAt: WallTime;
   /** No lower token is issued. */
   readonly firstToken: number;
-  /** That of the cluster from which the backup was taken, if it has one. See `headStartUnit`. */
-  readonly headStart?: number;
 }
 
 /** The head start with which the time is above the counters of the new cluster. So every restore gives new tokens. */
@@ -110,7 +109,7 @@ export function forNewCluster(slice: SnapshotSlice, beginning: Beginning): Snaps
   return {
     ...rest,
     // No leader can raise the index.
-    position: { ...position, index: logIndex(raised(position.index, { ...beginning, headStart: 0 }) + room) },
+    position: { ...position, index: logIndex(raised(position.index, beginning) + room) },
     counters: {
       ...counters,
       fencingToken: fencingToken(raised(counters.fencingToken, beginning)),

@@ -3,7 +3,7 @@
 // without its entries.
 
 import { invariant } from "../invariant.ts";
-import type { Entry, RaftMessage } from "../messages.ts";
+import type { Command, Entry, RaftMessage } from "../messages.ts";
 import type { LogIndex, Term } from "../scalars.ts";
 import { type Log, termAt } from "./log.ts";
 import type { RaftState } from "./state.ts";
@@ -37,8 +37,15 @@ export function compareCommitted(
 export function contains(log: Log, { index, term, command, membership }: Entry): boolean {
   if (termAt(log, index) !== term) return false;
   const own = log.entries[index - log.base.index - 1];
-  if (command.type !== "noop" || own === undefined) return true;
-  return (
-    own.command.type === "noop" && own.command.counter === command.counter && own.membership?.uid === membership?.uid
-  );
+  if (own === undefined || (membership === undefined && command.type !== "noop")) return true;
+  return own.membership?.uid === membership?.uid && !differ(own.command, command);
+}
+
+/**
+ * Commands from other nodes and from the disk are their bytes if this thread keeps them sealed. Only the entries that
+ * this node has appended itself are open then, and these cannot be compared.
+ */
+function differ(one: Command | string, other: Command | string): boolean {
+  if (typeof one === "string" || typeof other === "string") return typeof one === typeof other && one !== other;
+  return one.type !== other.type || (one.type === "noop" && other.type === "noop" && one.counter !== other.counter);
 }

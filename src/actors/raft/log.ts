@@ -42,7 +42,14 @@ export const membershipAt = ({ memberships }: Log, index: LogIndex): Membership 
  * so this log may belong to founders who have committed nothing.
  */
 export const hasOnlyFirstEntries = ({ base, entries }: Pick<Log, "base" | "entries">): boolean =>
-  base.index === 0 && entries.every(({ term: at }, place) => at !== entries[place - 1]?.term);
+  base.index === 0 && areFirstEntries(entries);
+
+const areFirstEntries = (entries: readonly Entry[]): boolean =>
+  entries.every(({ term: at }, place) => at !== entries[place - 1]?.term);
+
+/** As `hasOnlyFirstEntries`, also after a restored backup, which is a snapshot without members. */
+export const mayBeOfFounders = ({ base, entries }: Log): boolean =>
+  base.membership === undefined && areFirstEntries(entries);
 
 /** The size in bytes of the entries after `after`, up to and including `through`. */
 export const bytesBetween = ({ base, totals }: Log, after: LogIndex, through: LogIndex): number =>

@@ -26,7 +26,7 @@ import {
   votersMax,
 } from "../scalars.ts";
 import { isTrusted, noteNewDirectories, replacementsDue, withFoundersDirectories } from "./directories.ts";
-import { hasOnlyFirstEntries, lastIndex } from "./log.ts";
+import { lastIndex, mayBeOfFounders } from "./log.ts";
 import { newProgress, type Progress } from "./progress.ts";
 import { appendMembership } from "./replication.ts";
 import type { Leader, RaftEffect, RaftState } from "./state.ts";
@@ -35,7 +35,7 @@ import { beginTransfer } from "./transfer.ts";
 /** Applies the newest membership in the log, if it has changed. */
 export function updateMembership(state: RaftState, now: Instant): RaftEffect[] {
   const change = state.log.memberships.at(-1) ?? null;
-  const isFounding = state.isFounding && state.commitIndex === 0 && hasOnlyFirstEntries(state.log);
+  const isFounding = state.isFounding && state.commitIndex === state.log.base.index && mayBeOfFounders(state.log);
   if (change === state.memberChange && isFounding === state.isFounding) return [];
   state.isFounding = isFounding;
   const membership = change?.membership ?? null;

@@ -1,6 +1,7 @@
 // `lockmgr snapshot`: backups of the locks and leases, and new clusters that start from them. A running node sends its
 // backup. Everything else works on files, without the service.
 
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { type BackUpResponse, LockServiceService } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { BackupSummary } from "../../transport/storage/backup/summary.ts";
@@ -54,9 +55,18 @@ const shown = ({ id, savedAt, fencingToken, leaseId, ...summary }: BackupSummary
 const contentsOf = ({ locks, leases }: BackupSummary): string =>
   `${locks} ${locks === 1 ? "lock" : "locks"} and ${leases} ${leases === 1 ? "lease" : "leases"}`;
 
+/** The directory that a node would use with this DATA_DIR. With another one, it would start without the restored data. */
+async function directoryOf({ output }: Call, written: string): Promise<string> {
+  const { resolvePath } = await import("../../transport/config/paths.ts");
+  const meant = resolvePath(written, process.env, existsSync);
+  if ("problem" in meant) throw usageError(`--data-dir: ${meant.problem}`);
+  if (meant.warning !== undefined) output.note(`warning: --data-dir: ${meant.warning}`);
+  return meant.text;
+}
+
 async function save(call: Call): Promise<undefined> {
   const file = argument(call, 0, "the file");
-  const directory = textOf(call, "dataDir");
+  const directory = await directoryOf(call, textOf(call, "dataDir"));
   const summary = directory === "" ? await saveRunning(call, file) : await saveStopped(directory, file);
   call.output.either({ file, ...shown(summary) }, () =>
     call.output.line(`saved ${contentsOf(summary)} to ${escaped(file)}`),
@@ -130,7 +140,7 @@ const writeSummaries = (summaries: readonly ({ readonly file: string } & ReturnT
 
 async function restore(call: Call): Promise<undefined> {
   const [file = null] = call.args;
-  const directory = requiredText(call, "dataDir", "--data-dir");
+  const directory = await directoryOf(call, requiredText(call, "dataDir", "--data-dir"));
   const first = textOf(call, "firstToken");
   if (file === null && first === "") throw usageError("give a backup, or --first-token for an empty cluster");
   if (!/^\d*$/.test(first)) throw usageError(`--first-token must be a whole number, not "${escaped(first)}"`);

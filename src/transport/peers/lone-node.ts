@@ -1,12 +1,14 @@
 // The rules for a node that was started alone, and meets another cluster. If that cluster names it, the node stops
 // serving its own. If that cluster only inquires, the node says whether it could join, and nothing changes.
 
+import { readFileSync } from "node:fs";
 import type { Membership } from "../../actors/members.ts";
 import { isLoopback } from "../config/addresses.ts";
 import type { Settings } from "../config/settings.ts";
 import type { ActorContext } from "../host/io-actor.ts";
 import { DiscoveryError } from "../host/restart.ts";
-import { type Chain, hostsOf } from "../security/trust.ts";
+import { certificatesIn } from "../security/certificates.ts";
+import { type Chain, hostsOf, trustedUntil } from "../security/trust.ts";
 import { mustBeEqual } from "./handshake.ts";
 import { type Hello, inquiryVersion, type Rejection } from "./protocol.ts";
 
@@ -23,12 +25,12 @@ interface LoneNodeOptions {
   /** The handshake of this node for a caller. */
   readonly hello: (theirs: Hello) => Hello;
   readonly membership: () => Membership | null;
-  /** Whether the certificate shows that the caller is a node. Always true without TLS. */
+  /** Whether the caller is known to be a node, or could do the same harm as a client. */
   readonly isProven: (theirs: Hello, certificates: Chain) => boolean;
 }
 
 const doubtfulCall =
-  "a caller says that another cluster names this node, but its certificate could be that of a client. If it is a node, stop this one: both clusters can grant the same lock";
+  "a caller says that another cluster names this node, but it could be a client. If it is a node, stop this one: both clusters can grant the same lock";
 
 /** The id of a caller, for one line of a message. */
 const shown = ({ nodeId }: Hello): string => nodeId.slice(0, 200).replace(/\p{C}/gu, "?");
@@ -41,7 +43,13 @@ export function newLoneNode(
   let earlyCall: Hello | null = null;
   let hasWarned = false;
   const { restoreId } = settings;
-  const ownCluster = (theirs: Hello): OwnCluster => ({ ours: hello(theirs), membership: membership(), restoreId });
+  const startsAlone = settings.peers.length === 0 && !settings.neverFounds;
+  const ownCluster = (theirs: Hello): OwnCluster => ({
+    ours: hello(theirs),
+    membership: membership(),
+    restoreId,
+    startsAlone,
+  });
   const giveWay = (theirs: Hello): void => fail(new DiscoveryError({ type: "otherCluster", caller: shown(theirs) }));
 
   async function answerInquiry(theirs: Hello, chain: Chain): Promise<LastAnswer> {
@@ -90,19 +98,43 @@ interface OwnCluster {
   readonly ours: Hello;
   readonly membership: Membership | null;
   readonly restoreId: string | null;
+  /** Whether its settings let it create a cluster alone. */
+  readonly startsAlone: boolean;
 }
 
 /** Whether the caller belongs to a cluster that exists, and that expects this node at this address. */
 const namesThisNode = (theirs: Hello, ours: Hello): boolean =>
   theirs.uid !== null && theirs.since.index > 0 && theirs.clusterId === ours.clusterId && isAddressedTo(theirs, ours);
 
-/** Whether this node must stop serving because of this call. A restore replaces the former cluster on purpose. */
-const mustGiveWay = (theirs: Hello, { ours, membership, restoreId }: OwnCluster): boolean =>
+/**
+ * Whether this node must stop serving because of this call. A restore replaces the former cluster on purpose. If others
+ * have joined this node, a caller with the name of a member is a leftover of that member.
+ */
+const mustGiveWay = (theirs: Hello, { ours, membership, restoreId, startsAlone }: OwnCluster): boolean =>
   namesThisNode(theirs, ours) &&
   restoreId === null &&
   membership !== null &&
   membership.uid !== theirs.uid &&
-  isOnlyVoter(membership, ours);
+  (isOnlyVoter(membership, ours) || (startsAlone && membership.members.every(({ node }) => node !== theirs.nodeId)));
+
+type Access = Pick<Settings, "accessFile" | "grpcAddress" | "regionAddress">;
+
+/** Whether every caller of REGION_PORT could also connect as a client, and change the members. */
+const areClientsFree = ({ accessFile, grpcAddress, regionAddress }: Access): boolean =>
+  accessFile === null && (isLoopback(regionAddress.host) || !isLoopback(grpcAddress.host));
+
+/** Without TLS, a caller counts as a node if it is on this machine, or if clients may do everything anyway. */
+export const trustsEveryCaller = (access: Access): boolean =>
+  isLoopback(access.regionAddress.host) || areClientsFree(access);
+
+/** Two files can contain the same authority. A file that cannot be read might. */
+function isOfAuthority(theirs: Chain, path: string): boolean {
+  try {
+    return trustedUntil(theirs, certificatesIn(readFileSync(path), path)) > 0;
+  } catch {
+    return true;
+  }
+}
 
 /**
  * Whether a verified certificate belongs to a node, as far as a node can tell that knows no hosts of others. Clients
@@ -111,12 +143,13 @@ const mustGiveWay = (theirs: Hello, { ours, membership, restoreId }: OwnCluster)
 export function isNodeCertificate(
   theirs: Chain,
   own: Chain,
-  { tls, peerTls, accessFile }: Pick<Settings, "tls" | "peerTls" | "accessFile">,
+  settings: Access & Pick<Settings, "tls" | "peerTls">,
 ): boolean {
+  const { tls, peerTls } = settings;
   const hosts = hostsOf(theirs);
   const authority = peerTls?.ca ?? null;
-  // Without an access file, every client may change the members anyway.
-  if (authority !== null && (authority !== tls?.ca || accessFile === null)) return hosts.length > 0;
+  const mayBeClient = (): boolean => tls?.ca != null && (tls.ca === authority || isOfAuthority(theirs, tls.ca));
+  if (authority !== null && (areClientsFree(settings) || !mayBeClient())) return hosts.length > 0;
   // The caller could pose as this node. Many certificates name the loopback addresses in addition to their real hosts.
   const real = hostsOf(own).filter((host) => !isLoopback(host));
   return (real.length > 0 ? real : hostsOf(own)).some((host) => hosts.includes(host));
@@ -142,7 +175,7 @@ function joinProblem(theirs: Hello, { ours, membership, restoreId, isProven, isB
   if (differing !== undefined) return `its setting ${differing} differs from that of the cluster`;
   if (membership !== null && !isOnlyVoter(membership, ours))
     return theirs.uid === null ? null : `it is a member of another cluster; ${startEmpty}`;
-  if (!isProven) return `it cannot tell the certificates of this cluster from those of clients; ${startEmpty}`;
+  if (!isProven) return `it cannot tell the nodes of this cluster from its own clients; ${startEmpty}`;
   if (restoreId !== null) return `it was restored from a backup; ${startEmpty}`;
   if (membership === null || isBlank) return null;
   return `it has created a cluster of its own, and that has been written to; when its locks are no longer needed, ${startEmpty}`;

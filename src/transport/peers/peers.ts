@@ -15,7 +15,7 @@ import { newFounding } from "./founding.ts";
 import { helloTo, type Identity, introductionOf, newAdmission } from "./handshake.ts";
 import { newHostCheck } from "./hosts.ts";
 import { joinCluster } from "./join.ts";
-import { isNodeCertificate, newLoneNode } from "./lone-node.ts";
+import { isNodeCertificate, newLoneNode, trustsEveryCaller } from "./lone-node.ts";
 import { newOwnAddress, type OwnAddress } from "./own-address.ts";
 import type { Hello, PeerItem } from "./protocol.ts";
 import { openServer, type PeerServer } from "./server.ts";
@@ -129,7 +129,8 @@ export async function startPeers(
   const loneNode = newLoneNode(context, {
     hello,
     membership,
-    isProven: (theirs, chain) => !hosts?.problemOf(theirs, chain) || isOfNode(chain),
+    isProven: (theirs, chain) =>
+      hosts === null ? trustsEveryCaller(settings) : !hosts.problemOf(theirs, chain) || isOfNode(chain),
   });
 
   const places = settings.peers.length > 0 ? settings.peers.map(addressText) : [ownPort];
@@ -149,7 +150,8 @@ export async function startPeers(
 
   function check(theirs: Hello, chain: Chain, target: Pick<Target, "regionId" | "nodeId"> = theirs): string | null {
     // Before the host is checked: an empty node may know no hosts, and this only prevents a second cluster.
-    founding.onHello(theirs);
+    // A node without peers ignores an unrelated cluster that still calls its address.
+    if (settings.peers.length > 0 || theirs.clusterId === settings.config.cluster.clusterId) founding.onHello(theirs);
     const problem = hosts?.problemOf(theirs, chain) ?? admission.check(theirs, hello(target));
     if (problem !== null) return problem;
     hosts?.learn(theirs);

@@ -115,7 +115,7 @@ function parse(files: TlsFiles, [cert, key, ca]: readonly Buffer[]): Content {
 }
 
 /** All certificates of a PEM file. Node.js would ignore an incomplete one at its end. */
-function certificatesIn(pem: Buffer, path: string): Chain {
+export function certificatesIn(pem: Buffer, path: string): Chain {
   const blocks = pem.toString("latin1").match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];
   if (blocks.length === 0) throw new Error(`${path} contains no certificate in PEM format`);
   return blocks.map((block, index) => {

@@ -93,8 +93,9 @@ export function probeDatabase({ databasePath }: Pick<DataDirectory, "databasePat
   // Options such as --inspect or --require are meant for the node.
   const env = { ...process.env, NODE_OPTIONS: "" };
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, [probeProgram, databasePath], { env }, (error, problem) => {
-      const damage = crashSignals.has(error?.signal) ? `LMDB ends with ${error?.signal}` : problem;
+    execFile(process.execPath, [probeProgram, databasePath], { env }, (error, output) => {
+      const problem = output.slice(output.indexOf("\n") + 1);
+      const damage = output !== "" && crashSignals.has(error?.signal) ? `LMDB ends with ${error?.signal}` : problem;
       if (damage !== "") reject(new MalformedError(`the database file cannot be used: ${damage}`));
       else if (error === null) resolve();
       else reject(Object.assign(error, { syscall: error.syscall ?? "spawn" }));

@@ -4,7 +4,9 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Inbox } from "../../../src/actors/actor.ts";
 import type { Membership } from "../../../src/actors/members.ts";
-import { lastIndex, lastTerm } from "../../../src/actors/raft/log.ts";
+import type { Entry } from "../../../src/actors/messages.ts";
+import { contains } from "../../../src/actors/raft/contradictions.ts";
+import { append, emptyLog, lastIndex, lastTerm } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
 import { logIndex, regionId, requestId, term } from "../../../src/actors/scalars.ts";
@@ -126,6 +128,18 @@ test("a candidate counts a vote only from the recorded directory", () => {
     give(state, received("c", voteResponse(2, true)));
     assert.is(state.role.type, role, String(recorded));
   }
+});
+
+test("the first entries of two leaders of one term differ, also while their commands are sealed", () => {
+  const first = (command: unknown) => ({ ...build.entries([2])[0], command, membership: membershipOf(["a"]) }) as Entry;
+  const has = (own: unknown, theirs: unknown): boolean => {
+    const log = emptyLog();
+    append(log, [first(own)]);
+    return contains(log, first(theirs));
+  };
+  const open = (counter: number) => ({ type: "noop", counter });
+  assert.equal([has(open(1), open(1)), has("1", "1"), has(open(1), "1")], [true, true, true]);
+  assert.equal([has(open(1), open(2)), has("1", "2")], [false, false]);
 });
 
 function empty(founding: "afterAsking" | "never", voters?: readonly string[]): RaftState {

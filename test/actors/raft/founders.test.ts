@@ -38,6 +38,10 @@ test("a list of members is newer than others only when the cluster exists, howev
   assert.equal(committed?.membership, membershipOf(["a", "b", "c"]));
   assert.equal(committed?.since, { index: 2, term: 2 });
 
+  const restored = raft.start(build.config(["a", "b", "c"]));
+  const backup = { ...loaded, snapshot: { index: logIndex(70), term: term(7) }, entries: [first(71, 8)] };
+  assert.equal(reported(raft.receive(restored, backup, at(0)))[0]?.since, { index: 0, term: 0 }, "after a restore");
+
   const second = { index: logIndex(3), term: term(2), command: build.noop } as const;
   const member = start([first(1, 1), first(2, 2), second]);
   assert.equal(member.since, { index: 2, term: 2 }, "a leader appends the last entry only in a cluster");

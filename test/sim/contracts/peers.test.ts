@@ -205,12 +205,13 @@ test("two nodes with a difference in any shared setting do not connect", async (
     const peers = await startPeers(room, patient);
     peers.receive(noMembers);
     const refused = (): number => Number(a.peers.inspect().streamsRefused) + Number(peers.inspect().streamsRefused);
-    await until(() => refused() > 0 || room.posted.length > 0, `${at}`);
+    const learned = () => [...a.room.posted, ...room.posted].filter(({ message }) => message.type !== "founding");
+    await until(() => refused() > 0 || learned().length > 0, `${at}`);
     a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(1, 0) });
     peers.receive({ type: "send", to: nodeId("a"), message: numbered(1, 0) });
     await new Promise(setImmediate);
     await Promise.all([a.peers.stop(), peers.stop()]);
-    assert.equal([...a.room.posted, ...room.posted], [], `difference ${at}`);
+    assert.equal(learned(), [], `difference ${at}`);
   }
 });
 

@@ -87,7 +87,7 @@ export const diskMutants: Mutants = {
   "second-election-unnoticed": {
     bug: "a follower takes the entries of a second leader of one term for those of the first",
     file: "actors/raft/contradictions.ts",
-    search: "own.command.counter === command.counter",
+    search: "!differ(own.command, command)",
     replace: "true",
     hunts: [{ test: "test/actors/raft/contradictions.test.ts", says: /elected in the same term/ }],
   },

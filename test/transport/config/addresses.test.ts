@@ -85,8 +85,8 @@ test("other machines as nodes of the cluster are rejected if they could not conn
 test("a node warns about ports without authentication that other machines can reach", () => {
   const warning = (env: Environment) => accessWarnings(settingsOf([], env)).join(" | ");
   const start = "OPEN_ACCESS=true: everyone who can reach this node may";
-  assert.is(warning(open), `${start} ${clients}`);
-  assert.is(warning({ ...open, ...peers }), `${start} ${clients}, and ${nodes}`);
+  assert.is(warning(open), `${start} ${clients}, and ${nodes}`);
+  assert.is(warning({ ...open, ...peerTls }), `${start} ${clients}`);
   assert.match(warning({ ...open, ...peers, ...access }), `${start} ${nodes} | clients send their tokens without`);
   assert.match(warning(access), /^clients send their tokens without encryption: set TLS_CERT/);
   assert.is(warning({ ...open, ...peers, ...access, ...tls }), "");

@@ -73,10 +73,10 @@ test("quotes may enclose the items of a list, an address flag, and nothing", () 
 const paths = variables.filter((variable) => table[variable].kind === path);
 
 test("every path may be in quotes and begin with ~", () => {
-  const env = { HOME: "/home/me", ...Object.fromEntries(paths.map((variable) => [variable, "p"])) };
+  const env = { HOME: "/srv/me", ...Object.fromEntries(paths.map((variable) => [variable, "p"])) };
   for (const variable of paths) {
-    for (const typed of ["~/a b", '"~/a b"', "'/home/me/a b'"]) assertSame(variable, typed, "/home/me/a b", env);
-    assertSame(variable, "~", "/home/me", env);
+    for (const typed of ["~/a b", '"~/a b"', "'/srv/me/a b'"]) assertSame(variable, typed, "/srv/me/a b", env);
+    assertSame(variable, "~", "/srv/me", env);
   }
 });
 
@@ -100,7 +100,7 @@ test("other paths stay as they are", () => {
 
 test("a node keeps the data that it has stored under the literal path, and warns", () => {
   for (const typed of ['"/existing"', "~/existing", "$HOME/existing"]) {
-    const { dataDir, warnings = [] } = settingsOf([], { DATA_DIR: typed, HOME: "/home/me" });
+    const { dataDir, warnings = [] } = settingsOf([], { DATA_DIR: typed, HOME: "/srv/me" });
     assert.is(dataDir, typed);
     assert.match(warnings.join(), `DATA_DIR: ${JSON.stringify(typed)} is taken literally`);
   }

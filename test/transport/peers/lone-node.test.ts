@@ -10,7 +10,7 @@ import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts
 import type { Settings } from "../../../src/transport/config/settings.ts";
 import type { DiscoveryError } from "../../../src/transport/host/restart.ts";
 import { inquire } from "../../../src/transport/peers/inquiry.ts";
-import { isNodeCertificate } from "../../../src/transport/peers/lone-node.ts";
+import { isNodeCertificate, trustsEveryCaller } from "../../../src/transport/peers/lone-node.ts";
 import { ownHost } from "../../../src/transport/peers/own-address.ts";
 import { startPeers } from "../../../src/transport/peers/peers.ts";
 import { encodeAnswer, type Hello } from "../../../src/transport/peers/protocol.ts";
@@ -60,7 +60,14 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a restored node without a cluster", {}, { since: { index: logIndex(0), term: term(0) } }, false],
   ["a former member", {}, { uid: "own" }, false],
   ["the cluster that its restore replaces", { settings: { restoreId: "own" } }, {}, false],
-  ["a cluster, if its own has another voter", { membership: clusterOf("a", "c") }, {}, false],
+  ["a cluster, although another voter has joined it", { membership: clusterOf("a", "c") }, {}, true],
+  ["a leftover of one of its members", { membership: clusterOf("a", "b") }, {}, false],
+  [
+    "a cluster, if it never creates one",
+    { membership: clusterOf("a", "c"), settings: { neverFounds: true } },
+    {},
+    false,
+  ],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {
   test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
@@ -93,21 +100,38 @@ test("the certificate of a client does not stop a node", async () => {
   await callWith(own);
   await a.peers.stop();
   assert.equal([afterClient, a.discoveries()], [[], gaveWay]);
-  assert.ok(a.room.logged.some(({ msg }) => /could be that of a client/.test(String(msg))));
+  assert.ok(a.room.logged.some(({ msg }) => /could be a client/.test(String(msg))));
+});
+
+const open = { grpcAddress: { host: "0.0.0.0", port: 1 }, regionAddress: { host: "0.0.0.0", port: 2 } };
+
+test("without TLS, a caller from another machine stops no node that has access rights", () => {
+  const local = { ...open, regionAddress: { host, port: 2 } };
+  const scenes = [
+    { ...open, accessFile: null },
+    { ...open, accessFile: "access" },
+    { ...local, accessFile: "access" },
+  ];
+  assert.equal(scenes.map(trustsEveryCaller), [true, false, true]);
 });
 
 test("a certificate is that of a node if no restricted client can have it", () => {
   const chain = (...dns: string[]) => [new X509Certificate(authority.issue({ name: "a.example", dns }).cert)];
   const files = (ca: string | null) => ({ cert: "cert", key: "key", ca });
-  const shared = { tls: files("ca"), peerTls: files("ca"), accessFile: "access" };
+  const [ofTheseNodes, ofOthers] = [authority, newAuthority()].map(
+    (each) => writeCertificates(freshDirectory(), each.issue({ ips: [host] }), each).ca,
+  ) as [string, string];
+  const shared = { ...open, tls: files("ca"), peerTls: files("ca"), accessFile: "access" };
   const own = chain("a.example", "*.nodes.example", "localhost");
   for (const [hosts, settings, expected] of [
     [["*.nodes.example"], shared, true],
     [["b.example", "localhost"], shared, false],
-    [["b.example"], { ...shared, peerTls: files("nodes") }, true],
+    [["b.example"], { ...shared, tls: files(ofOthers) }, true],
+    [["b.example"], { ...shared, tls: files(ofTheseNodes) }, false],
+    [["b.example"], { ...shared, accessFile: null, grpcAddress: { host, port: 1 } }, false],
     [["b.example"], { ...shared, accessFile: null }, true],
     [[], { ...shared, accessFile: null }, false],
-    [["b.example"], { tls: files(null), peerTls: files(null), accessFile: null }, false],
+    [["b.example"], { ...open, tls: files(null), peerTls: files(null), accessFile: null }, false],
   ] as const) {
     assert.is(isNodeCertificate(chain(...hosts), own, settings), expected, JSON.stringify([hosts, settings]));
   }

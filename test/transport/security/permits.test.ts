@@ -24,6 +24,8 @@ const givenRights = fc.record({ see: prefixes, hold: prefixes, manage: prefixes 
 /** The operation, with locks of such names. */
 function renamed(operation: Operation, lock: string): Operation {
   if ("demands" in operation) return { ...operation, demands: operation.demands.map((each) => ({ ...each, lock })) };
+  // Without a directory, the node at the address is asked first, and the gateway receives the operation later.
+  if (operation.type === "addMember") return { ...operation, directory: lock };
   if (operation.type === "list") return { ...operation, prefix: lock };
   return "lock" in operation ? ({ ...operation, lock } as Operation) : operation;
 }

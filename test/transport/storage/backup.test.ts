@@ -230,12 +230,20 @@ test("every restore of a backup begins above the earlier ones, also if its token
   const at = (seconds: number) => wallTime(header.savedAt + seconds * 1_000);
   const withTokens = (token: number) =>
     fileOf(bytesOf([{ ...emptySlice, counters: { ...emptySlice.counters, fencingToken: fencingToken(token) } }]));
-  const restore = (file: string, firstToken = 0) => restoreBackup({ file, directory: freshDirectory(), firstToken });
-  for (const restored of [await restore(withTokens(high)), await restore(withTokens(5), high)]) {
+  const restore = (file: string | null, firstToken = 0) =>
+    restoreBackup({ file, directory: freshDirectory(), firstToken });
+  for (const restored of [
+    await restore(withTokens(high)),
+    await restore(withTokens(5), high),
+    await restore(null, high),
+  ]) {
     const [first, second] = [60, 61].map((seconds) => counterOf(restored.restoreId as string, at(seconds)));
     assert.ok((first as number) > Math.max(restored.fencingToken, high));
     assert.is(second, (first as number) + 2 ** 16);
   }
+  const uid = (await restore(withTokens(high))).restoreId as string;
+  const again = (await restore(withTokens(counterOf(uid, at(0))))).restoreId as string;
+  assert.is(counterOf(again, at(60)), counterOf(uid, at(60)), "a backup of the new cluster keeps its head start");
   assert.match((await restore(withTokens(5))).restoreId as string, /^[0-9a-f]{16}$/, "as release 9e4d005c makes it");
 });
 

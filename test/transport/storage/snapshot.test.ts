@@ -314,7 +314,7 @@ test("a node with a damaged or missing snapshot chunk does not start", async () 
       assert.unreachable();
     } catch (error) {
       assert.instance(error, StartError);
-      assert.match((error as StartError).message, /chunk 1 of the snapshot.*To replace this node/);
+      assert.match((error as StartError).message, /chunk 1 of the snapshot.*the cluster then replaces it/);
     }
   }
 });

@@ -2,8 +2,8 @@
 // when it starts. Every node gets the same contents from the same file, whenever and wherever this runs.
 
 import { createHash } from "node:crypto";
-import { firstTokenMax, headStartOf, withHeadStart } from "../../../actors/counters.ts";
-import { forNewCluster, headStartFor } from "../../../actors/lock/backup.ts";
+import { firstTokenMax, withHeadStart } from "../../../actors/counters.ts";
+import { forNewCluster, headStartFor, room } from "../../../actors/lock/backup.ts";
 import { emptySlice } from "../../../actors/records.ts";
 import { wallTime } from "../../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../codec/replication.ts";
@@ -11,7 +11,7 @@ import { encode } from "../../codec/schema.ts";
 import { exitCodes, StartError } from "../../host/io-actor.ts";
 import { openEmptyDirectory } from "../data-directory.ts";
 import { pack } from "../snapshot/compression-job.ts";
-import { type Backup, type BackupHeader, newBackupEncoder, readBackup } from "./format.ts";
+import { type Backup, newBackupEncoder, readBackup } from "./format.ts";
 import { createBackup } from "./new-file.ts";
 import { type BackupSummary, summaryOf } from "./summary.ts";
 
@@ -29,7 +29,7 @@ export async function restoreBackup({ file, directory, firstToken }: RestoreOpti
     const limit = `${firstTokenMax} (2^51)`;
     throw new StartError(`--first-token ${firstToken} is too high: the limit is ${limit}`, exitCodes.usage);
   }
-  const headStart = file === null ? 0 : newHeadStart(summaryOf(file), firstToken);
+  const headStart = newHeadStart(file, firstToken);
   const { restoredPath, release } = await openEmptyDirectory(directory);
   try {
     return await createBackup(restoredPath, (append) =>
@@ -48,14 +48,11 @@ const noBackup: Backup = {
   slices: [{ slice: emptySlice, body: encode(sliceCodec, emptySlice) }],
 };
 
-const beginningOf = ({ savedAt, restoreId }: BackupHeader, firstToken: number) => ({
-  savedAt,
-  firstToken,
-  headStart: headStartOf(restoreId),
-});
-
-const newHeadStart = (summary: BackupSummary, firstToken: number): number =>
-  headStartFor(summary, beginningOf(summary, firstToken));
+function newHeadStart(file: string | null, firstToken: number): number {
+  const summary = file === null ? { ...noBackup.header, ...emptySlice.counters } : summaryOf(file);
+  // Without a backup no time is known, but every clock shows more than `room`.
+  return file === null && firstToken <= room ? 0 : headStartFor(summary, { savedAt: summary.savedAt, firstToken });
+}
 
 function writeRaised(
   { header, slices }: Backup,
@@ -65,7 +62,7 @@ function writeRaised(
   const encoder = newBackupEncoder();
   append(encoder.begin({ ...header, restoreId: withHeadStart(restoreIdOf(header.id, firstToken), headStart) }));
   for (const { slice } of slices) {
-    append(encoder.slice(pack(encode(sliceCodec, forNewCluster(slice, beginningOf(header, firstToken))))));
+    append(encoder.slice(pack(encode(sliceCodec, forNewCluster(slice, { savedAt: header.savedAt, firstToken })))));
   }
 }
 

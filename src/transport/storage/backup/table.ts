@@ -1,7 +1,7 @@
 // Encodes a whole lock table as a backup, for programs that have the table in their own memory.
 
 import { randomUUID } from "node:crypto";
-import { capture, nextSlice } from "../../../actors/lock/snapshot.ts";
+import { captureForBackup, nextSlice } from "../../../actors/lock/snapshot.ts";
 import type { Table } from "../../../actors/lock/table.ts";
 import { wallTime } from "../../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../codec/replication.ts";
@@ -19,7 +19,7 @@ export function appendTable(
 ): void {
   const encoder = newBackupEncoder();
   append(encoder.begin({ id: randomUUID(), ...cluster, savedAt: wallTime(Date.now()) }));
-  const captured = capture(table);
+  const captured = captureForBackup(table);
   for (let isLast = false; !isLast; ) {
     const slice = nextSlice(captured, sliceRecords);
     append(encoder.slice(pack(encode(sliceCodec, slice))));
