@@ -15,8 +15,8 @@ import { runs } from "./command-log.ts";
 
 const directory = temporaryDirectory();
 
-/** A step that notes its pid and SIGUSR1, and ends only by SIGKILL or when its script is removed. */
-const step = `trap 'echo >> signals' USR1; trap '' TERM; echo $$ > pid; while [ -e step ]; do sleep 0.1; done`;
+/** A step that notes its pid and SIGTERM, and ends only by SIGKILL or when its script is removed. */
+const step = `trap 'echo >> signals' TERM; echo $$ > pid; while [ -e step ]; do sleep 0.1; done`;
 
 interface Scene {
   readonly folder: string;
@@ -67,16 +67,36 @@ const escapes = {
 };
 
 for (const [how, script] of Object.entries(escapes)) {
-  test(`a process ${how} gets signals, and is killed`, async () => {
+  test(`a process ${how} gets SIGTERM, and is killed`, async () => {
     const { guard, read, pidIn } = await begin(script);
     const pid = await pidIn("pid");
-    guard.forward("SIGUSR1");
+    guard.forward("SIGTERM");
     await until("the signal has arrived", () => read("signals") !== "");
     guard.terminate(0);
     await guard.outcome;
     assert.is(runs(pid), false);
   });
 }
+
+test("HUP, USR1 and USR2 reach only the group of the command, and a daemon once the command has ended", async () => {
+  const traps = "for name in HUP USR1 USR2; do trap 'echo >> reloads' $name; done; echo $$ > command";
+  const { guard, read, pidIn, lingering } = await begin(`setsid -f sh step; ${traps}; while :; do sleep 0.1; done`);
+  const [daemon, command] = await Promise.all([pidIn("pid"), pidIn("command")]);
+  try {
+    for (const [index, signal] of (["SIGHUP", "SIGUSR1", "SIGUSR2"] as const).entries()) {
+      guard.forward(signal);
+      await until(`the command has had ${signal}`, () => read("reloads").length > index);
+    }
+    assert.is(runs(daemon), true);
+    process.kill(command, "SIGKILL");
+    await until("the daemon is reported", () => lingering() !== "");
+    guard.forward("SIGHUP");
+    await until("the daemon has ended", () => !runs(daemon));
+  } finally {
+    guard.terminate(0);
+    await guard.outcome;
+  }
+});
 
 test("the outcome waits for a daemon, which is named", async () => {
   const { guard, pidIn, lingering } = await begin("env -i setsid -f sh step; exit 3");

@@ -17,7 +17,15 @@ import {
   type ToGuardian,
   toLine,
 } from "./guardian-protocol.ts";
-import { adoptedProcesses, groupExists, namesOf, type Processes, survivorsOf, visibleProcesses } from "./processes.ts";
+import {
+  adoptedProcesses,
+  groupExists,
+  namesOf,
+  type Processes,
+  signalGroup,
+  survivorsOf,
+  visibleProcesses,
+} from "./processes.ts";
 import { becomeSubreaper } from "./subreaper.ts";
 
 /** How often to check whether processes still run, once the command is ending. */
@@ -146,6 +154,14 @@ function terminate(reason: StopReason, graceMs: number): void {
   processes.signal("SIGCONT");
 }
 
+/** Programs use these for a reload or the like. They would kill a detached child that does not expect them. */
+const groupSignals: readonly NodeJS.Signals[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
+
+function forward(signal: NodeJS.Signals): void {
+  if (exit === null && group !== null && groupSignals.includes(signal)) signalGroup(group, signal);
+  else processes?.signal(signal);
+}
+
 function receive(message: ToGuardian): void {
   switch (message.type) {
     case "start":
@@ -154,7 +170,7 @@ function receive(message: ToGuardian): void {
       if (BigInt(message.deadlineNs) > deadlineNs) deadlineNs = BigInt(message.deadlineNs);
       return guard();
     case "signal":
-      return processes?.signal(message.signal);
+      return forward(message.signal);
     case "terminate":
       terminate("request", message.graceMs);
       return guard();

@@ -65,6 +65,8 @@ export function visibleProcesses(leader: number | null, known: readonly ProcessE
   };
 }
 
+export const signalGroup = (group: number, signal: NodeJS.Signals): void => void kill(-group, signal);
+
 export const groupExists = (group: number): boolean => kill(-group, 0) !== "ESRCH";
 
 /** How long a process may take to end after SIGKILL before it is reported. */
