@@ -1,30 +1,65 @@
-// The work that the function of `withLock` returns instead of doing it. The lock covers promises. A generator runs only
-// when its caller reads it, after the release, so it is refused.
+// The work that the function of `withLock` returns instead of doing it. The lock covers work that has started: promises
+// and pipes. Work that only the caller would start, after the release, is refused.
 
+import type { Transform, Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import { types } from "node:util";
+import { searchLimits, type Work, workIn } from "./returned-values.ts";
 import { invalid } from "./validation.ts";
 
-const refusal = () =>
-  invalid(
-    "withLock cannot cover a generator or an async iterator, which would run after the release: " +
-      "read it to its end inside the function, or call acquire inside the generator",
-  );
+const refusals = {
+  iterator:
+    "a generator or an async iterator, which would run after the release: " +
+    "read it to its end inside the function, or call acquire inside the generator",
+  // Calling `then` is no way to cover it: a query of knex would run again when the caller awaits it.
+  thenable:
+    "a thenable that is not a promise, such as a lazy query, which would run after the release: " +
+    "await it inside the function, for example with Promise.all",
+  transform: "a pipe into a stream that nothing reads yet: await pipeline(…) inside the function",
+  excess:
+    `promises in more than ${searchLimits.containers} arrays and objects or ${searchLimits.values} values: ` +
+    "await them inside the function",
+} as const;
+
+type Refusal = keyof typeof refusals;
+
+const refuse = (refusal: Refusal) => invalid(`withLock cannot cover ${refusals[refusal]}`);
 
 export function refuseGeneratorFunction(use: unknown): void {
-  if (types.isGeneratorFunction(use)) throw refusal();
+  if (types.isGeneratorFunction(use)) throw refuse("iterator");
 }
 
-/** Waits for the promises in an array, such as that of `items.map(async …)`. Their results are left to the caller. */
+/** Waits for all work that has started, also before a refusal. Its results and errors are left to the caller. */
 export async function finishWork(result: unknown): Promise<void> {
-  const items: readonly unknown[] = Array.isArray(result) ? result : [result];
-  const outcomes = await Promise.allSettled(items.filter(types.isPromise));
-  if (items.some(isLazy) || outcomes.some((each) => each.status === "fulfilled" && isLazy(each.value))) throw refusal();
+  if (typeof result !== "object" || result === null) return;
+  const refusal = await finishAll(result, 0, new Set());
+  if (refusal !== undefined) throw refuse(refusal);
 }
 
-function isLazy(value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return false;
-  const tag = (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag];
-  return (
-    types.isGeneratorObject(value) || tag === "Iterator Helper" || (Symbol.asyncIterator in value && "next" in value)
-  );
+async function finishAll(result: unknown, depth: number, seen: Set<object>): Promise<Refusal | undefined> {
+  const outcomes = await Promise.all(workIn(result, depth, seen).map((work) => finish(work, seen)));
+  return outcomes.find((refusal) => refusal !== undefined);
+}
+
+async function finish(work: Work, seen: Set<object>): Promise<Refusal | undefined> {
+  if (work.kind === "stream") return finishWriting(work.stream);
+  if (work.kind !== "promise") return work.kind;
+  const [outcome] = await Promise.allSettled([work.promise]);
+  return outcome.status === "fulfilled" ? finishAll(outcome.value, work.depth + 1, seen) : undefined;
+}
+
+/** No event says that a stream which stays open has written everything, and a listener would hide its errors. */
+const pollMs = 5;
+
+/** Waits for a stream that is the target of a pipe, or is ending. Any other stream is a resource. */
+async function finishWriting(stream: Writable): Promise<Refusal | undefined> {
+  // `pipe` listens to this event for as long as it is connected.
+  const isPiped = () => stream.listenerCount("unpipe") > 0;
+  const isFed = () => isPiped() || (stream.writableEnded && !stream.writableFinished);
+  const isOpen = () => !stream.destroyed && !stream.errored;
+  if (!isOpen() || !isFed()) return undefined;
+  if ("_transform" in stream && (stream as Transform).readableFlowing === null)
+    return isPiped() && !stream.writableEnded ? "transform" : undefined;
+  while (isOpen() && (isFed() || stream.writableLength > 0)) await sleep(pollMs);
+  return undefined;
 }

@@ -1,5 +1,7 @@
 // Acquiring, waiting, aborting and releasing, with a fake service that can misbehave.
 
+import { PassThrough, Readable, Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { LockError } from "../../src/client/index.ts";
 import { connect } from "../../src/client/index.ts";
@@ -43,6 +45,64 @@ test("withLock holds the lock until the promises in a returned array have settle
   withClient(async (client) => {
     const results = await client.withLock("a", ({ lock }) => [client.acquire("b").then(() => lock.state)]);
     assert.equal(await Promise.all(results), ["held"]);
+  }));
+
+test("withLock holds the lock for promises in nested collections, and for a pipe", () =>
+  withClient(async (client) => {
+    const shapes: ((work: () => Promise<void>) => unknown)[] = [
+      (work) => ({ a: work() }),
+      (work) => new Map([["a", new Set([[work()]])]]),
+      (work) => [sleep(1).then(() => ({ later: work() }))],
+      ...[true, false].map((end) => (work: () => Promise<void>) => {
+        const target = new Writable({ write: (_chunk, _encoding, done) => void work().then(() => done()) });
+        return Readable.from(["a"]).pipe(target, { end });
+      }),
+    ];
+    for (const shape of shapes) {
+      const states: string[] = [];
+      await client.withLock("a", ({ lock }) => shape(() => sleep(20).then(() => void states.push(lock.state))));
+      assert.equal(states, ["held"], String(shape));
+    }
+  }));
+
+test("withLock refuses lazy queries without starting them, an unread pipe, and more work than it searches", () =>
+  withClient(async (client, fake) => {
+    let starts = 0;
+    // biome-ignore lint/suspicious/noThenProperty: a query builder is a thenable
+    const query = { then: (resolve: (value: number) => void) => resolve(++starts) };
+    const cases = [
+      [() => [Object.create(query)], "lazy query"],
+      [() => ({ a: [new Proxy(query, {})] }), "lazy query"],
+      [() => Readable.from(["a"]).pipe(new PassThrough()), "await pipeline"],
+      [() => Array.from({ length: 10_001 }, () => [Promise.resolve()]), "more than 10000 arrays"],
+    ] as const;
+    for (const [use, text] of cases) {
+      const error = (await rejection(client.withLock<unknown>("a", use))) as LockError;
+      assert.equal([error.code, fake.holders.size, starts], ["INVALID", 0, 0]);
+      assert.match(error.message, text);
+    }
+  }));
+
+test("withLock returns resources and data as they are, and calls no getter", () =>
+  withClient(async (client) => {
+    class Pool {
+      readonly closed = new Promise(() => undefined);
+    }
+    const cycle: unknown[] = [];
+    cycle.push(cycle);
+    const values = [
+      new Pool(),
+      { ...new Pool(), close: () => undefined },
+      client,
+      new Writable(),
+      new PassThrough().end(Buffer.alloc(1 << 20)),
+      // biome-ignore lint/suspicious/noThenProperty: the search must not read it
+      [Object.defineProperty({}, "then", { enumerable: true, get: () => assert.unreachable() })],
+      cycle,
+      Array.from({ length: 20_000 }, (_, id) => ({ id })),
+    ];
+    for (const value of values) assert.ok((await client.withLock("a", () => value)) === value);
+    await client.withLock("a", (held) => held);
   }));
 
 test("withLock holds the lock while the function runs, and releases it", () =>

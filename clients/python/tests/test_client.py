@@ -6,6 +6,7 @@ LOCKMGR_ENDPOINTS and LOCKMGR_HTTP name a running node. `npm run interop -- pyth
 import asyncio
 import contextvars
 import ctypes
+import itertools
 import json
 import os
 import pickle
@@ -349,6 +350,48 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
         self.assertTrue((await locked(start_thread)()).result())
         self.assertFalse(self.is_held())
 
+    async def test_futures_in_nested_collections_are_covered(self) -> None:
+        client, pool = self.connect(), self.enterContext(ThreadPoolExecutor())
+        started: list[Future[bool]] = []
+
+        def start() -> Future[bool]:
+            started.append(pool.submit(self.is_still_held))
+            return started[-1]
+
+        shapes: list[Callable[[], Any]] = [lambda: {start(): 1}, lambda: {"a": [(start(),)]}, lambda: iter([start()])]
+        for shape in shapes:
+            client.lock(self.name)(shape)()
+            self.assertTrue(started[-1].done() and started[-1].result())
+            await client.lock_async(self.name)(shape)()
+            self.assertTrue(started[-1].done() and started[-1].result())
+        with self.raises("INVALID", "more than 10000 collections"):
+            client.lock(self.name)(lambda: [[pool.submit(int)] for _ in range(10_001)])()
+
+    async def test_resources_and_data_are_returned(self) -> None:
+        class Pool:
+            def __await__(self) -> Any:
+                raise AssertionError("the pool was awaited")
+
+        async def init(value: object) -> object:
+            return value
+
+        client, done = self.connect(), asyncio.create_task(init(1))
+        await done
+        cycle: list[object] = []
+        cycle.append(cycle)
+        rows = [{"id": number} for number in range(20_000)]
+        for value in (
+            Pool(),
+            (asyncio.StreamReader(), 1),
+            enumerate([1]),
+            zip("a", "b", strict=True),
+            done,
+            cycle,
+            rows,
+        ):
+            self.assertIs(await client.lock_async(self.name)(init)(value), value)
+            self.assertIs(client.lock(self.name)(lambda given: given)(value), value)
+
     async def test_work_that_would_run_after_the_release_is_refused(self) -> None:
         client = self.connect()
         locked: Any = client.lock(self.name)
@@ -378,7 +421,15 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
             for lazy in (generator, async_generator):
                 with self.raises("INVALID", "inside the generator"):
                     decorator(lazy)
-        for returns_lazy in (lambda: generator(), lambda: async_generator(), contextmanager(generator)):
+        returning_lazy: list[Callable[[], object]] = [
+            lambda: generator(),
+            lambda: async_generator(),
+            contextmanager(generator),
+            lambda: enumerate(generator()),
+            lambda: zip("a", generator(), strict=True),
+            lambda: {"rows": itertools.chain([1], generator())},
+        ]
+        for returns_lazy in returning_lazy:
             with self.raises("INVALID", "inside the generator"):
                 locked(returns_lazy)()
             with self.raises("INVALID", "inside the generator"):

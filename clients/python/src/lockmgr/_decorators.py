@@ -7,23 +7,27 @@ import asyncio
 import concurrent.futures
 import functools
 import inspect
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncContextDecorator, ContextDecorator
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar, cast
 
 from ._lock import Lock
 from ._options import require
+from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Work
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 
-_LAZY = (Generator, AsyncIterator, map, filter, ContextDecorator, AsyncContextDecorator)
 _LAZY_REFUSAL = (
     "a decorator cannot hold the lock for a generator, which would run after the release; "
     "use `with client.lock(…)` or `async with client.lock_async(…)` inside the generator"
 )
-_ASYNC_REFUSAL = "@client.lock cannot hold the lock for a coroutine or an awaitable; use @client.lock_async"
+_ASYNC_REFUSAL = "@client.lock cannot hold the lock for a coroutine or a task; use @client.lock_async"
+_EXCESS_REFUSAL = (
+    f"a decorator cannot hold the lock for futures in more than {CONTAINERS_MAX} collections or {VALUES_MAX} values; "
+    "wait for them in the function"
+)
 
 
 class Locking(AbstractContextManager[Lock]):
@@ -85,39 +89,42 @@ def _refuse_generator_function(function: object) -> None:
     require(not (inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)), _LAZY_REFUSAL)
 
 
-def _parts(result: object) -> list[object]:
-    return list(result) if isinstance(result, list | tuple | set) else [result]
-
-
 def _finish(result: object) -> None:
     """Waits for futures of threads. Their results and errors are left to the caller."""
-    parts = _parts(result)
-    futures = [part for part in parts if isinstance(part, concurrent.futures.Future)]
-    awaitables = [part for part in parts if inspect.isawaitable(part)]
-    for awaitable in awaitables:
-        if inspect.iscoroutine(awaitable):
-            awaitable.close()
-        elif asyncio.isfuture(awaitable):
-            awaitable.cancel()
-    concurrent.futures.wait(futures)
-    require(not awaitables, _ASYNC_REFUSAL)
-    require(not any(isinstance(part, _LAZY) for part in parts), _LAZY_REFUSAL)
-    for future in futures:
-        if not future.cancelled() and not future.exception():
-            _finish(future.result())
+    work, has_tasks = Work(), False
+    work.search(result)
+    for future, depth in work.futures:  # The list grows with the work in their results.
+        if isinstance(future, concurrent.futures.Future):
+            with suppress(concurrent.futures.CancelledError):
+                future.exception()
+        elif future.cancel():
+            has_tasks = True
+            continue
+        if not future.cancelled() and future.exception() is None:
+            work.search(future.result(), depth + 1)
+    _refuse_rest(work, _ASYNC_REFUSAL)
+    require(not has_tasks, _ASYNC_REFUSAL)
 
 
 async def _finish_async(result: object) -> None:
     """Waits for tasks and futures, and cancels them with the block. Their results and errors are left to the caller."""
-    parts = _parts(result)
-    futures = [asyncio.wrap_future(part) for part in parts if isinstance(part, concurrent.futures.Future)]
-    futures += [part for part in parts if isinstance(part, asyncio.Future)]
-    unstarted = [part for part in parts if inspect.isawaitable(part) and not isinstance(part, asyncio.Future)]
-    for coroutine in filter(inspect.iscoroutine, unstarted):
-        coroutine.close()
-    await asyncio.gather(*futures, return_exceptions=True)
-    require(not unstarted, "@client.lock_async cannot hold the lock for a returned awaitable; await it in the function")
-    require(not any(isinstance(part, _LAZY) for part in parts), _LAZY_REFUSAL)
-    for future in futures:
-        if not future.cancelled() and not future.exception():
-            await _finish_async(future.result())
+    work = Work()
+    work.search(result)
+    while work.futures:
+        started, work.futures = work.futures, []
+        pending = [asyncio.wrap_future(future) for future, _ in started if not future.done()]
+        await asyncio.gather(*pending, return_exceptions=True)
+        for future, depth in started:
+            if future.done() and not future.cancelled() and future.exception() is None:
+                work.search(future.result(), depth + 1)
+    _refuse_rest(work, "@client.lock_async cannot hold the lock for a returned coroutine; await it in the function")
+
+
+def _refuse_rest(work: Work, coroutine_refusal: str) -> None:
+    for coroutine in work.coroutines:
+        # A coroutine that has started belongs to a task.
+        if not inspect.iscoroutine(coroutine) or inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+            coroutine.close()
+    require(not work.coroutines, coroutine_refusal)
+    require(not work.generators, _LAZY_REFUSAL)
+    require(not work.has_excess, _EXCESS_REFUSAL)
