@@ -27,6 +27,13 @@ async function restartLeader(cluster: Cluster): Promise<void> {
   await cluster.restart(leader);
 }
 
+/** Tokens are not consecutive, because every new leader raises them to the time of its election. */
+const assertRising = (...tokens: number[]): void =>
+  assert.equal(
+    tokens,
+    [...new Set(tokens)].sort((one, other) => one - other),
+  );
+
 /**
  * Releases each lock as soon as it is granted. `served` contains the indexes of the requests in the order of their
  * grants.
@@ -65,10 +72,7 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     assert.equal(new Set(await Promise.all(done)), new Set(["released"]));
     const places = Array.from({ length: 9 }, (_, index) => index);
     assert.equal(served, places);
-    assert.equal(
-      tokens,
-      places.map((index) => held.token + 1 + index),
-    );
+    assertRising(held.token, ...tokens);
     await until(
       "the last release is reported",
       () => events.at(-1)?.kind === "released" && events.at(-1)?.token === tokens.at(-1),
@@ -143,10 +147,7 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     await held.release();
     const tokens = await Promise.all(done);
     assert.equal(served, [0, 1, 2, 3]);
-    assert.equal(
-      tokens,
-      [...new Set(tokens)].sort((one, other) => one - other),
-    );
+    assertRising(held.token, ...tokens);
     for (const name of ["m/1", "m/2", "m/3"]) await untilIdle(at(clients, 0), name);
   });
 
@@ -163,10 +164,7 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     await Promise.all(done);
     at(cluster.nodes, leader).signal("SIGCONT");
     assert.equal(served, [0, 1, 2, 3, 4, 5]);
-    assert.equal(
-      tokens,
-      served.map((index) => held.token + 1 + index),
-    );
+    assertRising(held.token, ...tokens);
     assert.ok(kept.every(({ state }) => state === "held"));
     assert.equal(new Set(await Promise.all(kept.map((lock) => lock.release()))), new Set(["released"]));
     await untilIdle(at(clients, 1), "hangs");
@@ -247,7 +245,8 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     assert.equal([held.state, (await two.verify("all/2", held.token)).current], ["held", true]);
     assert.is(await held.release(), "released");
     await Promise.all(done);
-    assert.equal([served, tokens], [[0, 1, 2], clients.map((_, index) => held.token + 1 + index)]);
+    assert.equal(served, [0, 1, 2]);
+    assertRising(held.token, ...tokens);
   });
 
   test("if a holder dies together with the leader, its lock goes to the next request after the lock-delay", async ({
@@ -265,7 +264,7 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
     const next = two.acquire("dd");
     await cluster.kill(leader);
     const lock = await next;
-    assert.is(lock.token, dead.token + 1);
+    assertRising(dead.token, lock.token);
     await until("the grant is reported", () => events.at(-1)?.token === lock.token);
     assert.equal(
       events.filter(({ token }) => token === dead.token).map(({ kind }) => kind),
@@ -308,11 +307,11 @@ export function failoverSuite(title: string, options: ClusterOptions): { run: ()
       ["moving", "one"],
     );
     await held.release();
-    assert.is(Number(granted(await again).token), held.token + 1);
+    const token = Number(granted(await again).token);
     await cluster.restart(leader);
-    assert.is(Number(granted(await acquire(at(stubs, leader), request)).token), held.token + 1);
+    assert.is(Number(granted(await acquire(at(stubs, leader), request)).token), token);
     await client.revokeLease(Number(lease));
-    assert.is((await behind.granted).token, held.token + 2);
+    assertRising(held.token, token, (await behind.granted).token);
   });
 
   return test;
