@@ -20,7 +20,7 @@ test("kill -9 of the leader loses nothing, and only delays clients of the other 
     const leader = await leaderOf(cluster);
     const survivors = others(cluster, leader).map((node) => at(cluster.sites, node));
     const common = { history, locks, withinMs: patienceMs };
-    const patient = startWorkload({ ...common, sites: survivors, clients: 6, attemptsMax: 1 });
+    const patient = startWorkload({ ...common, sites: survivors, clients: 6, attemptsMax: 1, pauseMs: 40 });
     // These clients start at the leader, and retry at other nodes when it is killed.
     const moving = startWorkload({
       ...common,

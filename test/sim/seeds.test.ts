@@ -1,4 +1,4 @@
-// A few whole clusters under faults. `sim.long.test.ts` runs every mode, and `npm run sim` any number of seeds.
+// A few whole clusters under faults. `sim.nightly.test.ts` runs every mode, and `npm run sim` any number of seeds.
 
 import { suite } from "uvu";
 import { passing } from "./passing.ts";
