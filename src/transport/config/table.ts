@@ -137,7 +137,7 @@ export const table = {
   LOCK_DEFAULT_TIMEOUT_MS: row(
     duration(1, spanMax),
     "30000",
-    "default time to live of a lock that is acquired without a lease",
+    "time to live if a call of the stateless interface names none",
   ),
   LOCK_MIN_TIMEOUT_MS: row(
     duration(1, spanMax),

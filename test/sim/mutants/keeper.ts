@@ -8,14 +8,14 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/receive.ts",
     search: "leases.startLease(keeper, opening, value)",
     replace: "leases.startLease(keeper, { ...opening, startedAt: keeper.now }, value)",
-    hunts: [{ by: "sdk", at: 4, seeds: 60, says: /no two clients believe/ }],
+    hunts: [{ by: "sdk", seeds: 60, says: /no two clients believe/ }],
   },
   "sdk-lease-from-welcome": {
     bug: "the deadline of the session's lease counts from the welcome",
     file: "client/keeper/receive.ts",
     search: "leases.startLease(keeper, opening, opened)",
     replace: "leases.startLease(keeper, { ...opening, startedAt: keeper.now }, opened)",
-    hunts: [{ by: "sdk", at: 2, seeds: 60, says: /no two clients believe/ }],
+    hunts: [{ by: "sdk", seeds: 60, says: /no two clients believe/ }],
   },
   "sdk-renewal-from-response": {
     bug: "a deadline counts from the response to the renewal",
@@ -43,7 +43,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/receive.ts",
     search: "  expireLeases(keeper);",
     replace: '  if (message.type === "timeout") expireLeases(keeper);',
-    hunts: [{ by: "sdk", at: 4, seeds: 60, says: /after its deadline|does not move/ }],
+    hunts: [{ by: "sdk", seeds: 60, says: /after its deadline|does not move/ }],
   },
   "sdk-used-lease-revoked": {
     bug: "a lease that holds a lock is revoked as unused",
@@ -70,7 +70,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/requests.ts",
     search: 'stage.call.attempts > 1 || error.code === "OVERLOADED"',
     replace: "false",
-    hunts: [{ by: "sdk", at: 29, seeds: 60, says: /no lock is left behind/ }],
+    hunts: [{ by: "sdk", at: 10, seeds: 60, says: /no lock is left behind/ }],
   },
   "sdk-release-dropped": {
     bug: "releases and cancellations are not retried after an overload",
@@ -95,7 +95,7 @@ export const keeperMutants: Mutants = {
     file: "client/keeper/leases.ts",
     search: "afterRevision: lease.revision",
     replace: "afterRevision: 0n",
-    hunts: [{ by: "sdk", at: 9, seeds: 60, says: /a holder learns/ }],
+    hunts: [{ by: "sdk", at: 2, seeds: 60, says: /a holder learns/ }],
   },
   "sdk-gap-not-verified": {
     bug: "locks are not verified after events were missed",

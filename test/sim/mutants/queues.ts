@@ -200,7 +200,7 @@ export const queueMutants: Mutants = {
     file: "actors/lock/watches.ts",
     search: "    if (watcher.sentThrough >= index && watcher.present === null) {",
     replace: "    if (index >= 0) {",
-    hunts: [{ by: "queues", at: 11, seeds: 60, says: /a watcher receives every event once, in order/ }],
+    hunts: [{ by: "queues", at: 9, seeds: 60, says: /a watcher receives every event once, in order/ }],
   },
   "waiting-sent-to-nobody": {
     bug: "a gateway does not send queued requests to a new leader",

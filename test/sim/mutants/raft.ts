@@ -161,7 +161,7 @@ export const raftMutants: Mutants = {
     bug: "a leader still counts entries that a follower has lost with its disk",
     file: "actors/raft/progress.ts",
     search: "  if (progress.matchIndex >= nextIndex) progress.matchIndex = logIndex(nextIndex - 1);\n",
-    hunts: [{ by: "diskLost", seeds: 3, says: /durable on a quorum/ }],
+    hunts: [{ test: "test/actors/raft/replication.test.ts", says: /empty disk gets all entries again/ }],
   },
   "snapshot-before-log": {
     bug: "a snapshot contains entries that are not yet durable in this node's log",

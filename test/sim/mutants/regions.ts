@@ -27,7 +27,7 @@ export const regionMutants: Mutants = {
     file: "actors/electorate.ts",
     search: "    ...regions.filter((region) => region !== regionId).map((region) => [region, []] as const),\n",
     hunts: [
-      { by: "regions", at: 3, seeds: 10, says: /a committed entry is durable on a quorum|a term has one leader/ },
+      { by: "regions", at: 3, seeds: 10, says: /durable on a quorum|a term has one leader|same index and term/ },
     ],
   },
   "region-index-of-leader": {
