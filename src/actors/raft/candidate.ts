@@ -1,6 +1,7 @@
 // Elections. A pre-vote determines whether this node could win (PreVote, thesis §9.6); then the real vote follows (Raft
 // §5.2).
 
+import { invariant } from "../invariant.ts";
 import type { RaftMessage } from "../messages.ts";
 import { type Instant, type NodeId, type Term, term } from "../scalars.ts";
 import { countsAsVoter } from "./directories.ts";
@@ -39,6 +40,22 @@ export function onTimeoutNow(state: RaftState, message: Extract<RaftMessage, { t
   return becomeCandidate(state, { pre: false, transfer: true });
 }
 
+/**
+ * Five or more voters take turns with the terms. A voter that has forgotten its vote can elect a second leader, but not
+ * in the same term, so index and term still identify an entry. Otherwise a follower with a part of the first leader's
+ * entries could continue with those of the second, and repeat the tokens of the rest. With fewer voters there is no such
+ * follower.
+ */
+function nextOwnTerm({ term: current, electorate, self }: RaftState): Term {
+  const voters = [...electorate.values()].flat().sort();
+  let next = current + 1;
+  if (voters.length < 5) return term(next);
+  const turn = voters.indexOf(self);
+  invariant(turn >= 0, "a candidate is a voter");
+  while (next % voters.length !== turn) next += 1;
+  return term(next);
+}
+
 export function becomeCandidate(
   state: RaftState,
   { pre, transfer }: { readonly pre: boolean; readonly transfer: boolean },
@@ -59,7 +76,7 @@ export function becomeCandidate(
   }
   // Its own vote counts only when it is durable (see `onHardStateDurable`). Otherwise this node could vote twice after
   // a crash.
-  state.term = term(state.term + 1);
+  state.term = nextOwnTerm(state);
   state.votedFor = state.self;
   const request: RaftMessage = { type: "voteRequest", term: state.term, ...last, transfer };
   return [electionTimer(state), ...state.peers.map((peer) => sendAfterPersist(state, peer, request))];

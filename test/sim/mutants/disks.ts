@@ -91,6 +91,13 @@ export const diskMutants: Mutants = {
     replace: "true",
     hunts: [{ test: "test/actors/raft/contradictions.test.ts", says: /elected in the same term/ }],
   },
+  "terms-shared": {
+    bug: "two of five voters campaign in the same term, so one forgotten vote gives it two leaders",
+    file: "actors/raft/candidate.ts",
+    search: "if (voters.length < 5) return term(next);",
+    replace: "if (voters.length > 0) return term(next);",
+    hunts: [{ test: "test/actors/raft/contradictions.test.ts", says: /campaign in the same term/ }],
+  },
   "forgetful-voter-trusted": {
     bug: "a leader silently sends a voter the entries that it had acknowledged",
     file: "actors/raft/leader.ts",
