@@ -198,7 +198,10 @@ function conclude(cluster: Cluster, late: readonly Request[]): void {
     expect(cluster, inspector, { operation: { ...acquire, requestedAt: wallTime(0) } }, "granted");
   }
   const { handed } = cluster.ledger;
-  runUntil(timetable, timetable.now + 10_000);
+  runUntil(timetable, timetable.now + 8_000);
+  // While a lease lives, the leader keeps appending its time. So the newest entry may always be on its way.
+  const last = lastCommitted(cluster.ledger);
+  runUntil(timetable, timetable.now + 2_000);
   for (const id of ids) {
     const { inflight, inflightBytes, waiting } = nodeOf(cluster, id).actors.get("gateway")?.inspect?.() ?? {};
     check(
@@ -217,8 +220,7 @@ function conclude(cluster: Cluster, late: readonly Request[]): void {
       "a log stays bounded",
       () => `${id}: ${entries.length}`,
     );
-    const last = lastCommitted(cluster.ledger);
-    check(index === last, "every node catches up", () => `${id}: ${index} of ${last}`);
+    check(index >= last, "every node catches up", () => `${id}: ${index} of ${last}`);
   }
   if (plan.members !== null) {
     const level = newestMembership(cluster)?.level;

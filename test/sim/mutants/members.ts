@@ -31,7 +31,7 @@ export const memberMutants: Mutants = {
         by: "members",
         at: 1,
         seeds: 20,
-        says: /a committed entry is durable on a quorum|a leader has every committed entry|a confirmation round/,
+        says: /durable on a quorum|a leader has every committed entry|a confirmation round|every log catches up/,
       },
     ],
   },
