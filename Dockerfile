@@ -11,12 +11,15 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --no-audit --no-fund
 COPY tsconfig.json tsconfig.base.json ./
 COPY scripts/bundle-console.mjs scripts/bundle-server.mjs scripts/bundle-client.mjs scripts/bundle-run.mjs ./scripts/
+COPY scripts/record-commit.mjs ./scripts/
 COPY src ./src
+ARG REVISION=unknown
 RUN node_modules/.bin/tsc -b \
  && node scripts/bundle-console.mjs \
  && node scripts/bundle-server.mjs \
  && node scripts/bundle-client.mjs \
  && node scripts/bundle-run.mjs \
+ && node scripts/record-commit.mjs "${REVISION}" \
  && rm -r dist/src/console \
  && find dist -name '*.d.ts' -o -name '.tsbuildinfo*' | xargs rm -f \
  && mkdir -m 700 /data
@@ -29,7 +32,7 @@ RUN npm ci --omit=dev --no-audit --no-fund \
  && find node_modules/@opentelemetry -name '*.map' -o -name '*.d.ts' | xargs rm -f
 
 FROM ${NODE_IMAGE}
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="lockmgr" \
       org.opencontainers.image.description="A distributed lock service: named locks, leases and fencing tokens that only ever grow." \

@@ -19,6 +19,7 @@ import { dirname, join, relative, sep } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { endWithNpm, exitOnSignals, npmCommand, spawnGroup } from "./processes.mjs";
+import { recordCommit } from "./record-commit.mjs";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const inRoot = (...path) => join(root, ...path);
@@ -44,14 +45,16 @@ const read = (path) => (existsSync(path) ? readFileSync(path, "utf8") : null);
 /** Installs and compiles if necessary. Ends the process if that fails. Every script calls this first. */
 export async function setUp() {
   endWithNpm();
-  if (!installNeeded() && !buildNeeded()) return;
-  await takeLock();
-  try {
-    if (installNeeded()) await install();
-    if (buildNeeded()) await build();
-  } finally {
-    rmSync(lock, { recursive: true, force: true });
+  if (installNeeded() || buildNeeded()) {
+    await takeLock();
+    try {
+      if (installNeeded()) await install();
+      if (buildNeeded()) await build();
+    } finally {
+      rmSync(lock, { recursive: true, force: true });
+    }
   }
+  recordCommit();
 }
 
 /** Compares the installed packages with package-lock.json. Timestamps would be wrong in a copied directory. */

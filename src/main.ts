@@ -17,6 +17,7 @@ import { openLog } from "./host/logger.ts";
 import { runNode } from "./host/supervisor.ts";
 import { systemWarnings } from "./host/system.ts";
 import { restoreIdIn } from "./storage/data-directory.ts";
+import { withCommit } from "./system/commit.ts";
 import { writeAll } from "./system/descriptors.ts";
 import { workingDirectoryProblem } from "./system/working-directory.ts";
 import { firstSettings, type Source, settingsAfter } from "./transport/start-settings.ts";
@@ -24,9 +25,10 @@ import { firstSettings, type Source, settingsAfter } from "./transport/start-set
 const stdout = 1;
 const stderr = 2;
 
-const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
+const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
   version: string;
 };
+const version = withCommit(manifest.version);
 const own: OwnProcess = {
   version,
   // Ids of requests begin with it, so it must not look like an option of the command line.

@@ -1,7 +1,7 @@
 // Fills a folder of `packages` with the compiled files of its package. `npm pack` runs this first. The files keep the
 // paths that they have in the repository, so they find each other in the same way.
 
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { filesUnder, root, setUp } from "../setup.mjs";
 
@@ -39,6 +39,7 @@ exports.threadSource = "require(" + loader + ").runBundle('thread')";
   const { code } = await transform(read("src/main.ts"), { loader: "ts", target: "es2023" });
   writeFileSync(join(folder, "dist/src/main.js"), code.replace(/("\.[^"]*)\.ts"/g, '$1.js"'));
   for (const whole of ["proto", "dist/console"]) cpSync(join(root, whole), join(folder, whole), { recursive: true });
+  if (existsSync(join(root, "dist/commit.json"))) copyCompiled("dist/commit.json");
 }
 
 /** Copies the exported files and all that they import. */

@@ -2,6 +2,7 @@
 
 import { Command, CommanderError } from "commander";
 import { version } from "../client/version.ts";
+import { withCommit } from "../system/commit.ts";
 import { addGlobalOptions } from "./command.ts";
 import { exitCodes, type Failure, failureOf, usageError } from "./exit.ts";
 import { writeFailure } from "./output.ts";
@@ -23,7 +24,7 @@ export function newRoot(): Command {
   return (
     addGlobalOptions(new Command("lockmgr"))
       .description("Distributed locks with fencing tokens.")
-      .version(version)
+      .version(withCommit(version))
       .helpCommand(false)
       .configureHelp({ showGlobalOptions: true })
       .exitOverride()

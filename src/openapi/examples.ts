@@ -47,7 +47,7 @@ const leader = {
   address: "",
   match_index: 1_234,
   lag: 0,
-  version: "0.1.0",
+  version: "1.2.3+1a2b3c4d",
 };
 const learner = { ...leader, node_id: "node-2", role: "learner", address: "10.0.0.2:9091", last_contact_ms: 12 };
 const name = "invoices/2026";
@@ -231,7 +231,7 @@ export const examples: Readonly<Record<string, Examples>> = {
       node: {
         node_id: "node-1",
         region_id: "default",
-        version: "0.1.0",
+        version: "1.2.3+1a2b3c4d",
         uptime_ms: 81_000,
         term: 3,
         data_bytes: 1_048_576,

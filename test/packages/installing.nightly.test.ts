@@ -112,7 +112,7 @@ test("with `npx` from a git address", async () => {
   mkdirSync(env.npm_config_cache);
   await must(project, 'mkdir -p "$(npm config get cache)/_cacache" && ln -s "$(npm config get cache)/_cacache" cache/');
   const command = `npx --yes "${address}"`;
-  assert.is(await must(project, `${command} --version`, env), version);
+  assert.match(await must(project, `${command} --version`, env), new RegExp(`^${version}\\+[0-9a-f]{8}$`));
   await withNode(project, `${command} serve`, env, async (site) => {
     assert.is(await tokenOfCommand(project, command, site, env), "1");
   });

@@ -4,6 +4,7 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { at, withCluster } from "../cluster/cluster.ts";
 import { root } from "../interop/run.ts";
 import { suite } from "../suite.ts";
 import { attempt, freshClone, must } from "./projects.ts";
@@ -26,7 +27,7 @@ test.before.each(async () => void (await must(clone, "git reset --hard ready && 
 
 test("the packages have the exports and the dependencies that the repository is tested with", () => {
   for (const key of ["main", "types", "exports", "engines"]) assert.equal(client[key], own[key]);
-  for (const key of ["dependencies", "engines"]) assert.equal(server[key], own[key]);
+  for (const key of ["dependencies", "imports", "engines"]) assert.equal(server[key], own[key]);
 });
 
 test("npx can run the command of a new build", () => accessSync(join(root, own.bin.lockmgr), constants.X_OK));
@@ -34,6 +35,30 @@ test("npx can run the command of a new build", () => accessSync(join(root, own.b
 test("all parts have the same version", async () => {
   const program = 'import("./scripts/release/versions.mjs").then((it) => console.log(it.versionProblems().join()))';
   assert.is(await must(root, `node -e '${program}'`), "");
+});
+
+test("the command line, the node and the list of members show the version with the commit", async () => {
+  const expected = `${own.version}+${(await must(root, "git rev-parse HEAD")).slice(0, 8)}`;
+  for (const command of ["", "run", "serve"])
+    assert.is(await must(root, `node ${own.bin.lockmgr} ${command} --version`), expected, command);
+  await withCluster({ size: 1 }, async ({ sites }) => {
+    const list = `node ${own.bin.lockmgr} member list --endpoints ${at(sites, 0).grpc}`;
+    assert.match(await must(root, list), expected);
+  });
+});
+
+test("an archive knows its commit, and takes none from a repository around it", async () => {
+  const record = "mkdir dist && node scripts/record-commit.mjs && cat dist/*";
+  const commit = (await must(clone, "git rev-parse HEAD~")).slice(0, 8);
+  assert.is(
+    await must(clone, `git archive --prefix=old/ HEAD~ scripts | tar -x && cd old && ${record}`),
+    `"${commit}"`,
+  );
+  assert.match(
+    (await attempt(clone, `mkdir copy && cp -r scripts copy && cd copy && ${record}`)).output,
+    "No such file",
+  );
+  await must(clone, "rm -r old copy");
 });
 
 test("set-version leaves the old version in no POM, and in no dependency on a Java artifact", async () => {

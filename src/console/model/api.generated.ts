@@ -1036,7 +1036,7 @@ export interface components {
        * @description The time since its last message to the leader. Absent for the leader.
        */
       readonly last_contact_ms?: number;
-      /** @description The version of lockmgr that it runs. Empty if the leader does not know it. */
+      /** @description The version of lockmgr that it runs, as in NodeState. Empty if the leader does not know it. */
       readonly version: string;
       /** @description Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data. Absent if it has an older version, or has not been connected to the node that responds. Only ListMembers and GetCluster set this field and the next two. */
       readonly may_create_cluster?: boolean;
@@ -1071,7 +1071,7 @@ export interface components {
       readonly node_id: string;
       /** @description Its region. */
       readonly region_id: string;
-      /** @description The version of lockmgr that it runs. */
+      /** @description The version of lockmgr that it runs. From 0.2.0 on, "+" and the commit follow if the build knows it. */
       readonly version: string;
       /**
        * Format: int64

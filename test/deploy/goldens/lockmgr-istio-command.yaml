@@ -7,10 +7,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -34,10 +34,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -61,10 +61,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-east.lockmgr-us-east.svc.cluster.local
@@ -105,10 +105,10 @@ metadata:
   name: lockmgr-us-east-headless
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-east-headless.lockmgr-us-east.svc.cluster.local
@@ -127,10 +127,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-west.lockmgr-us-west.svc.cluster.local
@@ -171,10 +171,10 @@ metadata:
   name: lockmgr-us-west-headless
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-west-headless.lockmgr-us-west.svc.cluster.local
@@ -191,10 +191,10 @@ kind: Gateway
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -214,10 +214,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -235,10 +235,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -255,10 +255,10 @@ kind: ServiceEntry
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["locks.example.com"]
@@ -277,10 +277,10 @@ kind: VirtualService
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["locks.example.com"]
@@ -365,10 +365,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-east.lockmgr-us-east.svc.cluster.local]
@@ -402,10 +402,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-west.lockmgr-us-west.svc.cluster.local]
@@ -440,10 +440,10 @@ metadata:
   name: lockmgr-us-east-headless
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-east-headless.lockmgr-us-east.svc.cluster.local]
@@ -474,10 +474,10 @@ metadata:
   name: lockmgr-us-west-headless
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.1.0
+    helm.sh/chart: lockmgr-istio-0.2.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-west-headless.lockmgr-us-west.svc.cluster.local]

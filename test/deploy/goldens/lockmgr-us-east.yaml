@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -76,10 +76,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -97,10 +97,10 @@ kind: PodDisruptionBudget
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -117,10 +117,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -130,10 +130,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -142,10 +142,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -165,10 +165,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 data:
   lockmgr-us-east-0.env: |
@@ -190,10 +190,10 @@ kind: Role
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -225,10 +225,10 @@ kind: RoleBinding
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -246,10 +246,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -275,10 +275,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east-headless
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -310,10 +310,10 @@ kind: Deployment
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -345,7 +345,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: supervisor
-          image: lockmgr:0.1.0
+          image: lockmgr:0.2.0
           imagePullPolicy: IfNotPresent
           command: [node, --input-type=module, --eval]
           args:
@@ -596,10 +596,10 @@ kind: StatefulSet
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.1.0
+    helm.sh/chart: lockmgr-0.2.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.
@@ -670,7 +670,7 @@ spec:
               app.kubernetes.io/instance: lockmgr-us-east
       containers:
         - name: lockmgr
-          image: lockmgr:0.1.0
+          image: lockmgr:0.2.0
           imagePullPolicy: IfNotPresent
           # Kubernetes inserts the name of the pod. Variables in `env` take precedence over those in `envFrom`.
           command:
@@ -819,7 +819,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: lockmgr:0.1.0
+      image: lockmgr:0.2.0
       imagePullPolicy: IfNotPresent
       command: [node, --input-type=module, --eval]
       args:

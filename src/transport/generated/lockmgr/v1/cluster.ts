@@ -102,7 +102,7 @@ export interface NodeState {
   nodeId: string;
   /** Its region. */
   regionId: string;
-  /** The version of lockmgr that it runs. */
+  /** The version of lockmgr that it runs. From 0.2.0 on, "+" and the commit follow if the build knows it. */
   version: string;
   /** The time since it started, in milliseconds. */
   uptimeMs: bigint;
@@ -259,7 +259,7 @@ export interface Member {
   lag: bigint;
   /** The time since its last message to the leader. Absent for the leader. */
   lastContactMs?: bigint | undefined;
-  /** The version of lockmgr that it runs. Empty if the leader does not know it. */
+  /** The version of lockmgr that it runs, as in NodeState. Empty if the leader does not know it. */
   version: string;
   /**
    * Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data.
