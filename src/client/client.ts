@@ -10,14 +10,24 @@ import type { Listeners } from "./listeners.ts";
 import { type LockParts, lostError } from "./lock.ts";
 import type { AcquireSpec, Setting } from "./messages.ts";
 import { optionsIn, watchOptionsIn } from "./option-checks.ts";
-import type { ElectOptions, GrantOptions, WaitOptions, Wanted } from "./options.ts";
+import type { ElectOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./options.ts";
 import { grantOrigins } from "./origins.ts";
 import { operatorMethods, readMethods } from "./queries.ts";
 import { refusalFrom } from "./refusals.ts";
-import { finishWork, refuseGeneratorFunction } from "./returned-work.ts";
+import { finishWork } from "./returned-work.ts";
 import type { Tasks } from "./tasks.ts";
 import type { Trace } from "./telemetry.ts";
-import { demandsOf, type GivenMode, invalid, metadataIn, nameIn, specOf, ttlIn, watchFilterIn } from "./validation.ts";
+import {
+  booleanIn,
+  demandsOf,
+  type GivenMode,
+  invalid,
+  metadataIn,
+  nameIn,
+  specOf,
+  ttlIn,
+  watchFilterIn,
+} from "./validation.ts";
 import { observe, watch } from "./watch.ts";
 import { closedError, toError } from "./worker.ts";
 
@@ -27,6 +37,8 @@ export interface Parts extends LockParts {
   readonly listeners: Listeners<{ disconnected: [LockError]; reconnected: [string] }>;
   readonly trace: Trace;
   readonly tasks: Tasks;
+  readonly coverReturnedWork: boolean;
+  readonly warn: (message: string) => void;
   readonly leaseId: () => number;
   readonly connectionError: () => LockError | null;
   /** Aborted when the client is closed. */
@@ -112,10 +124,13 @@ function lockMethods(parts: Parts): LockMethods {
       }
     },
     withLock: async <Result>(names: Names, ...rest: readonly unknown[]): Promise<Result> => {
-      const [given, use] = (rest.length > 1 ? rest : [{}, rest[0]]) as [GivenOptions, Use<Result>];
+      const [given, use] = (rest.length > 1 ? rest : [{}, rest[0]]) as [
+        GivenOptions & Pick<WithLockOptions, "coverReturnedWork">,
+        Use<Result>,
+      ];
       if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
-      refuseGeneratorFunction(use);
       const options = optionsIn(given);
+      const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
       const context = options.context ?? tasks.context();
       const lock = await acquireLock(parts, names, { ...options, context });
       return trace("lockmgr.hold", lock.names, (span) => {
@@ -123,7 +138,7 @@ function lockMethods(parts: Parts): LockMethods {
         return hold(lock, (held) =>
           tasks.within(context, async () => {
             const result = await use(held);
-            await finishWork(result, held.lock);
+            if (covers) await finishWork(result, { lock, warn: parts.warn });
             return result;
           }),
         );

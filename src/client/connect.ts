@@ -13,8 +13,8 @@ import { connectOptionsIn } from "./option-checks.ts";
 import type { ConnectOptions } from "./options.ts";
 import { settingOf } from "./setting.ts";
 import { newTasks } from "./tasks.ts";
-import { newLog, trace, traceparent } from "./telemetry.ts";
-import { wholeIn } from "./validation.ts";
+import { newLog, newWarn, trace, traceparent } from "./telemetry.ts";
+import { booleanIn, wholeIn } from "./validation.ts";
 import { abortedError, newLink, toError } from "./worker.ts";
 
 /**
@@ -33,6 +33,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   if (problem !== null) throw new LockError("UNSUPPORTED", problem);
   const setting = settingOf(endpoints, options);
   const timeoutMs = wholeIn("connectTimeoutMs", options.connectTimeoutMs ?? 10_000, 1, 2 ** 31 - 1);
+  const coverReturnedWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? true);
   const { signal } = options;
   if (signal?.aborted === true) throw abortedError(signal);
 
@@ -97,6 +98,8 @@ export async function connect(endpoints: string | readonly string[], given?: Con
     trace,
     closed,
     tasks: newTasks(),
+    coverReturnedWork,
+    warn: newWarn(options.logger),
     leaseId: () => leaseId,
     connectionError: () => (outage === null ? null : toError(outage)),
   });

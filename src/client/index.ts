@@ -35,6 +35,7 @@ export type {
   WatchFilter,
   WatchOptions,
   WatchWish,
+  WithLockOptions,
   YieldOptions,
 } from "./options.ts";
 export type {

@@ -16,6 +16,7 @@ import type {
   Wanted,
   WatchFilter,
   WatchOptions,
+  WithLockOptions,
   YieldOptions,
 } from "./options.ts";
 import type {
@@ -160,13 +161,13 @@ export interface Client extends AsyncDisposable {
 
   /**
    * Waits for one lock or several, calls `use` while they are held, and releases them. Rejects with the error of `use`,
-   * or with `LOST` if the lock was lost before `use` ended. A generator would run after the release, so it is refused
-   * with `INVALID`.
+   * or with `LOST` if the lock was lost before `use` ended. It also waits for promises and processes in the result,
+   * unless `coverReturnedWork` is false. A returned generator or unread stream runs after the release.
    */
   withLock<Result>(names: string | readonly Wanted[], use: (held: Held) => Promise<Result> | Result): Promise<Result>;
   withLock<Result>(
     names: string | readonly Wanted[],
-    options: LockOptions,
+    options: WithLockOptions,
     use: (held: Held) => Promise<Result> | Result,
   ): Promise<Result>;
   /**

@@ -9,14 +9,14 @@ import type {
   LeaseFilter,
   LimitOptions,
   ListFilter,
-  LockOptions,
   ManyOptions,
   WatchOptions,
+  WithLockOptions,
   YieldOptions,
 } from "./options.ts";
 import { invalid, numberIn } from "./validation.ts";
 
-type AllOptions = LockOptions &
+type AllOptions = WithLockOptions &
   ManyOptions &
   DetachedOptions &
   ElectOptions &
@@ -43,6 +43,7 @@ const optionNames: ReadonlySet<string> = new Set(
     signal: 0,
     waitMs: 0,
     onQueued: 0,
+    coverReturnedWork: 0,
     value: 0,
     afterRevision: 0,
     onBegun: 0,
@@ -69,6 +70,7 @@ const connectOptionNames: ReadonlySet<string> = new Set(
     requestTimeoutMs: 0,
     signal: 0,
     logger: 0,
+    coverReturnedWork: 0,
     tls: 0,
     token: 0,
     tokenFile: 0,

@@ -9,7 +9,7 @@ export interface Logger {
   debug?(message: string): void;
   /** A connection was made. */
   info?(message: string): void;
-  /** The connection is lost; a lock is at risk, is held again or is lost. */
+  /** The connection is lost; a lock is at risk, is held again or is lost; the warnings of `withLock`. */
   warn?(message: string): void;
 }
 
@@ -38,8 +38,10 @@ export interface ConnectOptions {
    * inspect, watch and manage locks, but holds none itself. Default: true.
    */
   readonly lease?: boolean;
-  /** Receives messages about connections and locks. Default: the client logs nothing. */
+  /** Receives messages about connections and locks. Default: only `withLock` warns, with `process.emitWarning`. */
   readonly logger?: Logger;
+  /** The default of this option of `withLock`. Default: true. */
+  readonly coverReturnedWork?: boolean;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
   readonly connectTimeoutMs?: number;
   /** The timeout of calls that do not wait for a lock, including retries on other endpoints. Default: 10000. */
@@ -137,6 +139,15 @@ export interface WaitOptions {
 
 /** Options of `acquire` and `withLock`. */
 export type LockOptions = ModeOptions & GrantOptions & WaitOptions;
+
+/** Options of `withLock`. */
+export type WithLockOptions = LockOptions & {
+  /**
+   * True: the lock is held until the promises, pipes, processes and threads in the result are done. False: it is
+   * released when the function has ended, and the result is not searched. Default: the option of `connect`.
+   */
+  readonly coverReturnedWork?: boolean;
+};
 
 /** The state of a request that waits. */
 export interface Queued {

@@ -15,6 +15,14 @@ export const newLog =
     if (logger?.[level] !== undefined) queueMicrotask(() => logger[level]?.(`lockmgr: ${message()}`));
   };
 
+/** For warnings about the program itself, which must also be seen without a logger. */
+export const newWarn =
+  (logger: Logger | undefined) =>
+  (message: string): void => {
+    if (logger?.warn === undefined) process.emitWarning(`lockmgr: ${message}`);
+    else newLog(logger)("warn", () => message);
+  };
+
 /** Calls `run` in a new span, which is the active one until `run` has ended. */
 export type Trace = <Result>(
   name: string,

@@ -25,24 +25,6 @@ async function untilCancelled(fake: FakeService, abortedAt: number): Promise<voi
   await fake.until(({ $case }) => $case === "cancel" || $case === "release");
 }
 
-test("withLock refuses generators, which would run after the release", () =>
-  withClient(async (client, fake) => {
-    function* plain() {
-      yield assert.unreachable();
-    }
-    async function* asynchronous() {
-      yield assert.unreachable();
-    }
-    const iterator = { next: async () => assert.unreachable(), [Symbol.asyncIterator]: () => iterator };
-    const uses = [plain, asynchronous, () => plain(), async () => asynchronous(), () => [plain()], () => iterator];
-    for (const use of uses) {
-      const error = (await rejection(client.withLock<unknown>("a", use))) as LockError;
-      assert.equal([error.code, fake.holders.size], ["INVALID", 0]);
-      assert.match(error.message, "inside the generator");
-    }
-    assert.is(fake.requestsOf("acquire").length, uses.length - 2);
-  }));
-
 test("withLock holds the lock until the promises in a returned array have settled", () =>
   withClient(async (client) => {
     const results = await client.withLock("a", ({ lock }) => [client.acquire("b").then(() => lock.state)]);
@@ -106,26 +88,6 @@ test("withLock holds the lock for a returned process or thread, and stops it whe
     });
     assert.is(codeOf(await rejection(running)), "LOST");
     assert.equal([endless.child.signalCode, endless.worker.threadId], ["SIGTERM", -1]);
-  }));
-
-test("withLock refuses lazy queries without starting them, an unread pipe, and more work than it searches", () =>
-  withClient(async (client, fake) => {
-    let starts = 0;
-    // biome-ignore lint/suspicious/noThenProperty: a query builder is a thenable
-    const query = { then: (resolve: (value: number) => void) => resolve(++starts) };
-    const cases = [
-      [() => [Object.create(query)], "lazy query"],
-      [() => ({ a: [new Proxy(query, {})] }), "lazy query"],
-      [() => Readable.from(["a"]).pipe(new PassThrough()), "await pipeline"],
-      [() => Readable.from(["a"]), "unread stream"],
-      [() => [new ReadableStream()], "unread stream"],
-      [() => Array.from({ length: 10_001 }, () => [Promise.resolve()]), "more than 10000 arrays"],
-    ] as const;
-    for (const [use, text] of cases) {
-      const error = (await rejection(client.withLock<unknown>("a", use))) as LockError;
-      assert.equal([error.code, fake.holders.size, starts], ["INVALID", 0, 0]);
-      assert.match(error.message, text);
-    }
   }));
 
 test("withLock returns resources and data as they are, and calls no getter", () =>
