@@ -651,6 +651,14 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
         time.sleep(0.1)  # Time for a release that comes too early.
         return self.is_held()
 
+    @contextmanager
+    def warns_of_late_work(self, what: str) -> Iterator[None]:
+        """Expects one warning, in a process that has not warned yet."""
+        with patch.dict("lockmgr._decorators._warned", clear=True), self.assertLogs("lockmgr", "WARNING") as logs:
+            yield
+        self.assertEqual(len(logs.output), 1)
+        self.assertRegex(logs.output[0], f"'{self.name}' returns {what}.*, which runs after the release")
+
     def test_a_function_and_the_futures_that_it_returns_are_covered(self) -> None:
         locked, pool = self.connect().lock(self.name), self.enterContext(ThreadPoolExecutor())
         self.assertTrue(locked(self.is_held)())
@@ -703,8 +711,8 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
             self.assertTrue(started[-1].done() and started[-1].result())
             await client.lock_async(self.name)(shape)()
             self.assertTrue(started[-1].done() and started[-1].result())
-        with self.raises("INVALID", "more than 10000 collections"):
-            client.lock(self.name)(lambda: [[pool.submit(int)] for _ in range(10_001)])()
+        with self.warns_of_late_work("work beyond the first 10000 collections"):
+            self.assertEqual(len(client.lock(self.name)(lambda: [[pool.submit(int)] for _ in range(10_001)])()), 10_001)
 
     async def test_resources_and_data_are_returned(self) -> None:
         class Pool:
@@ -731,49 +739,115 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
             self.assertIs(await client.lock_async(self.name)(init)(value), value)
             self.assertIs(client.lock(self.name)(lambda given: given)(value), value)
 
-    async def test_work_that_would_run_after_the_release_is_refused(self) -> None:
+    async def test_generators_are_returned_unread_with_one_warning(self) -> None:
         client = self.connect()
         locked: Any = client.lock(self.name)
         locked_async: Any = client.lock_async(self.name)
-        ran: list[str] = []
 
-        async def coroutine() -> None:
-            ran.append("coroutine")
+        def generator() -> Iterator[int]:
+            yield 1
 
-        async def returns_coroutine() -> object:
-            return coroutine()
+        async def async_generator() -> AsyncIterator[int]:
+            yield 1
 
-        def generator() -> Iterator[None]:
-            ran.append("generator")
-            yield
-
-        async def async_generator() -> AsyncIterator[None]:
-            ran.append("async generator")
-            yield
-
-        for function in (coroutine, lambda: coroutine(), lambda: asyncio.create_task(coroutine())):
-            with self.raises("INVALID", "use @client.lock_async"):
-                locked(function)()
-        with self.raises("INVALID", "await it in the function"):
-            await locked_async(returns_coroutine)()
-        for decorator in (locked, locked_async):
-            for lazy in (generator, async_generator):
-                with self.raises("INVALID", "inside the generator"):
-                    decorator(lazy)
-        returning_lazy: list[Callable[[], object]] = [
-            lambda: generator(),
-            lambda: async_generator(),
-            contextmanager(generator),
-            lambda: enumerate(generator()),
-            lambda: zip("a", generator(), strict=True),
-            lambda: {"rows": itertools.chain([1], generator())},
+        cases: list[tuple[Callable[[], object], Callable[[Any], object], object]] = [
+            (generator, list, [1]),
+            (contextmanager(generator), self.enterContext, 1),
+            (lambda: map(str, [1]), list, ["1"]),
+            (lambda: filter(None, [0, 1]), list, [1]),
+            (lambda: enumerate(generator()), list, [(0, 1)]),
+            (lambda: zip("a", generator(), strict=True), list, [("a", 1)]),
+            (lambda: {"rows": itertools.chain([0], generator())}, lambda result: list(result["rows"]), [0, 1]),
         ]
-        for returns_lazy in returning_lazy:
-            with self.raises("INVALID", "inside the generator"):
-                locked(returns_lazy)()
-            with self.raises("INVALID", "inside the generator"):
-                await locked_async(returns_lazy)()
-        self.assertEqual((ran, self.is_held()), ([], False))
+        for function, read, expected in cases:
+            with self.warns_of_late_work("a generator"):
+                self.assertEqual(read(locked(function)()), expected)
+                self.assertEqual(read(await locked_async(function)()), expected)
+        with self.warns_of_late_work("a generator"):
+            self.assertEqual([row async for row in await locked_async(async_generator)()], [1])
+            self.assertEqual([row async for row in locked(async_generator)()], [1])
+
+    async def test_coroutines_and_tasks_that_are_not_covered_are_returned_with_a_warning(self) -> None:
+        client = self.connect()
+
+        async def is_held() -> bool:
+            return self.is_held()
+
+        async def returns_coroutine() -> Any:
+            return is_held()
+
+        with self.warns_of_late_work("a coroutine"):
+            self.assertIs(await client.lock(self.name)(is_held)(), False)
+        with self.warns_of_late_work("a task"):
+            self.assertIs(await client.lock(self.name)(lambda: asyncio.create_task(is_held()))(), False)
+        with self.warns_of_late_work("a coroutine"):
+            self.assertIs(await (await client.lock_async(self.name)(returns_coroutine)()), False)
+
+    async def test_a_long_wait_warns_once_with_the_work_the_lock_and_the_option(self) -> None:
+        client = self.connect()
+        for decorator in (client.lock, client.lock_async):
+            future: Future[None] = Future()
+            child = self.enterContext(subprocess.Popen(["cat"], stdin=subprocess.PIPE))
+            warnings: list[str] = []
+
+            def warn(text: str, *values: object, work: Any = (future, child), seen: list[str] = warnings) -> None:
+                seen.append(text % values)
+                Timer(0.05, lambda: (work[0].set_result(None), work[1].stdin.close())).start()
+
+            locked: Any = decorator(self.name)
+            with patch("lockmgr._decorators._SLOW_SECONDS", 0), patch("lockmgr._decorators._logger", warning=warn):
+                result = locked(lambda *work: work)(future, child)
+                if decorator == client.lock_async:
+                    await result
+            expected = (
+                f"the decorator for '{self.name}' has waited 0 s for work that its function returned: "
+                f"a Future, process {child.pid}. "
+                "To release the lock when the function ends, set cover_returned_work=False."
+            )
+            self.assertEqual((warnings, child.returncode), ([expected], 0))
+
+    def test_a_wait_is_long_after_ten_seconds(self) -> None:
+        locked = self.connect().lock(self.name)
+        future: Future[None] = Future()
+
+        def clock() -> Iterator[float]:
+            yield from (100, 109.9)
+            self.assertEqual(logs.output, [])
+            yield 110
+            future.set_result(None)
+            yield 111
+
+        with patch("lockmgr._decorators.now", clock().__next__), self.assertLogs("lockmgr", "WARNING") as logs:
+            locked(lambda: future)()
+        self.assertIn("has waited 10 s", logs.output[0])
+
+    async def test_cover_returned_work_of_a_decorator_overrides_that_of_the_client(self) -> None:
+        pool = self.enterContext(ThreadPoolExecutor())
+        for of_client in (True, False):
+            options: Any = {"ttl": LONG_TTL, "connect_timeout": PATIENCE, "cover_returned_work": of_client}
+            client = self.enterContext(lockmgr.connect(ENDPOINTS, **options))
+            async_client = await self.enterAsyncContext(lockmgr.connect_async(ENDPOINTS, **options))
+            decorators: list[Any] = [client.lock, client.lock_async, async_client.lock]
+            for decorator, of_call in itertools.product(decorators, (None, not of_client)):
+                covers = of_client if of_call is None else of_call
+                locked = decorator(self.name, cover_returned_work=of_call)
+                endless: list[object] = [Future(), map(str, [1])]
+                function = (lambda _: [pool.submit(self.is_still_held)]) if covers else (lambda given: given)
+                with patch.dict("lockmgr._decorators._warned", clear=True), self.assertNoLogs("lockmgr", "WARNING"):
+                    result = locked(function)(endless)
+                    result = await result if asyncio.iscoroutine(result) else result
+                self.assertTrue(result[0].result() if covers else result is endless)
+                self.assertFalse(self.is_held())
+
+    async def test_cover_returned_work_must_be_a_bool(self) -> None:
+        wrong: Any = "false"
+        refusal = functools.partial(self.raises, "INVALID", "cover_returned_work must be True or False, not 'false'")
+        with refusal():
+            lockmgr.connect(ENDPOINTS, cover_returned_work=wrong)
+        with refusal():
+            await lockmgr.connect_async(ENDPOINTS, cover_returned_work=wrong)
+        with refusal():
+            self.connect().lock(self.name, cover_returned_work=wrong)
 
 
 @unittest.skipUnless(sys.platform == "linux", "only Linux has CLOCK_BOOTTIME")

@@ -10,7 +10,7 @@ from ._decorators import AsyncLocking, OnlyAsyncWith
 from ._errors import LockError
 from ._link import Call, Link
 from ._lock import AsyncLeadership, AsyncLock
-from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, settings_in
+from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, bool_in, settings_in
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import AsyncWatch
 
@@ -57,10 +57,12 @@ def connect_async(
     tls: bool | Tls = False,
     token: str | None = None,
     token_file: File | None = None,
+    cover_returned_work: bool = True,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
     async def connect() -> AsyncClient:
+        bool_in("cover_returned_work", cover_returned_work)
         link = Link(
             settings_in(endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file)
         )
@@ -71,7 +73,7 @@ def connect_async(
             if isinstance(error, LockError):  # A cancelled task does not wait; the link reaps the keeper.
                 await link.join_async()
             raise
-        return AsyncClient(link)
+        return AsyncClient(link, cover_returned_work)
 
     return Opening(connect())
 
@@ -83,13 +85,20 @@ class AsyncClient(BaseClient):
     """
 
     def lock(
-        self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]
+        self,
+        names: Names,
+        *,
+        wait: float | None = None,
+        cover_returned_work: bool | None = None,
+        **options: Unpack[LockOptions],
     ) -> AsyncLocking[AsyncLock]:
         """Holds the locks for an `async with` block, or for each call of an `async def` that it decorates.
 
         If the locks are lost, it cancels the block and raises LOST.
         """
-        return AsyncLocking(lambda: self._async_block(AsyncLock, names, wait, options))
+        return AsyncLocking(
+            lambda: self._async_block(AsyncLock, names, wait, options), self._covers(cover_returned_work)
+        )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Opening[AsyncLock]:
         """As `lock`, but a caller that awaits it must release the result."""

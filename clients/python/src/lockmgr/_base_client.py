@@ -17,11 +17,15 @@ from ._request import Request
 
 
 class BaseClient:
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: Link, cover_returned_work: bool = True) -> None:
         self._use(link)
+        self._cover_returned_work = cover_returned_work
         # One for each process, because a fork copies a mutex in its locked state.
         # They are native, so no greenlet may wait for anything while it has one.
         self._mutexes: dict[int, RLock] = {}
+
+    def _covers(self, of_call: bool | None) -> bool:
+        return self._cover_returned_work if of_call is None else check.bool_in("cover_returned_work", of_call)
 
     def _request(self, names: Names, wait: float | None, options: LockOptions) -> Request:
         return Request(self._new_call, names, wait, options)

@@ -9,7 +9,7 @@ from ._decorators import AsyncLocking, Locking
 from ._errors import LockError
 from ._link import Call, Link
 from ._lock import Leadership, Lock
-from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, settings_in
+from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, bool_in, settings_in
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import Watch
 
@@ -25,11 +25,13 @@ def connect(
     tls: bool | Tls = False,
     token: str | None = None,
     token_file: File | None = None,
+    cover_returned_work: bool = True,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
     """
+    bool_in("cover_returned_work", cover_returned_work)
     link = Link(settings_in(endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file))
     try:
         Call(link).run(type="connect", timeout=connect_timeout)
@@ -37,25 +39,38 @@ def connect(
         link.close()
         link.join()
         raise
-    return Client(link)
+    return Client(link, cover_returned_work)
 
 
 class Client(BaseClient):
     """A connection to the service, made by `connect`. Threads, tasks and forked processes may share it."""
 
-    def lock(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Locking:
+    def lock(
+        self,
+        names: Names,
+        *,
+        wait: float | None = None,
+        cover_returned_work: bool | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Locking:
         """Holds the locks for a `with` block, or for each call of a function that it decorates.
 
         Waits for at most `wait` seconds, by default without limit. Raises LOST at the end of the block if the locks
-        were lost, unless the block has raised an exception.
+        were lost, unless the block has raised an exception. A decorator also waits for the futures, threads and
+        processes that its function returns, unless `cover_returned_work` is False, here or else in `connect`.
         """
-        return Locking(lambda: self._block(names, wait, options))
+        return Locking(lambda: self._block(names, wait, options), self._covers(cover_returned_work))
 
     def lock_async(
-        self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]
+        self,
+        names: Names,
+        *,
+        wait: float | None = None,
+        cover_returned_work: bool | None = None,
+        **options: Unpack[LockOptions],
     ) -> AsyncLocking[Lock]:
         """As `lock`, for `async with` and `async def`. If the locks are lost, it cancels the block and raises LOST."""
-        return AsyncLocking(lambda: self._async_block(Lock, names, wait, options))
+        return AsyncLocking(lambda: self._async_block(Lock, names, wait, options), self._covers(cover_returned_work))
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Lock:
         """As `lock`, but the caller must release the result."""

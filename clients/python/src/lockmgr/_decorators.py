@@ -1,22 +1,25 @@
 """The results of `lock` and `lock_async`: context managers that are also decorators.
 
-A function may return its work instead of doing it. A decorator holds the lock until that work is done, or refuses it.
+A function may return its work instead of doing it. A decorator holds the lock for work that has started, and warns of
+work that runs after the release. It refuses no result.
 """
 
 import asyncio
-import concurrent.futures
 import functools
 import inspect
+import logging
+import math
+import os
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
 
+from ._clock import now
 from ._link import Stage
 from ._lock import BaseLock, Lock
-from ._options import require
 from ._request import current_task
-from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Work
+from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
@@ -24,15 +27,21 @@ Block = TypeVar("Block")
 AnyLock = TypeVar("AnyLock", bound=BaseLock, covariant=True)
 
 _POLL_SECONDS = 0.005
-_LAZY_REFUSAL = (
-    "a decorator cannot hold the lock for a generator, which would run after the release; "
-    "use `with client.lock(…)` or `async with client.lock_async(…)` inside the generator"
-)
-_ASYNC_REFUSAL = "@client.lock cannot hold the lock for a coroutine or a task; use @client.lock_async"
-_EXCESS_REFUSAL = (
-    f"a decorator cannot hold the lock for futures in more than {CONTAINERS_MAX} collections or {VALUES_MAX} values; "
-    "wait for them in the function"
-)
+_SLOW_SECONDS = 10
+_LATE_WORK: dict[Late, tuple[str, str]] = {
+    "generator": ("a generator or another lazy iterator", "read it in the function, or take the lock inside it"),
+    "coroutine": ("a coroutine", "await it in an `async def` with @client.lock_async"),
+    "task": ("a task or future of asyncio", "use @client.lock_async"),
+    "excess": (
+        f"work beyond the first {CONTAINERS_MAX} collections or {VALUES_MAX} values",
+        "wait for it in the function",
+    ),
+}
+"""What the lock cannot cover, and the remedy."""
+
+_logger = logging.getLogger("lockmgr")
+_warned: dict[int, object] = {}
+"""Has the pid of each process that has warned of late work. Unlike a mutex, `setdefault` is safe after a fork."""
 
 
 class OnlyAsyncWith:
@@ -50,8 +59,9 @@ class OnlyAsyncWith:
 class _Reusable(Generic[Block]):
     """Every `with` is a new request, so threads and tasks can share one object, as they share a `threading.Lock`."""
 
-    def __init__(self, new_block: Callable[[], Block]) -> None:
+    def __init__(self, new_block: Callable[[], Block], covers_returned_work: bool) -> None:
         self._new_block = new_block
+        self._covers_returned_work = covers_returned_work
         self._entered: list[tuple[object, Block]] = []
 
     def _leave(self) -> Block:
@@ -78,14 +88,12 @@ class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lo
         self._leave().__exit__(kind, error, trace)
 
     def __call__(self, function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
-        _refuse_generator_function(function)
-        require(not inspect.iscoroutinefunction(function), _ASYNC_REFUSAL)
-
         @functools.wraps(function)
         def locked(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-            with self._new_block():
+            with self._new_block() as lock:
                 result = function(*args, **kwargs)
-                _finish(result)
+                if self._covers_returned_work:
+                    _finish(result, lock)
                 return result
 
         return locked
@@ -113,64 +121,83 @@ class AsyncLocking(
     def __call__(
         self, function: Callable[Arguments, Awaitable[Result]]
     ) -> Callable[Arguments, Coroutine[Any, Any, Result]]:
-        _refuse_generator_function(function)
-
         @functools.wraps(function)
         async def locked(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-            async with self._new_block():
+            async with self._new_block() as lock:
                 result: object = function(*args, **kwargs)
                 if inspect.isawaitable(result):
                     result = await result
-                await _finish_async(result)
+                if self._covers_returned_work:
+                    await _finish_async(result, lock)
                 return cast(Result, result)
 
         return locked
 
 
-def _refuse_generator_function(function: object) -> None:
-    require(not (inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)), _LAZY_REFUSAL)
-
-
-def _finish(result: object) -> None:
+def _finish(result: object, lock: BaseLock) -> None:
     """Waits for threads, processes and their futures. Their results and errors are left to the caller."""
-    work, has_tasks = Work(), False
+    work, slow_at = Work(can_await=False), now() + _SLOW_SECONDS
+
+    def pause() -> None:
+        nonlocal slow_at
+        if now() >= slow_at:
+            slow_at = math.inf
+            _warn_of_wait(work, lock)
+        Stage().wait(_POLL_SECONDS)  # Unlike `time.sleep`, this lets greenlets run without a patch, too.
+
     work.search(result)
     for future, depth in work.futures:  # The list grows with the work in their results.
-        if isinstance(future, concurrent.futures.Future):
-            with suppress(concurrent.futures.CancelledError):
-                future.exception()
-        elif future.cancel():
-            has_tasks = True
-            continue
+        while not future.done():
+            pause()
         if not future.cancelled() and future.exception() is None:
             work.search(future.result(), depth + 1)
-    while any(is_running() for is_running in work.running):
-        Stage().wait(_POLL_SECONDS)  # Unlike `time.sleep`, this lets greenlets run without a patch, too.
-    _refuse_rest(work, _ASYNC_REFUSAL)
-    require(not has_tasks, _ASYNC_REFUSAL)
+    while work.is_running():
+        pause()
+    _warn_of_late_work(work, lock)
 
 
-async def _finish_async(result: object) -> None:
+async def _finish_async(result: object, lock: BaseLock) -> None:
     """Waits for tasks and futures, and cancels them with the block. Their results and errors are left to the caller."""
-    work = Work()
+    work, finished = Work(can_await=True), 0
     work.search(result)
-    while work.futures:
-        started, work.futures = work.futures, []
-        pending = [asyncio.wrap_future(future) for future, _ in started if not future.done()]
-        await asyncio.gather(*pending, return_exceptions=True)
-        for future, depth in started:
-            if future.done() and not future.cancelled() and future.exception() is None:
-                work.search(future.result(), depth + 1)
-    while any(is_running() for is_running in work.running):
-        await asyncio.sleep(_POLL_SECONDS)
-    _refuse_rest(work, "a decorator cannot hold the lock for a returned coroutine; await it in the function")
+    timer = asyncio.get_running_loop().call_later(_SLOW_SECONDS, _warn_of_wait, work, lock)
+    try:
+        while started := work.futures[finished:]:
+            finished += len(started)
+            pending = [asyncio.wrap_future(future) for future, _ in started if not future.done()]
+            await asyncio.gather(*pending, return_exceptions=True)
+            for future, depth in started:
+                if future.done() and not future.cancelled() and future.exception() is None:
+                    work.search(future.result(), depth + 1)
+        while work.is_running():
+            await asyncio.sleep(_POLL_SECONDS)
+    finally:
+        timer.cancel()
+    _warn_of_late_work(work, lock)
 
 
-def _refuse_rest(work: Work, coroutine_refusal: str) -> None:
-    for coroutine in work.coroutines:
-        # A coroutine that has started belongs to a task.
-        if not inspect.iscoroutine(coroutine) or inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
-            coroutine.close()
-    require(not work.coroutines, coroutine_refusal)
-    require(not work.generators, _LAZY_REFUSAL)
-    require(not work.has_excess, _EXCESS_REFUSAL)
+def _warn_of_wait(work: Work, lock: BaseLock) -> None:
+    # Not `repr`, which shows the arguments of a process, and so perhaps a password.
+    kinds = dict.fromkeys(
+        f"process {pid}" if (pid := getattr(part, "pid", None)) else f"a {type(part).__name__}"
+        for part in work.unfinished()
+    )
+    if kinds:
+        _logger.warning(
+            "the decorator for %s has waited %s s for work that its function returned: %s. "
+            "To release the lock when the function ends, set cover_returned_work=False.",
+            ", ".join(map(repr, lock.names)),
+            _SLOW_SECONDS,
+            ", ".join(kinds),
+        )
+
+
+def _warn_of_late_work(work: Work, lock: BaseLock) -> None:
+    mark = object()
+    if work.late and _warned.setdefault(os.getpid(), mark) is mark:
+        _logger.warning(
+            "the decorator for %s returns %s, which runs after the release. If it needs the lock, %s. "
+            "Otherwise set cover_returned_work=False. This warning appears once per process.",
+            ", ".join(map(repr, lock.names)),
+            *_LATE_WORK[work.late[0]],
+        )

@@ -108,6 +108,11 @@ def seconds_in(what: str, value: float, least: float = 0, most: float = DAY) -> 
     return value
 
 
+def bool_in(what: str, value: bool) -> bool:
+    require(isinstance(value, bool), f"{what} must be True or False, not {value!r}")
+    return value
+
+
 def name_in(name: str) -> str:
     return text_in("the lock name", name, 1, 512)
 
@@ -209,7 +214,7 @@ def request_in(names: Names, options: LockOptions, context: str) -> dict[str, An
 
 def _demand_in(demand: Demand) -> dict[str, object]:
     lock = name_in(demand.name)
-    require(isinstance(demand.shared, bool), f"shared must be True or False, not {demand.shared!r}")
+    bool_in("shared", demand.shared)
     if demand.limit is None:
         require(demand.permits is None, "permits need a limit, the total number of permits")
         return {"lock": lock, "mode": "MODE_SHARED" if demand.shared else "MODE_EXCLUSIVE"}

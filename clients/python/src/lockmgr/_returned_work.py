@@ -12,7 +12,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iter
 from contextlib import AsyncContextDecorator, ContextDecorator
 from dataclasses import dataclass, field
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any
+from typing import Any, Literal
 
 from ._green import current_greenlet, library_of
 
@@ -34,17 +34,20 @@ _COLLECTIONS: tuple[Any, ...] = (
 )
 _FRAMES: dict[type, str] = {GeneratorType: "gi_frame", AsyncGeneratorType: "ag_frame", CoroutineType: "cr_frame"}
 
+Late = Literal["generator", "coroutine", "task", "excess"]
+"""`excess`: a limit ended a search at a depth that has futures, so there are probably more of them."""
+
 
 @dataclass
 class Work:
+    can_await: bool
+    """Whether the caller can wait for the tasks and futures of asyncio."""
     futures: list[tuple[concurrent.futures.Future[Any] | asyncio.Future[Any], int]] = field(default_factory=list)
     """Each with its depth."""
-    running: list[Callable[[], bool]] = field(default_factory=list)
-    """For each thread, greenlet and process, whether it still runs."""
-    coroutines: list[Coroutine[Any, Any, Any]] = field(default_factory=list)
-    generators: list[object] = field(default_factory=list)
-    has_excess: bool = False
-    """A limit ended a search at a depth that has futures, so there are probably more of them."""
+    running: list[tuple[object, Callable[[], bool]]] = field(default_factory=list)
+    """Each thread, greenlet and process, and whether it still runs."""
+    late: list[Late] = field(default_factory=list)
+    """The work that the lock cannot cover."""
     _seen: dict[int, object] = field(default_factory=dict)
 
     def search(self, result: object, start: int = 0) -> None:
@@ -60,8 +63,16 @@ class Work:
                     if type(part) not in _SCALARS and id(part) not in self._seen:
                         self._add(part, depth, level)
                 if containers > CONTAINERS_MAX or values > VALUES_MAX:
-                    self.has_excess |= len(self.futures) > futures_before
+                    if len(self.futures) > futures_before:
+                        self.late.append("excess")
                     return
+
+    def is_running(self) -> bool:
+        return any(is_running() for _, is_running in self.running)
+
+    def unfinished(self) -> list[object]:
+        futures = [future for future, _ in self.futures if not future.done()]
+        return [*futures, *(part for part, is_running in self.running if is_running())]
 
     def _add(self, part: Any, depth: int, level: list[Iterable[object]]) -> None:
         self._seen[id(part)] = part
@@ -72,22 +83,24 @@ class Work:
             level.append(itertools.chain(dict.keys(part), dict.values(part)))
         elif base := next((each for each in _COLLECTIONS if issubclass(kind, each)), None):
             level.append(base.__iter__(part))
+        elif issubclass(kind, asyncio.Future) and not (self.can_await or part.done()):
+            self.late.append("task")
         elif issubclass(kind, concurrent.futures.Future | asyncio.Future):
             self.futures.append((part, depth))
         elif issubclass(kind, threading.Thread | multiprocessing.process.BaseProcess):
             if part not in (threading.current_thread(), multiprocessing.current_process()):
-                self.running.append(part.is_alive)
+                self.running.append((part, part.is_alive))
         elif library := library_of(kind):
             if part is not current_greenlet():  # A greenlet of gevent is true from its start to its end.
-                self.running.append(lambda: bool(part) if library == "gevent" else not part.dead)
+                self.running.append((part, lambda: bool(part) if library == "gevent" else not part.dead))
         elif issubclass(kind, subprocess.Popen):
-            self.running.append(lambda: part.poll() is None)
+            self.running.append((part, lambda: part.poll() is None))
         elif issubclass(kind, asyncio.subprocess.Process):
-            self.running.append(lambda: part.returncode is None)
+            self.running.append((part, lambda: part.returncode is None))
         elif issubclass(kind, Coroutine):
-            self.coroutines.append(part)
+            self.late.append("coroutine")
         elif issubclass(kind, (Generator, AsyncGenerator, map, filter, itertools.starmap)):
-            self.generators.append(part)
+            self.late.append("generator")
         elif issubclass(kind, ContextDecorator | AsyncContextDecorator):
             level.append([vars(part).get("gen")])  # The generator of a `@contextmanager`.
         elif kind.__module__ in ("builtins", "itertools") and issubclass(kind, Iterator):
