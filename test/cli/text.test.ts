@@ -209,6 +209,8 @@ const usage: readonly (readonly [string, RegExp])[] = [
   ["run a -w 90000 -- true", /-w\/--wait must be at most 1d, not 90000s/],
   ["run a --hold-at-least 25h -- true", /--hold-at-least must be at most 1d, not 25h/],
   ["run a --hold-at-least 5m -w 10 -- true", /a host that waits would run the command again/],
+  ["run -n job -- true", /-n takes a number of permits, not "job"; to not wait, use -w 0/],
+  ["run -n -w 5 job -- true", /-n takes a number of permits, not "-w"; to not wait, use -w 0/],
   ["run a -n 2 -- true", /-n needs --limit/],
   ["run a -n 2 --limit 4 --shared -- true", /--shared cannot be combined with/],
   ["acquire a --ttl 10", /--ttl must be a duration/],

@@ -5,7 +5,7 @@
 import { constants } from "node:os";
 import { connect } from "../../client/connect.ts";
 import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../client/index.ts";
-import { argument, type Call, durationOf, waitOf } from "../command.ts";
+import { argument, type Call, durationOf, textOf, waitOf } from "../command.ts";
 import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
 import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
@@ -95,6 +95,12 @@ export async function run(call: Call): Promise<number> {
 
 function planOf(call: Call): Plan {
   const command = call.args.slice(1);
+  // In `run -n NAME -- COMMAND`, as for flock, -n takes the name as its value.
+  if (/\D/.test(textOf(call, "permits"))) {
+    throw usageError(
+      `-n takes a number of permits, not "${textOf(call, "permits").slice(0, 40)}"; to not wait, use -w 0`,
+    );
+  }
   if (command.length === 0) throw usageError("no command to run: lockmgr run NAME -- COMMAND [ARG…]");
   const holdAtLeastMs = durationOf(call, "holdAtLeast", "--hold-at-least");
   const plan = {
