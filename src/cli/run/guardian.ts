@@ -56,33 +56,46 @@ const subreaper = becomeSubreaper();
 
 /** The process group of `run`, if the command runs in it. */
 const sharedGroup = setup.sharesTerminal ? (readProcess(process.pid)?.group ?? null) : null;
-const witness =
-  sharedGroup === null
-    ? null
-    : startWitness((signal) => void (signal === "SIGINT" && send({ type: "interrupted" })), guard);
+const witness = sharedGroup === null ? null : startWitness(onGroupSignal, guard);
 const witnessPid = (): number | null => witness?.pid() ?? null;
 const isOfCommand = ({ pid }: ProcessEntry): boolean => pid !== witnessPid();
 
-let options: StartOptions | null = null;
-/** Null unless the command has started and is not yet gone. */
-let processes: Processes | null = null;
-/** The command itself, until it has ended. */
-let commandPid: number | null = null;
-/** Whether SIGHUP must be kept from a command that should ignore it, but does not. */
-let dropsHangup = false;
-/** The process group that was created for the command, while it exists. */
-let group: number | null = null;
-let deadlineNs = 0n;
-let stopReason: StopReason | null = null;
-/** When to send SIGKILL; null before SIGTERM was sent. */
-let graceEndNs: bigint | null = null;
-/** When SIGKILL was first sent. */
-let killedAtNs: bigint | null = null;
-let hasSurvivors = false;
-let exit: Exit | null = null;
-let lingersAtNs: bigint | null = null;
+/** The command itself, without the processes that it has started. */
+type Command =
+  | { readonly type: "running"; readonly pid: number }
+  /** The witness may still report a signal that the command has had. */
+  | { readonly type: "exited"; readonly exit: Exit; readonly reportAtNs: bigint }
+  /** Other processes still run. They are reported once, and `reportAtNs` is null afterwards. */
+  | { readonly type: "lingering"; readonly exit: Exit; readonly reportAtNs: bigint | null };
+
+/** How far the guardian has gone to stop the processes. */
+type Stop =
+  | { readonly type: "none" }
+  | { readonly type: "terminating"; readonly reason: StopReason; readonly graceEndNs: bigint }
+  | { readonly type: "killing"; readonly reason: StopReason; readonly sinceNs: bigint }
+  /** The processes that SIGKILL does not end have been reported. */
+  | { readonly type: "failing"; readonly reason: StopReason };
+
+interface Guarding {
+  readonly type: "guarding";
+  readonly options: StartOptions;
+  /** Whether SIGHUP must be kept from a command that should ignore it, but does not. */
+  readonly dropsHangup: boolean;
+  /** The process group that was created for the command, while it exists. */
+  group: number | null;
+  processes: Processes;
+  deadlineNs: bigint;
+  command: Command;
+  stop: Stop;
+}
+
+/** The guardian is idle before the command starts, and after its last message. */
+let state: { readonly type: "idle" } | Guarding = { type: "idle" };
 let timer: NodeJS.Timeout | undefined;
 let isConnected = true;
+
+const commandPid = (): number | null =>
+  state.type === "guarding" && state.command.type === "running" ? state.command.pid : null;
 
 const msUntil = (timeNs: bigint): number => Math.max(0, Math.floor(Number(timeNs - nowNs()) / 1e6));
 
@@ -93,119 +106,152 @@ function send(message: FromGuardian): void {
 const earlier = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 
 /** When to send SIGTERM. */
-const terminateAtNs = ({ graceMs, marginMs }: StartOptions): bigint => deadlineNs - toNs(graceMs + marginMs);
+const terminateAtNs = (deadlineNs: bigint, { graceMs, marginMs }: StartOptions): bigint =>
+  deadlineNs - toNs(graceMs + marginMs);
 
-function start(given: StartOptions): void {
-  options = given;
-  deadlineNs = BigInt(given.deadlineNs);
-  const onExit = (status: Exit) => {
-    exit = status;
-    commandPid = null;
-    lingersAtNs = nowNs() + toNs(lingeringMs);
-    witness?.dismiss();
-    guard();
-  };
+/** When to send the next signal: SIGTERM at first, and then SIGKILL. */
+function dueNs({ stop, deadlineNs, options }: Guarding): bigint {
+  if (stop.type === "none") return terminateAtNs(deadlineNs, options);
+  return stop.type === "terminating" ? earlier(stop.graceEndNs, deadlineNs - toNs(options.marginMs)) : 0n;
+}
+
+function start(options: StartOptions): void {
+  const deadlineNs = BigInt(options.deadlineNs);
+  let pid: number | null;
+  let dropsHangup: boolean;
   try {
     const libc = loadLibc();
     const launcher =
       typeof libc === "string" ? portableLauncher(setup, libc) : nativeLauncher(libc, setup, sharedGroup);
     dropsHangup = setup.ignoresHangup && !launcher.canIgnoreHangup;
-    if (nowNs() >= terminateAtNs(given)) return leave({ type: "tooLate" });
-    commandPid = launcher.launch(given, onExit, cannotStart);
+    if (nowNs() >= terminateAtNs(deadlineNs, options)) return leave({ type: "tooLate" });
+    pid = launcher.launch(options, onExit, cannotStart);
   } catch (error) {
     return cannotStart(error as NodeJS.ErrnoException);
   }
-  if (commandPid === null) return;
-  if (sharedGroup === null) group = commandPid;
-  if (typeof subreaper === "string") {
-    processes = visibleProcesses(group, [readProcess(commandPid) ?? []].flat());
-  } else {
-    const spawned = () => [commandPid, witnessPid()];
-    processes = adoptedProcesses(subreaper, spawned);
-    // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
-    process.on("SIGCHLD", () => subreaper.reap(spawned()));
-  }
-  send({ type: "started", pid: commandPid, blindSpot: typeof subreaper === "string" ? subreaper : null });
+  if (pid === null) return;
+  const group = sharedGroup === null ? pid : null;
+  const spawned = () => [commandPid(), witnessPid()];
+  state = {
+    type: "guarding",
+    options,
+    dropsHangup,
+    group,
+    processes:
+      typeof subreaper === "string"
+        ? visibleProcesses(group, [readProcess(pid) ?? []].flat())
+        : adoptedProcesses(subreaper, spawned),
+    deadlineNs,
+    command: { type: "running", pid },
+    stop: { type: "none" },
+  };
+  // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
+  if (typeof subreaper !== "string") process.on("SIGCHLD", () => subreaper.reap(spawned()));
+  send({ type: "started", pid, blindSpot: typeof subreaper === "string" ? subreaper : null });
   guard();
 }
 
 function cannotStart(error: NodeJS.ErrnoException): void {
-  if (processes === null) leave({ type: "failed", code: error.code ?? "", message: error.message });
+  if (state.type === "idle") leave({ type: "failed", code: error.code ?? "", message: error.message });
+}
+
+function onExit(exit: Exit): void {
+  if (state.type === "idle") return;
+  state.command = { type: "exited", exit, reportAtNs: nowNs() + toNs(lingeringMs) };
+  witness?.dismiss();
+  guard();
+}
+
+function onGroupSignal(signal: string): void {
+  if (signal === "SIGINT") send({ type: "interrupted" });
 }
 
 /** Stops the command when it is time to, and sets a timer for the next check. */
 function guard(): void {
   clearTimeout(timer);
-  if (processes === null || options === null) return;
-  if (exit !== null && witnessPid() === null && processes.isGone()) return leave({ type: "gone", ...exit, stopReason });
-  if (stopReason === null && nowNs() >= terminateAtNs(options)) terminate("deadline", options.graceMs);
-  const dueNs = graceEndNs === null ? terminateAtNs(options) : earlier(graceEndNs, deadlineNs - toNs(options.marginMs));
-  if (graceEndNs !== null && nowNs() >= dueNs) kill(processes);
-  if (exit !== null && group !== null && !groupExists(group)) {
-    group = null;
+  if (state.type === "idle") return;
+  // The witness may end late, and is no process of the command.
+  if (state.command.type === "exited" && witnessPid() === null) {
+    state.command = { ...state.command, type: "lingering" };
+  }
+  const { command, processes } = state;
+  if (command.type === "lingering" && processes.isGone()) {
+    return leave({ type: "gone", ...command.exit, stopReason: state.stop.type === "none" ? null : state.stop.reason });
+  }
+  if (state.stop.type === "none" && nowNs() >= dueNs(state)) terminate(state, "deadline", state.options.graceMs);
+  if (nowNs() >= dueNs(state)) kill(state);
+  if (command.type !== "running" && state.group !== null && !groupExists(state.group)) {
+    state.group = null;
     send({ type: "groupEnded" });
   }
-  // The witness may end late, and is no process of the command.
-  if (lingersAtNs !== null && nowNs() >= lingersAtNs && witnessPid() === null) {
-    lingersAtNs = null;
-    if (killedAtNs === null) send({ type: "lingering", names: namesOf(processes.running()) });
+  if (command.type === "lingering" && command.reportAtNs !== null && nowNs() >= command.reportAtNs) {
+    state.command = { ...command, reportAtNs: null };
+    const isKilling = state.stop.type === "killing" || state.stop.type === "failing";
+    if (!isKilling) send({ type: "lingering", names: namesOf(processes.running()) });
   }
-  const sleepMs = Math.min(msUntil(dueNs), exit === null ? sleepMsMax : pollMs);
-  timer = setTimeout(guard, hasSurvivors ? sleepMsMax : Math.max(sleepMs, killMs));
+  const sleepMs = Math.min(msUntil(dueNs(state)), command.type === "running" ? sleepMsMax : pollMs);
+  timer = setTimeout(guard, state.stop.type === "failing" ? sleepMsMax : Math.max(sleepMs, killMs));
 }
 
-/** Sends SIGKILL, and reports once which processes it does not end. */
-function kill(remaining: Processes): void {
-  remaining.signal("SIGKILL");
-  killedAtNs ??= nowNs();
-  const names = hasSurvivors ? null : survivorsOf(remaining, Number(nowNs() - killedAtNs) / 1e6);
+/** Sends SIGKILL if SIGTERM was sent, and reports once which processes it does not end. */
+function kill(guarding: Guarding): void {
+  const { stop, processes } = guarding;
+  if (stop.type === "none") return;
+  processes.signal("SIGKILL");
+  if (stop.type === "failing") return;
+  const { reason } = stop;
+  const sinceNs = stop.type === "killing" ? stop.sinceNs : nowNs();
+  const names = survivorsOf(processes, Number(nowNs() - sinceNs) / 1e6);
+  guarding.stop = names === null ? { type: "killing", reason, sinceNs } : { type: "failing", reason };
   if (names === null) return;
-  hasSurvivors = true;
   if (isConnected) send({ type: "survivors", names });
   else writeSync(2, `lockmgr: cannot stop ${escaped(names)}\n`);
 }
 
 /** Sends SIGTERM and sets the time of SIGKILL, which the deadline can move forward. */
-function terminate(reason: StopReason, graceMs: number): void {
-  if (processes === null) return;
-  const end = nowNs() + toNs(graceMs);
-  graceEndNs = graceEndNs === null ? end : earlier(graceEndNs, end);
-  if (stopReason !== null) return;
-  stopReason = reason;
-  send({ type: "terminating", stopReason });
+function terminate(guarding: Guarding, reason: StopReason, graceMs: number): void {
+  const { stop, processes } = guarding;
+  const graceEndNs = nowNs() + toNs(graceMs);
+  if (stop.type === "terminating") guarding.stop = { ...stop, graceEndNs: earlier(stop.graceEndNs, graceEndNs) };
+  if (stop.type !== "none") return;
+  guarding.stop = { type: "terminating", reason, graceEndNs };
+  send({ type: "terminating", stopReason: reason });
   processes.signal("SIGTERM", isOfCommand);
   // A stopped process handles SIGTERM only after SIGCONT.
   processes.signal("SIGCONT");
 }
 
 /** Programs use these for a reload or the like. They would kill a detached child that does not expect them. */
-const groupSignals: readonly NodeJS.Signals[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
+const groupSignals: readonly string[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
 
 /** `reachedGroup` is a process group that has had the signal already. */
 function forward(signal: NodeJS.Signals, reachedGroup: number | null): void {
-  if (signal === "SIGHUP" && dropsHangup) return;
+  if (state.type === "idle" || (signal === "SIGHUP" && state.dropsHangup)) return;
+  const { command, processes, group } = state;
   const isDue = (entry: ProcessEntry) => isOfCommand(entry) && entry.group !== reachedGroup;
-  if (commandPid === null || !groupSignals.includes(signal)) return processes?.signal(signal, isDue);
+  if (command.type !== "running" || !groupSignals.includes(signal)) return processes.signal(signal, isDue);
   if (group !== null) return signalGroup(group, signal);
   // An interactive shell moves to a group of its own.
-  const current = readProcess(commandPid)?.group;
-  processes?.signal(signal, (entry) => isDue(entry) && entry.group === current);
+  const current = readProcess(command.pid)?.group;
+  processes.signal(signal, (entry) => isDue(entry) && entry.group === current);
 }
 
 function receive(message: ToGuardian): void {
   switch (message.type) {
     case "start":
       return start(message.options);
-    case "deadline":
-      if (BigInt(message.deadlineNs) > deadlineNs) deadlineNs = BigInt(message.deadlineNs);
+    case "deadline": {
+      const deadlineNs = BigInt(message.deadlineNs);
+      if (state.type === "guarding" && deadlineNs > state.deadlineNs) state.deadlineNs = deadlineNs;
       return guard();
+    }
     case "signal":
       if (witness === null) return forward(message.signal, null);
       return void witness
         .hasSeen(message.signal)
         .then((hasSeen) => forward(message.signal, hasSeen && !message.isEarly ? sharedGroup : null));
     case "terminate":
-      terminate("request", message.graceMs);
+      if (state.type === "guarding") terminate(state, "request", message.graceMs);
       return guard();
   }
 }
@@ -214,10 +260,10 @@ function receive(message: ToGuardian): void {
 function onDisconnect(): void {
   if (!isConnected) return;
   isConnected = false;
-  if (processes === null) process.exit();
+  if (state.type === "idle") process.exit();
   // An outer `run` that cannot see this command kills only the inner `run`, and has then given its grace already.
   const isHiddenFromOuter = process.env.LOCK_NAME !== undefined && !hasProcessTable();
-  terminate("disconnect", isHiddenFromOuter ? 0 : (options?.graceMs ?? 0));
+  terminate(state, "disconnect", isHiddenFromOuter ? 0 : state.options.graceMs);
   guard();
 }
 
@@ -227,13 +273,13 @@ function onDisconnect(): void {
  */
 function leave(message: FromGuardian): void {
   clearTimeout(timer);
-  processes = null;
+  state = { type: "idle" };
   if (!isConnected) process.exit();
   socket.end(toLine(message));
 }
 
 process.on("uncaughtException", (error) => {
-  processes?.signal("SIGKILL");
+  if (state.type === "guarding") state.processes.signal("SIGKILL");
   writeSync(2, `lockmgr: the guardian process of the command failed: ${error.stack}\n`);
   process.exit(70);
 });
