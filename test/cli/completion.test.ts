@@ -33,6 +33,7 @@ test("bash completes commands, subcommands and options", async () => {
     "--help",
   ]);
   assert.equal(await completionsOf("lockmgr", "run", "x", "--w"), ["--wait"]);
+  assert.equal(await completionsOf("lockmgr", "run", "x", "--le"), ["--leave-daemons"]);
   assert.equal(await completionsOf("lockmgr", "lease", "ls", "--o"), ["--owner"]);
 });
 

@@ -37,7 +37,8 @@ const startOptions = (
 ): StartOptions => {
   const { deadline = inMs(10 * longMs), ...rest } = more;
   const env = { PATH: process.env.PATH ?? "", LOCK_NAME: "jobs", LOCK_TOKEN: "7" };
-  return { command, env, deadlineNs: String(forGuardian(deadline)), graceMs: longMs, marginMs: 100, ...rest };
+  const deadlineNs = String(forGuardian(deadline));
+  return { command, env, deadlineNs, graceMs: longMs, marginMs: 100, leavesDaemons: false, ...rest };
 };
 
 async function started(given: StartOptions, onLingering?: () => void): Promise<Guard> {

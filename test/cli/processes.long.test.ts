@@ -45,6 +45,7 @@ async function begin(script: string, graceMs = patienceMs): Promise<Scene> {
     deadlineNs: String(nowNs() + toNs(10 * patienceMs)),
     graceMs,
     marginMs: 100,
+    leavesDaemons: false,
   });
   const read = (file: string) => (existsSync(join(folder, file)) ? readFileSync(join(folder, file), "utf8") : "");
   const pidIn = async (file: string) => {

@@ -27,6 +27,11 @@ export function addRunCommand(program: Command): void {
       "10s",
     )
     .option("--grace <duration>", "time between SIGTERM and SIGKILL when the command is stopped", "5s")
-    .option("--delay <duration>", "how long the lock stays unavailable after it was lost", "0");
+    .option("--delay <duration>", "how long the lock stays unavailable after it was lost", "0")
+    .option(
+      "--leave-daemons",
+      "when the command ends by itself, neither wait for nor signal processes in a session of their own; " +
+        "or set LOCKMGR_LEAVE_DAEMONS=true",
+    );
   setAction(addModeOptions(runCommand), run);
 }

@@ -23,7 +23,7 @@ import {
 import { inheritance } from "./inheritance.ts";
 import { stdioWith } from "./launch.ts";
 import { descendantsOf, hasProcessTable, type ProcessEntry, readProcess } from "./process-table.ts";
-import { adoptedProcesses, type Processes, survivorsOf, visibleProcesses } from "./processes.ts";
+import { adoptedProcesses, type Processes, survivorsOf, visibleProcesses, withoutDaemons } from "./processes.ts";
 import type { Subreaper } from "./subreaper.ts";
 import { canShareTerminal, passOnInterrupt } from "./terminal.ts";
 
@@ -99,6 +99,8 @@ export function startGuard(
   /** The command itself, as far as /proc shows it; null before it has started. */
   let command: ProcessEntry[] | null = null;
   let blindSpot: string | null = null;
+  /** The session of the command, once its daemons are left alone. */
+  let session: number | null = null;
   let isFinished = false;
   /** The processes of the command, once this side has to stop them. */
   let inherited: Processes | null = null;
@@ -118,6 +120,7 @@ export function startGuard(
       command = [readProcess(message.pid) ?? []].flat();
     } else if (message.type === "interrupted") passOnInterrupt();
     else if (message.type === "groupEnded") group = null;
+    else if (message.type === "daemonsLeft") session = message.session;
     else if (message.type === "lingering") onLingering(message.names);
     else if (message.type === "survivors") {
       // The guardian is not late: it does all that can be done.
@@ -126,7 +129,7 @@ export function startGuard(
     } else if (message.type !== "terminating") finish(message);
   });
   const guardianPid = () => (child.exitCode === null && child.signalCode === null ? (child.pid ?? null) : null);
-  const inherit = (): Processes => {
+  const allInherited = (): Processes => {
     if (typeof subreaper !== "string") return adoptedProcesses(subreaper, () => [guardianPid()]);
     blindSpot ??= subreaper;
     const pid = guardianPid();
@@ -135,14 +138,18 @@ export function startGuard(
       ...(pid !== null && hasProcessTable() ? descendantsOf(pid) : []),
     ]);
   };
+  const inherit = (): Processes =>
+    session === null ? allInherited() : withoutDaemons(allInherited(), { session, guardian: child.pid });
   let graceEndNs: bigint | null = null;
-  const kill = () => {
+  const killNow = () => {
     if (isFinished) return;
     graceEndNs = 0n;
     inherited ??= inherit();
     child.kill("SIGKILL");
     inherited.signal("SIGKILL");
   };
+  // After a suspension, timers run before the messages are read, which may say that the daemons are left alone.
+  const kill = () => void setImmediate(killNow);
   const onGuardianExit = async (error?: Error) => {
     ready.reject(error ?? new Error("the guardian process of the command has ended"));
     if (isFinished) return;

@@ -34,6 +34,8 @@ export interface StartOptions {
   readonly marginMs: number;
   /** The time between SIGTERM and SIGKILL. */
   readonly graceMs: number;
+  /** Whether daemons cease to be processes of the command when it ends by itself. */
+  readonly leavesDaemons: boolean;
 }
 
 export type ToGuardian =
@@ -66,6 +68,8 @@ export type FromGuardian =
   | { readonly type: "interrupted" }
   /** The process group of the command is empty, so its number can be given to an unrelated process. */
   | { readonly type: "groupEnded" }
+  /** The command has ended by itself, and processes outside its session no longer belong to it. */
+  | { readonly type: "daemonsLeft"; readonly session: number }
   /** Too little time was left before the deadline to start the command. */
   | { readonly type: "tooLate" }
   | { readonly type: "failed"; readonly code: string; readonly message: string }

@@ -1,7 +1,7 @@
 // The guardian of `run`: a separate process that starts the command, and from its own session stops all its processes
 // before the lock can go to another client. It knows nothing about locks. `run` sends it deadlines; if no new deadline
 // arrives because `run` is stopped, blocked, disconnected or dead, the guardian stops the command in time. It exits
-// only when no process of the command is left.
+// only when no process of the command is left, apart from daemons that it was asked to leave.
 
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
@@ -28,6 +28,7 @@ import {
   signalGroup,
   survivorsOf,
   visibleProcesses,
+  withoutDaemons,
 } from "./processes.ts";
 import { becomeSubreaper } from "./subreaper.ts";
 import { keepTerminalModes, startWitness } from "./terminal.ts";
@@ -56,15 +57,16 @@ const subreaper = becomeSubreaper();
 
 /** The process group of `run`, if the command runs in it. */
 const sharedGroup = setup.sharesTerminal ? (readProcess(process.pid)?.group ?? null) : null;
+const sharedSession = setup.sharesTerminal ? (readProcess(process.pid)?.session ?? null) : null;
 const witness = sharedGroup === null ? null : startWitness(onGroupSignal, guard);
 const witnessPid = (): number | null => witness?.pid() ?? null;
 const isOfCommand = ({ pid }: ProcessEntry): boolean => pid !== witnessPid();
 
-/** The command itself, without the processes that it has started. */
+/** The command itself, without the processes that it has started. `isStopped`: a signal has told it to end. */
 type Command =
-  | { readonly type: "running"; readonly pid: number }
+  | { readonly type: "running"; readonly pid: number; readonly isStopped: boolean }
   /** The witness may still report a signal that the command has had. */
-  | { readonly type: "exited"; readonly exit: Exit; readonly reportAtNs: bigint }
+  | { readonly type: "exited"; readonly exit: Exit; readonly isStopped: boolean; readonly reportAtNs: bigint }
   /** Other processes still run. They are reported once, and `reportAtNs` is null afterwards. */
   | { readonly type: "lingering"; readonly exit: Exit; readonly reportAtNs: bigint | null };
 
@@ -81,6 +83,8 @@ interface Guarding {
   readonly options: StartOptions;
   /** Whether SIGHUP must be kept from a command that should ignore it, but does not. */
   readonly dropsHangup: boolean;
+  /** The session in which the command has started. */
+  readonly session: number;
   /** The process group that was created for the command, while it exists. */
   group: number | null;
   processes: Processes;
@@ -136,13 +140,14 @@ function start(options: StartOptions): void {
     type: "guarding",
     options,
     dropsHangup,
+    session: sharedSession ?? pid,
     group,
     processes:
       typeof subreaper === "string"
         ? visibleProcesses(group, [readProcess(pid) ?? []].flat())
         : adoptedProcesses(subreaper, spawned),
     deadlineNs,
-    command: { type: "running", pid },
+    command: { type: "running", pid, isStopped: false },
     stop: { type: "none" },
   };
   // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
@@ -156,14 +161,27 @@ function cannotStart(error: NodeJS.ErrnoException): void {
 }
 
 function onExit(exit: Exit): void {
-  if (state.type === "idle") return;
-  state.command = { type: "exited", exit, reportAtNs: nowNs() + toNs(lingeringMs) };
+  if (state.type === "idle" || state.command.type !== "running") return;
+  const isStopped = state.command.isStopped || exit.signal !== null;
+  state.command = { type: "exited", exit, isStopped, reportAtNs: nowNs() + toNs(lingeringMs) };
   witness?.dismiss();
   guard();
 }
 
 function onGroupSignal(signal: string): void {
   if (signal === "SIGINT") send({ type: "interrupted" });
+  noteSignal(signal);
+}
+
+function noteSignal(signal: string): void {
+  if (state.type === "idle" || state.command.type === "lingering" || groupSignals.includes(signal)) return;
+  state.command = { ...state.command, isStopped: true };
+}
+
+/** From now on, neither this process nor `run` waits for daemons or signals them. */
+function leaveDaemons(guarding: Guarding): void {
+  guarding.processes = withoutDaemons(guarding.processes, { session: guarding.session, guardian: process.pid });
+  send({ type: "daemonsLeft", session: guarding.session });
 }
 
 /** Stops the command when it is time to, and sets a timer for the next check. */
@@ -172,7 +190,9 @@ function guard(): void {
   if (state.type === "idle") return;
   // The witness may end late, and is no process of the command.
   if (state.command.type === "exited" && witnessPid() === null) {
-    state.command = { ...state.command, type: "lingering" };
+    const { exit, isStopped, reportAtNs } = state.command;
+    state.command = { type: "lingering", exit, reportAtNs };
+    if (state.options.leavesDaemons && !isStopped && state.stop.type === "none") leaveDaemons(state);
   }
   const { command, processes } = state;
   if (command.type === "lingering" && processes.isGone()) {
@@ -246,6 +266,7 @@ function receive(message: ToGuardian): void {
       return guard();
     }
     case "signal":
+      if (commandPid() !== null) noteSignal(message.signal);
       if (witness === null) return forward(message.signal, null);
       return void witness
         .hasSeen(message.signal)

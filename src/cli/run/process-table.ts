@@ -67,10 +67,15 @@ export function descendantsOf(root: number, isSkipped: (entry: ProcessEntry) => 
   return [...found.values()];
 }
 
-const listedChildrenOf = (pid: number): ProcessEntry[] =>
+const childPidsOf = (pid: number): number[] =>
   numbersIn(`/proc/${pid}/task`)
     .flatMap((thread) => readText(`/proc/${pid}/task/${thread}/children`).match(/\d+/g) ?? [])
-    .flatMap((child) => readProcess(Number(child)) ?? []);
+    .map(Number);
+
+const listedChildrenOf = (pid: number): ProcessEntry[] => childPidsOf(pid).flatMap((child) => readProcess(child) ?? []);
+
+/** The children of this process, with null for each that /proc hides. */
+export const ownChildren = (): (ProcessEntry | null)[] => childPidsOf(process.pid).map(readProcess);
 
 export const numbersIn = (directory: string): number[] =>
   orElse(() => readdirSync(directory), [])

@@ -6,6 +6,7 @@ import {
   argumentsOf,
   descendantsOf,
   hasProcessTable,
+  ownChildren,
   type ProcessEntry,
   readProcess,
 } from "./process-table.ts";
@@ -62,6 +63,46 @@ export function visibleProcesses(leader: number | null, known: readonly ProcessE
     signal: (signal, isChosen = () => true) => signalAll(find().filter(isChosen), signal),
     // A process that forks and ends during one search leaves a child that only the next search finds.
     isGone: () => running().length === 0 && running().length === 0,
+    running,
+  };
+}
+
+interface Origin {
+  /** The session in which the command has started. */
+  readonly session: number;
+  readonly guardian: number | undefined;
+}
+
+/**
+ * The processes that are in the session of the command at the time of each call, and the inner runs among them with
+ * all their processes. Without /proc, `all` contains no daemons.
+ */
+export function withoutDaemons(all: Processes, { session, guardian }: Origin): Processes {
+  if (!hasProcessTable()) return all;
+  // SIGKILL also ends an inner guardian, whose processes would then look like daemons.
+  let killedSessions: ReadonlySet<number> = new Set();
+  const sessionsIn = (entries: readonly ProcessEntry[]): ReadonlySet<number> => {
+    const others = entries.filter(({ pid }) => pid !== guardian);
+    const isOfDaemon = ({ parent }: ProcessEntry) =>
+      others.some((each) => each.pid === parent && each.session !== session);
+    const innerGuardians = others.filter((entry) => isGuardian(entry) && !isOfDaemon(entry));
+    const inner = innerGuardians.flatMap((entry) => [entry, ...descendantsOf(entry.pid)]);
+    return new Set([session, ...killedSessions, ...inner.map((entry) => entry.session)]);
+  };
+  const running = () => {
+    const entries = all.running();
+    const sessions = sessionsIn(entries);
+    return entries.filter((entry) => sessions.has(entry.session));
+  };
+  // A process that forks and ends during a search stays a child until it is reaped. A hidden child may be no daemon.
+  const mayHaveMissed = () => ownChildren().some((child) => child === null || !child.isRunning);
+  return {
+    signal: (signal, isChosen = () => true) => {
+      const sessions = sessionsIn(all.running());
+      if (signal === "SIGKILL") killedSessions = sessions;
+      all.signal(signal, (entry) => sessions.has(entry.session) && isChosen(entry));
+    },
+    isGone: () => all.isGone() || (running().length === 0 && running().length === 0 && !mayHaveMissed()),
     running,
   };
 }

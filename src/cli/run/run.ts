@@ -29,6 +29,7 @@ interface Plan {
   readonly graceMs: number;
   readonly delayMs: number;
   readonly holdAtLeastMs: number;
+  readonly leavesDaemons: boolean;
 }
 
 /** How holding the lock ended. */
@@ -50,7 +51,8 @@ export async function run(call: Call): Promise<number> {
   const onLingering = (names: string) =>
     call.output.note(
       "the command has ended, but processes that it started still run: " +
-        `holding the lock until they end: ${escaped(names)}`,
+        `holding the lock until they end: ${escaped(names)} ` +
+        "(--leave-daemons leaves those in a session of their own, if the command ends by itself)",
     );
   checkSurroundings();
   const interrupts = catchInterrupts(interruptingSignals(), (signal) => {
@@ -113,6 +115,7 @@ function planOf(call: Call): Plan {
     ttlMs: durationOf(call, "ttl", "--ttl"),
     graceMs: durationOf(call, "grace", "--grace"),
     delayMs: durationOf(call, "delay", "--delay"),
+    leavesDaemons: call.options.leaveDaemons === true || isOn("LOCKMGR_LEAVE_DAEMONS"),
   };
   if (plan.others.includes("")) throw usageError("--lock must not be empty");
   if (holdAtLeastMs > 0 && plan.waitMs > 0) {
@@ -128,6 +131,14 @@ function planOf(call: Call): Plan {
     );
   }
   return plan;
+}
+
+/** Accepts the same words as the settings of a node. An empty variable counts as not set. */
+function isOn(variable: string): boolean {
+  const text = process.env[variable] ?? "";
+  if (/^(true|yes|y|on|1)$/i.test(text)) return true;
+  if (/^(false|no|n|off|0|)$/i.test(text)) return false;
+  throw usageError(`${variable} must be true or false, not "${text.slice(0, 40)}"`);
 }
 
 async function acquire(call: Call, plan: Plan, client: Client, interrupts: Interrupts): Promise<Lock> {
@@ -153,7 +164,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
 /** Runs the command. Resolves when none of its processes runs any more, or the lock is lost and some survive. */
 async function hold(
   call: Call,
-  { command, name, ttlMs, graceMs, delayMs }: Plan,
+  { command, name, ttlMs, graceMs, delayMs, leavesDaemons }: Plan,
   client: Client,
   lock: Lock,
   guard: Guard,
@@ -172,6 +183,7 @@ async function hold(
     deadlineNs: String(deadlineNs()),
     marginMs: margin,
     graceMs,
+    leavesDaemons,
   });
   const heartbeat = setInterval(() => {
     if (lock.state !== "lost") guard.setDeadline(deadlineNs());
