@@ -30,7 +30,7 @@ interface Scene {
 let scenes = 0;
 
 /** Runs a script of bash in a new folder, which contains the script `step`. */
-async function begin(script: string, graceMs = patienceMs): Promise<Scene> {
+async function begin(script: string, graceMs = patienceMs, leavesDaemons = false): Promise<Scene> {
   const folder = join(directory, String(++scenes));
   mkdirSync(folder);
   writeFileSync(join(folder, "step"), step);
@@ -45,7 +45,7 @@ async function begin(script: string, graceMs = patienceMs): Promise<Scene> {
     deadlineNs: String(nowNs() + toNs(10 * patienceMs)),
     graceMs,
     marginMs: 100,
-    leavesDaemons: false,
+    leavesDaemons,
   });
   const read = (file: string) => (existsSync(join(folder, file)) ? readFileSync(join(folder, file), "utf8") : "");
   const pidIn = async (file: string) => {
@@ -109,6 +109,22 @@ test("the outcome waits for a daemon, which is named", async () => {
   assert.match(lingering(), `${pid} (sh)`);
   process.kill(pid, "SIGKILL");
   assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null });
+});
+
+test("a run that was suspended while its command ended does not kill a daemon that it leaves", async () => {
+  // The guardian reaps the last process only after it has reported the end of the command.
+  const last = "(while kill -0 $$; do sleep 0.05; done) & echo $! > last";
+  const script = `setsid -f sh step; ${last}; until [ -e go ]; do sleep 0.05; done`;
+  const { folder, guard, read, pidIn } = await begin(script, patienceMs, true);
+  const [daemon, lastPid] = await Promise.all([pidIn("pid"), pidIn("last")]);
+  writeFileSync(join(folder, "go"), "");
+  while (existsSync(`/proc/${lastPid}`)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+  guard.kill();
+  await guard.outcome;
+  spawnSync("sh", ["-c", `kill ${daemon}`]);
+  await until("the daemon has answered or ended", () => read("signals") !== "" || !runs(daemon));
+  assert.is(runs(daemon), true);
+  process.kill(daemon, "SIGKILL");
 });
 
 test("the pid of a daemon that has ended disappears while the command runs", async () => {
