@@ -776,8 +776,11 @@ class Decorators(Case, unittest.IsolatedAsyncioTestCase):
         async def returns_coroutine() -> Any:
             return is_held()
 
+        with self.assertRaisesRegex(lockmgr.LockError, "use @client.lock_async"):
+            client.lock(self.name)(is_held)
+        self.assertIs(await client.lock(self.name, cover_returned_work=False)(is_held)(), False)
         with self.warns_of_late_work("a coroutine"):
-            self.assertIs(await client.lock(self.name)(is_held)(), False)
+            self.assertIs(await client.lock(self.name)(lambda given: given())(is_held), False)
         with self.warns_of_late_work("a task"):
             self.assertIs(await client.lock(self.name)(lambda: asyncio.create_task(is_held()))(), False)
         with self.warns_of_late_work("a coroutine"):

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
 from ._clock import now
 from ._link import Stage
 from ._lock import BaseLock, Lock
+from ._options import require
 from ._request import current_task
 from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work
 
@@ -88,6 +89,12 @@ class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lo
         self._leave().__exit__(kind, error, trace)
 
     def __call__(self, function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+        # Such a function would run no line under the lock, and that is known before its first call.
+        require(
+            not (self._covers_returned_work and inspect.iscoroutinefunction(function)),
+            "@client.lock cannot hold the lock for an `async def`; use @client.lock_async",
+        )
+
         @functools.wraps(function)
         def locked(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
             with self._new_block() as lock:
