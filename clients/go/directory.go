@@ -10,41 +10,51 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 )
 
-// The longest time that a proxy gets for opening a tunnel.
-const tunnelTimeoutMax = time.Minute
+const (
+	tunnelTimeoutMax   = time.Minute            // The longest time that a proxy gets for opening a tunnel.
+	proxyLookupTimeout = 2 * time.Second        // After this time, a proxy without an address has failed.
+	fallbackLookupWait = 100 * time.Millisecond // A healthy name server responds in this time.
+)
 
 // A directory belongs to the goroutine of the keeper.
 type directory struct {
-	entries  []*entry
-	results  chan lookup // Has room for one result of each entry.
+	entries  []*entry // The first way to each endpoint.
+	results  chan lookup
 	attempts int
 }
 
+// An entry is one way to an endpoint: through a proxy, or directly.
 type entry struct {
 	endpoint
 	targets     []*target // Empty until the first look-up has ended.
 	isResolving bool
+	fallback    *entry   // The next way, after this one has failed.
+	skipped     []string // Why the ways before this one have failed.
 }
 
 type lookup struct {
-	entry *entry
-	ips   []string
-	err   *Error
+	entry     *entry
+	ips       []string
+	err       *Error
+	isInterim bool // The look-up continues.
 }
 
 // A target is one address of the first hop of an endpoint, or stands for a name without a known address.
 type target struct {
 	endpoint
+	entry       *entry
 	ip          string
 	lookupError *Error // Why there is no ip.
 
 	attempt      int    // The number of its latest attempt, or 0.
 	problem      *Error // Why that attempt has ended. Nil if a session has begun since then.
 	hasRefused   bool
-	dialTimeouts int // In a row.
+	hasFailed    bool // An attempt has opened no connection, and none has opened one since then.
+	dialTimeouts int  // In a row.
 }
 
 func newDirectory(endpoints []endpoint) *directory {
@@ -56,21 +66,94 @@ func newDirectory(endpoints []endpoint) *directory {
 	return d
 }
 
+// ways lists a fallback before the way that has failed.
+func (d *directory) ways() (all []*entry) {
+	for _, e := range d.entries {
+		for at := len(all); e != nil; e = e.fallback {
+			all = slices.Insert(all, at, e)
+		}
+	}
+	return all
+}
+
 // refresh looks up all names again, except those whose look-up is still running.
 func (d *directory) refresh(ctx context.Context) {
 	d.collect()
-	for _, e := range d.entries {
-		host := e.firstHop().host
-		if _, err := netip.ParseAddr(host); err == nil {
-			lookup{entry: e, ips: []string{host}}.apply()
-		} else if !e.isResolving {
-			e.isResolving = true
-			go func() {
-				ips, err := e.resolve(ctx)
-				d.results <- lookup{e, ips, err}
-			}()
+	for _, e := range d.ways() {
+		d.lookUp(ctx, e)
+	}
+}
+
+func (d *directory) lookUp(ctx context.Context, e *entry) {
+	report := func(result lookup) {
+		select {
+		case d.results <- result:
+		case <-ctx.Done():
 		}
 	}
+	host := e.firstHop().host
+	if e.proxy != nil && e.proxy.isInvalid {
+		const form = "http://[user:password@]host[:port], with special characters percent-encoded"
+		lookup{entry: e, err: newError(ErrUnreachable, "cannot connect to %s: it must have the form %s", e, form)}.apply()
+	} else if _, err := netip.ParseAddr(host); err == nil {
+		lookup{entry: e, ips: []string{host}}.apply()
+	} else if !e.isResolving {
+		e.isResolving = true
+		go func() {
+			if e.proxy != nil {
+				slow := lookup{entry: e, err: e.slowLookupError(), isInterim: true}
+				defer time.AfterFunc(proxyLookupTimeout, func() { report(slow) }).Stop()
+			}
+			ips, err := e.resolve(ctx)
+			report(lookup{entry: e, ips: ips, err: err})
+		}()
+	}
+}
+
+// fail notes an attempt that has opened no connection. If a proxy is silent, or has failed at all its addresses, the
+// next way is tried as well. The result also says why the earlier ways have failed.
+func (d *directory) fail(ctx context.Context, t *target, err *Error) *Error {
+	e, full := t.entry, *err
+	causes := append(slices.Clone(e.skipped), err.Message)
+	full.Message = strings.Join(causes, "; ")
+	t.hasFailed = true
+	hasMore := slices.ContainsFunc(e.targets, func(other *target) bool { return !other.hasFailed })
+	if e.proxy != nil && e.fallback == nil && (err.isTimeout || !hasMore) {
+		e.fallback = d.after(ctx, e)
+		e.fallback.skipped = causes
+		ctx, cancel := context.WithTimeout(ctx, fallbackLookupWait)
+		defer cancel()
+		for e.fallback.isResolving && ctx.Err() == nil {
+			d.awaitLookup(ctx)
+		}
+	}
+	return &full
+}
+
+// after returns the way that follows a proxy.
+func (d *directory) after(ctx context.Context, e *entry) *entry {
+	if e.fallback != nil {
+		return e.fallback
+	}
+	next := &entry{endpoint: e.endpoint}
+	next.proxy = e.proxy.next
+	d.lookUp(ctx, next)
+	return next
+}
+
+// settle keeps only the way that has reached a node, for all endpoints. It returns why it has dropped proxies.
+func (d *directory) settle(ctx context.Context, t *target) string {
+	skipped := t.entry.skipped
+	for i, e := range d.entries {
+		for n := 0; n < len(skipped) && e.proxy != nil; n++ {
+			e = d.after(ctx, e)
+		}
+		d.entries[i], e.fallback, e.skipped = e, nil, nil
+		for _, other := range e.targets {
+			other.hasFailed = false
+		}
+	}
+	return strings.Join(skipped, "; ")
 }
 
 func (d *directory) collect() {
@@ -118,7 +201,7 @@ func alternateFamilies(ips []string) []string {
 
 func (l lookup) apply() {
 	e, known := l.entry, l.entry.targets
-	e.isResolving = false
+	e.isResolving = e.isResolving && l.isInterim
 	if l.err != nil {
 		if len(known) > 0 && known[0].lookupError == nil {
 			return
@@ -127,7 +210,7 @@ func (l lookup) apply() {
 	}
 	e.targets = nil
 	for _, ip := range l.ips {
-		t := &target{endpoint: e.endpoint, ip: ip}
+		t := &target{endpoint: e.endpoint, entry: e, ip: ip}
 		if i := slices.IndexFunc(known, func(old *target) bool { return old.ip == ip }); i >= 0 {
 			t = known[i]
 		}
@@ -137,7 +220,7 @@ func (l lookup) apply() {
 }
 
 func (d *directory) targets() (all []*target) {
-	for _, e := range d.entries {
+	for _, e := range d.ways() {
 		all = append(all, e.targets...)
 	}
 	return all
@@ -172,13 +255,13 @@ func (d *directory) outage(latest *Error) state {
 			s.outage = t.problem
 		}
 	}
-	i := slices.IndexFunc(d.entries, func(e *entry) bool { return len(e.targets) == 0 })
+	ways := d.ways()
+	i := slices.IndexFunc(ways, func(e *entry) bool { return len(e.targets) == 0 })
 	if i < 0 {
 		return s
 	}
 	s.isRefused = false
-	slow := d.entries[i]
-	resolving := newError(ErrUnreachable, "cannot connect to %s: timed out resolving %s", slow, slow.firstHop().host)
+	resolving := ways[i].slowLookupError()
 	if s.outage == nil {
 		s.outage = resolving
 	} else if s.outage.Code == ErrUnreachable && s.outage != errLeaseEnded {
@@ -211,6 +294,12 @@ func (t *target) dial(ctx context.Context, timeout time.Duration) (net.Conn, *Er
 		return nil, newError(ErrUnreachable, "cannot connect to %s: %w", t, err)
 	}
 	return connection, nil
+}
+
+func (e endpoint) slowLookupError() *Error {
+	err := newError(ErrUnreachable, "cannot connect to %s: timed out resolving %s", e, e.firstHop().host)
+	err.isTimeout = true
+	return err
 }
 
 func (e endpoint) timeoutError() *Error {

@@ -79,9 +79,8 @@ func (c *Config) parseEndpoint(text string) (endpoint, *Error) {
 	if e.needsLoopback && !isLoopback(e.node.host) {
 		return endpoint{}, exposedTokenError(e.node)
 	}
-	var err *Error
-	e.proxy, err = proxyFor(e.node)
-	return e, err
+	e.proxy = proxyFor(e.node)
+	return e, nil
 }
 
 func exposedTokenError(node hostPort) *Error {

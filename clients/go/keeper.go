@@ -49,7 +49,7 @@ func (k *keeper) run(endpoints []endpoint) {
 		if d.attempts == 1 {
 			k.publish(d.outage(to.timeoutError()))
 		}
-		s, err := k.connect(to)
+		s, err := k.connect(d, to)
 		if err == nil {
 			k.failures = 0
 			d.forgetProblems()
@@ -76,15 +76,28 @@ func (k *keeper) run(endpoints []endpoint) {
 }
 
 // connect makes one attempt to begin a session.
-func (k *keeper) connect(to *target) (*session, *Error) {
+func (k *keeper) connect(d *directory, to *target) (*session, *Error) {
 	s, err := k.openSession(to)
-	if err != nil {
+	if err != nil && err.Code == ErrUnreachable {
+		return nil, d.fail(k.ctx, to, err)
+	} else if err != nil {
 		return nil, err
 	}
-	if err = k.begin(s); err == errNoResponse && s.isConnected.Load() {
+	err = k.begin(s, func() {
+		if cause := d.settle(k.ctx, to); cause != "" && to.proxy == nil {
+			k.config.Logger.Warn("lockmgr: connecting directly instead", "cause", cause)
+		} else if cause != "" {
+			k.config.Logger.Warn("lockmgr: connecting through "+to.proxy.String()+" instead", "cause", cause)
+		}
+	})
+	if err == errNoResponse && s.isConnected.Load() {
 		err = newError(ErrNoQuorum, "connected, but no session in time: the service may have no leader or no quorum")
 	} else if err == errNoResponse {
 		err = to.timeoutError()
+	}
+	if err != nil && !s.isConnected.Load() {
+		s.end(err)
+		return nil, d.fail(k.ctx, to, err)
 	}
 	if err != nil {
 		s.end(err)
@@ -94,7 +107,7 @@ func (k *keeper) connect(to *target) (*session, *Error) {
 }
 
 // begin resumes the lease or opens a new one, and publishes the session.
-func (k *keeper) begin(s *session) *Error {
+func (k *keeper) begin(s *session, onConnected func()) *Error {
 	hello, sent := &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
 	if k.lease != nil && k.lease.check() == "" {
 		hello.LeaseId = k.lease.id
@@ -109,6 +122,9 @@ func (k *keeper) begin(s *session) *Error {
 		}
 	}
 	response, err := k.callOnce(s, &pb.ClientMessage{Message: &pb.ClientMessage_Hello{Hello: hello}})
+	if s.isConnected.Load() {
+		onConnected()
+	}
 	if err != nil {
 		return err
 	}

@@ -10,20 +10,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
-func TestInvalidProxyIsReportedWithoutItsPassword(t *testing.T) {
+func TestInvalidProxyIsNamedWithoutItsPassword(t *testing.T) {
 	t.Setenv("no_grpc_proxy", "other.test")
 	for _, value := range []string{
 		"socks5://user:4711@proxy.test", "user:4711/x@proxy.test", "user:4711#x@proxy.test", "user:4711%@proxy.test",
 		"user:4711@proxy.test:65536", "user:4711@",
 	} {
 		t.Setenv("grpc_proxy", value)
-		_, err := proxyFor(hostPort{"locks.test", 9090})
-		if err == nil || !strings.Contains(err.Message, "grpc_proxy") || strings.Contains(err.Message, "4711") {
-			t.Errorf("%s: %v", value, err)
+		if p := proxyFor(hostPort{"locks.test", 9090}); !p.isInvalid || p.String() != "the proxy in grpc_proxy" {
+			t.Errorf("%s: %v", value, p)
 		}
 	}
 }

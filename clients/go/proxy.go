@@ -25,44 +25,52 @@ const proxyResponseMax = 64 << 10
 
 type proxy struct {
 	hostPort
-	variable string
-	user     *url.Userinfo
+	variable  string
+	user      *url.Userinfo
+	isInvalid bool   // The variable names no HTTP proxy, so each attempt fails.
+	next      *proxy // What the client tries if this one fails. Nil for a direct connection.
 }
 
-func (p *proxy) String() string { return fmt.Sprintf("the proxy %s (%s)", p.hostPort, p.variable) }
-
-// proxyFor returns nil for a direct connection.
-func proxyFor(node hostPort) (*proxy, *Error) {
-	variable, text := firstVariable("grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy")
-	_, exceptions := firstVariable("no_grpc_proxy", "no_proxy", "NO_PROXY")
-	entries := strings.Split(strings.ToLower(strings.Join(strings.Fields(exceptions), "")), ",")
-	if text == "" || isLoopback(node.host) || slices.ContainsFunc(entries, node.matches) {
-		return nil, nil
+func (p *proxy) String() string {
+	if p.isInvalid {
+		return "the proxy in " + p.variable
 	}
+	return fmt.Sprintf("the proxy %s (%s)", p.hostPort, p.variable)
+}
+
+// proxyFor returns the first proxy to try, or nil for a direct connection.
+func proxyFor(node hostPort) (first *proxy) {
+	exceptions := cmp.Or(variable("no_grpc_proxy"), variable("no_proxy"), variable("NO_PROXY"))
+	entries := strings.Split(strings.ToLower(strings.Join(strings.Fields(exceptions), "")), ",")
+	if isLoopback(node.host) || slices.ContainsFunc(entries, node.matches) {
+		return nil
+	}
+	last, seen := &first, map[string]bool{"": true}
+	for _, name := range []string{"grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy"} {
+		if text := variable(name); !seen[text] {
+			seen[text] = true
+			*last = parseProxy(name, text)
+			last = &(*last).next
+		}
+	}
+	return first
+}
+
+func parseProxy(name, text string) *proxy {
 	if !strings.Contains(text, "://") {
 		text = "http://" + text
 	}
 	// An @ behind the host shows that a password with / or # was mistaken for the port.
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-		return nil, newError(ErrInvalid, "%s must be http://host:port or http://user:password@host:port, "+
-			"with special characters percent-encoded", variable)
-	}
-	port, isValid := parsePort(cmp.Or(u.Port(), "80"))
-	if !isValid {
-		return nil, newError(ErrInvalid, "the port in %s must be from 1 to 65535", variable)
-	}
-	return &proxy{hostPort{u.Hostname(), port}, variable, u.User}, nil
-}
-
-func firstVariable(names ...string) (name, value string) {
-	for _, name := range names {
-		if value := strings.TrimSpace(os.Getenv(name)); value != "" {
-			return name, value
+	if err == nil && u.Scheme == "http" && u.Hostname() != "" && !strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+		if port, isValid := parsePort(cmp.Or(u.Port(), "80")); isValid {
+			return &proxy{hostPort: hostPort{u.Hostname(), port}, variable: name, user: u.User}
 		}
 	}
-	return "", ""
+	return &proxy{variable: name, isInvalid: true}
 }
+
+func variable(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
 // isLoopback reports whether a name or an address stands for this machine.
 func isLoopback(host string) bool {

@@ -13,9 +13,10 @@ import { LockError, type LockErrorCode } from "../client/errors.cts";
 import { type NodeClient, nodeClientFor } from "../client/host/credentials.ts";
 import { connectionProblem, stillResolving } from "../client/keeper/errors.ts";
 import { securityOf } from "../client/setting.ts";
-import { type HostAndPort, hostAndPortOf } from "../system/hosts.ts";
+import { hostAndPortOf } from "../system/hosts.ts";
 import { lookUp, settledWithin } from "../system/names.ts";
-import { type HttpProxy, proxyFor, throughProxy } from "../system/proxy.ts";
+import { fallbackWarning, type HttpProxy, proxyLookUpMsMax, shownWay, waysTo } from "../system/proxy.ts";
+import { warnOfFallback } from "../system/proxy-warning.ts";
 import { endpointsOf, type GlobalOptions, securityOptions } from "./connection.ts";
 import { CommandError, exitCodes, usageError } from "./exit.ts";
 import { escaped } from "./output.ts";
@@ -24,11 +25,11 @@ import { escaped } from "./output.ts";
 const lookupMsMax = 30_000;
 /** How long an address may take to accept the connection before the next one is tried. */
 const acceptMsMax = 3_000;
-/** The same for a proxy, which first resolves the name. */
+/** The same for a proxy, which first resolves the name, if no other way has reached the node. */
 const tunnelMsMax = 15_000;
 
-/** The error of a call, and the proxy that it went through. */
-type CallFailure = Pick<ServiceError, "code" | "details" | "message"> & { readonly proxy?: HttpProxy | null };
+/** The error of a call. `problem` replaces its text, and names the proxies. */
+type CallFailure = Pick<ServiceError, "code" | "details" | "message"> & { readonly problem?: string };
 
 /** Another node would give the same answer to any other error. A node with an older version lacks some calls. */
 const concernsOneNode = (error: unknown): boolean =>
@@ -36,6 +37,8 @@ const concernsOneNode = (error: unknown): boolean =>
 
 const unavailable = (details: string): Error =>
   Object.assign(new Error(details), { code: status.UNAVAILABLE, details });
+
+const noResponse = "no response in time";
 
 /** Calls `use` for the addresses of the endpoint until a node is available. `endpoint` is `host:port`, or a URL. */
 export async function withNode<Result>(
@@ -47,54 +50,75 @@ export async function withNode<Result>(
   if (!/:\d+$/.test(endpoint)) throw usageError(`--endpoints: "${escaped(endpoint)}" is not host:port`);
   const security = securityOf([endpoint], securityOptions(shared));
   const server = hostAndPortOf(endpoint);
-  const proxy = validProxyFor(server);
-  const addresses = await addressesOf((proxy ?? server).host).catch(({ message }: Error) => {
-    throw Object.assign(unavailable(message), { proxy });
-  });
-  const failures: Error[] = [];
-  for (const address of addresses) {
-    const node = nodeClientFor({ endpoint, address }, security, options);
+  const ways = waysTo(server);
+  let isReached = false;
+
+  async function through(proxy: HttpProxy | null, isPatient: boolean, onReached: () => void): Promise<Result> {
+    const addresses = await addressesOf((proxy ?? server).host, proxy && !isPatient ? proxyLookUpMsMax : lookupMsMax);
+    const failures: Error[] = [];
+    for (const address of addresses) {
+      const node = nodeClientFor({ endpoint, address }, proxy, security, options);
+      try {
+        if (ways.length === 1 && address === addresses.at(-1)) return await use(node);
+        const state = await stateWithin(node.client, isPatient ? tunnelMsMax : acceptMsMax);
+        if (state === "ready") onReached();
+        // After a failure, only a call shows its cause.
+        if (state !== "silent") return await use(node);
+        failures.push(unavailable(noResponse));
+      } catch (error) {
+        if (!concernsOneNode(error)) throw error;
+        failures.push(error as Error);
+      } finally {
+        node.client.close();
+      }
+    }
+    // A name often has addresses at which nothing listens.
+    const isTelling = (error: Error): boolean => !/^(connection refused|no route to host)$/.test(callProblem(error));
+    throw failures.findLast(isTelling) ?? (failures[0] as Error);
+  }
+
+  if (ways.length === 1) return through(null, false, () => undefined);
+  const turns = ways.map((way) => ({ way, isPatient: false }));
+  const causes: string[] = [];
+  for (const { way, isPatient } of turns) {
+    if (way !== null && "problem" in way) {
+      causes.push(`${shownWay(way)}: ${way.problem}`);
+      continue;
+    }
     try {
-      const isOnlyChoice = proxy === null && address === addresses.at(-1);
-      const limitMs = proxy === null ? acceptMsMax : tunnelMsMax;
-      if (isOnlyChoice || (await respondsWithin(node.client, limitMs))) return await use(node);
-      failures.push(unavailable("no response in time"));
+      return await through(way, isPatient, () => {
+        isReached = true;
+        if (causes.length > 0 && !isPatient) warnOfFallback(fallbackWarning(escaped(endpoint), causes, way));
+      });
     } catch (error) {
-      if ((error as CallFailure).code === status.DEADLINE_EXCEEDED) Object.assign(error as Error, { proxy });
-      if (!concernsOneNode(error)) throw error;
-      failures.push(error as Error);
-    } finally {
-      node.client.close();
+      const { code } = error as CallFailure;
+      if (code !== status.DEADLINE_EXCEEDED && !concernsOneNode(error)) throw error;
+      const problem = callProblem(error);
+      if (isReached) throw Object.assign(error as Error, way && { problem: `${problem}, ${shownWay(way)}` });
+      if (!isPatient) causes.push(`${shownWay(way)}: ${problem}`);
+      if (way && !isPatient && [noResponse, stillResolving].includes(problem)) turns.push({ way, isPatient: true });
     }
   }
-  // A name often has addresses at which nothing listens.
-  const telling = failures.findLast((error) => !/^(connection refused|no route to host)$/.test(callProblem(error)));
-  throw Object.assign(telling ?? (failures[0] as Error), { proxy });
+  const problem = `cannot connect ${causes.join("; nor ")}`;
+  throw Object.assign(unavailable(problem), { problem });
 }
 
-function validProxyFor(server: HostAndPort): HttpProxy | null {
-  try {
-    return proxyFor(server);
-  } catch (error) {
-    throw usageError(escaped((error as Error).message));
-  }
-}
-
-async function addressesOf(host: string): Promise<readonly string[]> {
+async function addressesOf(host: string, withinMs: number): Promise<readonly string[]> {
   const addresses = lookUp(host);
-  if (await settledWithin(addresses, lookupMsMax)) return addresses;
-  throw new Error(stillResolving);
+  if (!(await settledWithin(addresses, withinMs))) throw unavailable(stillResolving);
+  return addresses.catch(({ message }: Error) => Promise.reject(unavailable(message)));
 }
 
 /** Whether the connection is accepted or fails within this time. */
-function respondsWithin(client: Client, withinMs: number): Promise<boolean> {
+function stateWithin(client: Client, withinMs: number): Promise<"ready" | "failed" | "silent"> {
   const channel = client.getChannel();
   const deadline = Date.now() + withinMs;
   return new Promise((resolve) => {
     const check = (late?: Error): void => {
       const state = channel.getConnectivityState(true);
-      if (state === connectivityState.READY || state === connectivityState.TRANSIENT_FAILURE) resolve(true);
-      else if (late) resolve(false);
+      if (state === connectivityState.READY) resolve("ready");
+      else if (state === connectivityState.TRANSIENT_FAILURE) resolve("failed");
+      else if (late) resolve("silent");
       else channel.watchConnectivityState(state, deadline, check);
     };
     check();
@@ -171,9 +195,9 @@ const callOnce = <Request, Response>(
 
 /** Why a call has failed. Throws errors that are not the result of a call. */
 export function callProblem(error: unknown): string {
-  const { code, details, message, proxy } = error as CallFailure;
+  const { code, details, message, problem } = error as CallFailure;
   if (typeof code !== "number") throw error;
-  return `${connectionProblem(details || message)}${proxy ? `, ${throughProxy(proxy)}` : ""}`;
+  return problem ?? connectionProblem(details || message);
 }
 
 const accessCodes: Readonly<Record<number, LockErrorCode>> = {

@@ -1,5 +1,6 @@
 // `connect`: starts the worker thread of a client, and returns the client when its session is open.
 
+import { warnOfFallback } from "../system/proxy-warning.ts";
 import { workingDirectoryProblem } from "../system/working-directory.ts";
 import { onAbort } from "./abort.ts";
 import { newClient, type Parts } from "./client.ts";
@@ -70,6 +71,8 @@ export async function connect(endpoints: string | readonly string[], given?: Con
       }
       case "rejected":
         return outcome.reject(toError(message.error));
+      case "proxyFailed":
+        return warnOfFallback(message.message);
       case "leaseChanged":
         return heldLocks.onLeaseChanged(message.lease);
     }

@@ -95,6 +95,8 @@ export type FromKeeper =
   | { readonly type: "disconnected"; readonly error: ErrorData; readonly isRefused: boolean }
   /** The service will probably reject further attempts, too. */
   | { readonly type: "rejected"; readonly error: ErrorData }
+  /** The client has reached a node by another way than its first proxy. */
+  | { readonly type: "proxyFailed"; readonly message: string }
   | { readonly type: "queued"; readonly call: CallNumber; readonly queued: Queued }
   | Granted
   | { readonly type: "refused"; readonly call: CallNumber; readonly refusal: Refusal }

@@ -13,25 +13,39 @@ export interface HttpProxy extends HostAndPort {
   readonly authorization: string | null;
 }
 
+/** A variable that names no HTTP proxy. Its value may be secret. */
+export interface InvalidProxy {
+  readonly variable: string;
+  readonly problem: string;
+}
+
+/** How a client reaches a server. Null: directly. */
+export type Way = HttpProxy | InvalidProxy | null;
+
+/** After this time, a proxy without an address has failed. */
+export const proxyLookUpMsMax = 2_000;
+
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const proxyVariables = ["grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy"];
 const exceptionVariables = ["no_grpc_proxy", "no_proxy", "NO_PROXY"];
 
-/** Null: connect directly. Throws an error if the variable is invalid. It never shows the value, which may be secret. */
-export function proxyFor(server: HostAndPort, environment: Environment = process.env): HttpProxy | null {
+/** The ways in the order in which a client tries them. The last one is direct. */
+export function waysTo(server: HostAndPort, environment: Environment = process.env): readonly Way[] {
   const textOf = (name: string): string => environment[name]?.trim() ?? "";
-  const variable = proxyVariables.find(textOf);
-  if (variable === undefined || isThisMachine(server.host)) return null;
-  const exceptions = exceptionVariables.map(textOf).find(Boolean) ?? "";
-  if (exceptions.split(",").some((entry) => matches(entry.replace(/\s/g, "").toLowerCase(), server))) return null;
+  const exceptions = (exceptionVariables.map(textOf).find(Boolean) ?? "").replace(/\s/g, "").toLowerCase();
+  if (isThisMachine(server.host) || exceptions.split(",").some((entry) => matches(entry, server))) return [null];
+  const texts = proxyVariables.map(textOf);
+  const variables = proxyVariables.filter((name, place) => textOf(name) && texts.indexOf(textOf(name)) === place);
+  return [...variables.map((name) => proxyIn(name, textOf(name))), null];
+}
 
-  const text = textOf(variable).includes("://") ? textOf(variable) : `http://${textOf(variable)}`;
+function proxyIn(variable: string, value: string): HttpProxy | InvalidProxy {
+  const text = value.includes("://") ? value : `http://${value}`;
   const url = URL.canParse(text) ? new URL(text) : null;
-  if (url?.protocol !== "http:") {
-    const remedy = `or add ${server.host} to no_proxy`;
-    throw new Error(`the proxy in ${variable} must be http://[user:password@]host[:port]; correct it, ${remedy}`);
-  }
+  // An @ behind the host shows that a password with / or # was mistaken for the port.
+  if (url?.protocol !== "http:" || url.port === "0" || `${url.pathname}${url.search}${url.hash}`.includes("@"))
+    return { variable, problem: "it must have the form http://[user:password@]host[:port]" };
   const user = Buffer.from(percentDecoded(`${url.username}:${url.password}`)).toString("base64");
   const authorization = url.username + url.password === "" ? null : `Basic ${user}`;
   return { ...hostAndPortOf(`${url.hostname}:${url.port || 80}`), variable, authorization };
@@ -58,7 +72,14 @@ function isInRange(address: string, range: string): boolean {
 }
 
 /** For messages. */
-export const throughProxy = (proxy: HttpProxy): string => `through the proxy ${authorityOf(proxy)} (${proxy.variable})`;
+export function shownWay(way: Way): string {
+  if (way === null) return "directly";
+  return `through the proxy ${"problem" in way ? `in ${way.variable}` : `${authorityOf(way)} (${way.variable})`}`;
+}
+
+/** Each cause is a way that has failed, and its problem. */
+export const fallbackWarning = (endpoint: string, causes: readonly string[], way: Way): string =>
+  `cannot connect to ${endpoint} ${causes.join("; nor ")}; connecting ${shownWay(way)} instead`;
 
 /** Asks the proxy at the other end of the socket to connect it with the server (RFC 9110 §9.3.6). */
 export const openTunnel = (socket: Socket, server: HostAndPort, { authorization }: HttpProxy): Promise<void> =>

@@ -17,6 +17,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../cluster/node-process.ts";
+import { freePort } from "../cluster/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 import { newAuthority } from "../transport/security/certificates.ts";
@@ -93,8 +94,8 @@ async function inTime(name: string, env: Record<string, string>): ReturnType<typ
   const giveUpAt = performance.now() + patienceMs;
   for (;;) {
     const ended = await command([name], env);
-    if (!/no response in time|gave up after/.test(ended.stdout + ended.stderr) || performance.now() > giveUpAt)
-      return ended;
+    const isLate = ended.code !== 0 && /no response in time|gave up after/.test(ended.stdout + ended.stderr);
+    if (!isLate || performance.now() > giveUpAt) return ended;
   }
 }
 const statusWith = (env: Record<string, string>): ReturnType<typeof command> => inTime("status", env);
@@ -119,13 +120,35 @@ test("other hosts are reached through the proxy, which resolves their names", as
 });
 
 test("errors name the proxy and its variable, but not its password", async () => {
-  const LOCKMGR_ENDPOINTS = `locks.test:${plain.grpcPort}`;
-  const refused = await statusWith({ ...throughProxy("wrong"), LOCKMGR_ENDPOINTS });
-  assert.match(refused.stdout, `status 407, through the proxy ${proxyAddress()} (https_proxy)`);
-  const down = await inTime("health", { http_proxy: "me:secret@127.0.0.1:9", LOCKMGR_ENDPOINTS });
-  assert.match(down.stderr, `${LOCKMGR_ENDPOINTS} through the proxy 127.0.0.1:9 (http_proxy): connection refused`);
-  const invalid = await command(health, { http_proxy: "socks5://me:secret@127.0.0.1:9", LOCKMGR_ENDPOINTS });
-  assert.equal([invalid.code, /http_proxy/.test(invalid.stderr), /secret/.test(invalid.stderr)], [64, true, false]);
+  const env = { ...resolver(0), LOCKMGR_ENDPOINTS: `locks.test:${await freePort()}` };
+  const refused = await statusWith({ ...throughProxy("wrong"), ...env });
+  const cause = `through the proxy ${proxyAddress()} (https_proxy): the proxy responds with status 407`;
+  assert.match(refused.stdout, `${cause}; nor directly: connection refused`);
+  const down = await command(["health"], { http_proxy: `me:secret@127.0.0.1:${await freePort()}`, ...env });
+  assert.match(down.stderr, /through the proxy \S+ \(http_proxy\): connection refused/);
+  assert.not.match(refused.stdout + down.stderr, /wrong|secret/);
+  tunnels.length = 0;
+});
+
+test("both kinds of command connect directly if the proxy is invalid, refuses or is silent, and warn once", async () => {
+  const silent = createServer().on("connect", (_, near) =>
+    near
+      .on("error", () => undefined)
+      .on("end", () => near.end())
+      .resume(),
+  );
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const silentAddress = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const values = [`socks5://me:wrong@${proxyAddress()}`, `me:wrong@${proxyAddress()}`, `me:wrong@${silentAddress}`];
+  const runs = values.flatMap((HTTPS_PROXY) => {
+    const env = { ...resolver(0), HTTPS_PROXY, LOCKMGR_ENDPOINTS: `locks.test:${plain.grpcPort}` };
+    return [command(health, env), statusWith(env)];
+  });
+  for (const { code, stderr } of await Promise.all(runs)) {
+    assert.equal([code, stderr.match(/HTTPS_PROXY.*directly instead/g)?.length], [0, 1], stderr);
+    assert.not.match(stderr, "wrong");
+  }
+  silent.close();
   tunnels.length = 0;
 });
 

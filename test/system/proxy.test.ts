@@ -3,10 +3,11 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { hostAndPortOf } from "../../src/system/hosts.ts";
-import { proxyFor } from "../../src/system/proxy.ts";
+import { type HttpProxy, shownWay, waysTo } from "../../src/system/proxy.ts";
 
 const test = suite("system: proxies");
 const server = { host: "locks.test", port: 9090 };
+const proxyFor = (...given: Parameters<typeof waysTo>) => waysTo(...given)[0] as HttpProxy | null;
 
 test("this machine never uses a proxy, even an invalid one", () => {
   const hosts =
@@ -16,7 +17,7 @@ test("this machine never uses a proxy, even an invalid one", () => {
     assert.is(proxyFor({ host, port: 1 }, { http_proxy: "p" })?.host, "p", host);
 });
 
-test("the first variable that is not empty counts", () => {
+test("the first variable that is not empty comes first", () => {
   const names = ["grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy", "HTTP_PROXY"];
   const chosen = names.map(
     (_, first) =>
@@ -39,13 +40,17 @@ for (const [value, host, port, user] of [
   });
 }
 
-test("an invalid proxy is reported by its variable, without its password", () => {
-  for (const value of ["socks5://me:secret@p:1", "https://me:secret@p", "http://me:secret@p:x"]) {
-    assert.throws(
-      () => proxyFor(server, { https_proxy: value }),
-      ({ message }: Error) => message.includes("https_proxy") && !message.includes("secret"),
-    );
+test("an invalid proxy is named by its variable, without its password", () => {
+  for (const value of ["socks5://me:secret@p:1", "https://me:secret@p", "http://me:secret@p:x", "me:1/secret@p"]) {
+    const ways = waysTo(server, { https_proxy: value });
+    assert.equal(ways.map(shownWay), ["through the proxy in https_proxy", "directly"]);
+    assert.not.match(JSON.stringify(ways), "secret");
   }
+});
+
+test("each value is tried once, and a direct connection last", () => {
+  const ways = waysTo(server, { https_proxy: "p", HTTPS_PROXY: "p", http_proxy: "q" }).map(shownWay);
+  assert.equal(ways, ["through the proxy p:80 (https_proxy)", "through the proxy q:80 (http_proxy)", "directly"]);
 });
 
 for (const [exceptions, direct, proxied] of [

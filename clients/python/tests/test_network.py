@@ -135,12 +135,12 @@ class Proxies(Case):
         proxy = f"127.0.0.1:{closed.getsockname()[1]}"
         for url, text in [
             (f"http://me:secret@{proxy}", f"UNREACHABLE: .*the proxy {proxy} .from grpc_proxy"),
-            (f"socks5://me:secret@{proxy}", "INVALID: the proxy in grpc_proxy"),
-            (f"http://me:1/secret@{proxy}", "INVALID: the proxy in grpc_proxy"),
+            (f"socks5://me:secret@{proxy}", "UNREACHABLE: .*the proxy in grpc_proxy: it must have the form"),
+            (f"http://me:1/secret@{proxy}", "UNREACHABLE: .*the proxy in grpc_proxy: it must have the form"),
         ]:
             os.environ["grpc_proxy"] = url
             with self.subTest(url), self.assertRaisesRegex(lockmgr.LockError, text) as raised:
-                self.connect("locks.test:9", connect_timeout=None)
+                self.connect(f"other.test:{closed.getsockname()[1]}", connect_timeout=None)
             self.assertNotIn("secret", str(raised.exception))
 
     def test_the_exceptions(self) -> None:

@@ -7,7 +7,7 @@ import { type Client, type ClientOptions, Metadata } from "@grpc/grpc-js";
 import { defaultAuthorities } from "../../system/authorities.ts";
 import { openChannel } from "../../system/channel.ts";
 import { hostAndPortOf, isThisMachine } from "../../system/hosts.ts";
-import { proxyFor } from "../../system/proxy.ts";
+import type { HttpProxy } from "../../system/proxy.ts";
 import { readText, withoutMark } from "../../system/text-files.ts";
 import type { Route } from "../keeper/state.ts";
 import type { Security, Source } from "../messages.ts";
@@ -23,11 +23,11 @@ export interface NodeClient {
 /** Throws an error that names the option or the variable if a file cannot be read, or something is invalid. */
 export function nodeClientFor(
   { endpoint, address = "" }: Route,
+  proxy: HttpProxy | null,
   security: Security,
   options: ClientOptions,
 ): NodeClient {
   const server = hostAndPortOf(endpoint);
-  const proxy = proxyFor(server);
   const metadata = new Metadata();
   if (security.token !== null) metadata.set("authorization", `Bearer ${tokenIn(security.token)}`);
   const secureContext = usesTls(endpoint, security) ? secureContextOf(security) : null;

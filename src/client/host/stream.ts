@@ -1,6 +1,7 @@
 // One gRPC stream to one node. Sends the messages of an event-loop turn together, and does not know what they mean.
 
 import type { ServiceError } from "@grpc/grpc-js";
+import type { HttpProxy } from "../../system/proxy.ts";
 import {
   type ClientMessage,
   LockServiceService,
@@ -27,9 +28,9 @@ const channelOptions = { "grpc.max_receive_message_length": 16 * 1024 * 1024, "g
 const { path, requestSerialize, responseDeserialize } = LockServiceService.session;
 
 /** Calls `deliver` neither before it has returned, nor after `close`. */
-export function openStream(route: Route, security: Security, deliver: Deliver): Stream {
+export function openStream(route: Route, proxy: HttpProxy | null, security: Security, deliver: Deliver): Stream {
   try {
-    return connect(nodeClientFor(route, security, channelOptions), deliver);
+    return connect(nodeClientFor(route, proxy, security, channelOptions), deliver);
   } catch (cause) {
     // A file may be incomplete while it is replaced.
     const error = { code: status.invalidArgument, message: (cause as Error).message, reason: "" };

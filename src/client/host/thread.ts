@@ -4,11 +4,11 @@
 import { randomBytes } from "node:crypto";
 import { type MessagePort, workerData } from "node:worker_threads";
 import { receive } from "../keeper/receive.ts";
-import { type Effect, type Inbox, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
+import { type Effect, type FromStream, type Inbox, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
 import type { FromKeeper, Setting, ToKeeper } from "../messages.ts";
 import { nowMs, onResume, timerMs } from "../monotonic.ts";
 import { newOutbox } from "../outbox.ts";
-import { followEndpoint } from "./routes.ts";
+import { type Attempt, Routes } from "./routes.ts";
 import { openStream, type Stream } from "./stream.ts";
 
 const { setting, port } = workerData as { readonly setting: Setting; readonly port: MessagePort };
@@ -18,6 +18,7 @@ const keeper = startKeeper({ ...config, endpoints, incarnation });
 const toProgram = newOutbox<FromKeeper>((messages) => port.postMessage(messages));
 const timers = new Map<string, { readonly timer: Timer; readonly dueAt: number; readonly handle: NodeJS.Timeout }>();
 let stream: Stream | undefined;
+let attempt: Attempt | undefined;
 
 port.on("message", (messages: readonly ToKeeper[]) => {
   for (const message of messages) deliver(message);
@@ -28,11 +29,8 @@ onResume(() => {
     arm(key, timer, dueAt);
   }
 });
-const resolvers = new Map(
-  shuffled([...new Set(endpoints)]).map((endpoint) => [
-    endpoint,
-    followEndpoint(endpoint, (routes) => deliver({ type: "resolved", endpoint, routes })),
-  ]),
+const routes = new Routes(shuffled([...new Set(endpoints)]), deliver, (message) =>
+  toProgram({ type: "proxyFailed", message }),
 );
 deliver({ type: "start" });
 
@@ -61,10 +59,21 @@ function arm(key: string, { timer, id }: Timer, dueAt: number): void {
 
 function toStream(message: ToStream): void {
   if (message.type === "open") {
-    resolvers.get(message.endpoint)?.();
-    stream = message.problem === undefined ? openStream(message, security, deliver) : undefined;
+    attempt = routes.begin(message);
+    stream = attempt && openStream(message, attempt.proxy, security, fromStream);
   } else if (message.type === "write") stream?.write(message.message);
-  else stream?.close();
+  else {
+    stream?.close();
+    // The keeper has given up on the attempt. Its other effects come first.
+    if (attempt !== undefined) queueMicrotask(attempt.onClosed);
+  }
+}
+
+/** The keeper must know the next way before the failure, or it would report that all routes refuse. */
+function fromStream(message: FromStream): void {
+  if (message.type === "accepted") attempt?.onAccepted();
+  else if (message.type === "broken") attempt?.onBroken(message.error);
+  deliver(message);
 }
 
 /** The items in random order, so that clients spread over the nodes. */

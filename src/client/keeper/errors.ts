@@ -104,7 +104,11 @@ const connectionProblems: readonly (readonly [RegExp, string])[] = [
 
 /** Whether an attempt to connect failed for a reason that waiting rarely changes. The texts are those above. */
 export const isRefusal = ({ reason, message }: CallError): boolean =>
-  reason === "unreachable" && /: (connection refused$|this is not a gRPC port|.*certificate|.*TLS)/.test(message);
+  reason === "unreachable" &&
+  /: (connection refused$|this is not a gRPC port|.*certificate|.*TLS)/.test(
+    // The message about a fallback begins with the failures of proxies.
+    message.replace(/.*; nor /, ""),
+  );
 
 export const hasNoRoute = ({ message }: CallError): boolean => message.endsWith(": no route to host");
 

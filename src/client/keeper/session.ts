@@ -15,6 +15,8 @@ const failingMsMax = 500;
 const responseMs = ({ config }: Keeper): number => Math.min(Math.max(config.ttlMs / 4, 400), 3_000);
 const attemptMs = (keeper: Keeper): number => responseMs(keeper) + (keeper.route?.isProxied ? keeper.tunnelMs : 0);
 const tunnelMsMax = 30_000;
+/** A healthy name server responds in this time. Without a pause, the next attempt would wait for the same proxy. */
+const fallbackLookUpMs = 100;
 /** How long a node may be silent before it is pinged. */
 const pingMs = ({ config }: Keeper): number => Math.min(config.ttlMs / 3, 5_000);
 
@@ -24,7 +26,7 @@ const shownRoute = (keeper: Keeper): string => `${endpointOf(keeper)}${keeper.ro
 /** New addresses are tried first. Known ones keep their turn, in whichever order the name server lists them. */
 export function onResolved(keeper: Keeper, { endpoint, routes: found }: Resolved): void {
   const isSame = (a: Route, b: Route): boolean =>
-    a.endpoint === b.endpoint && a.address === b.address && a.problem === b.problem;
+    a.endpoint === b.endpoint && a.address === b.address && a.via === b.via && a.problem === b.problem;
   const added = found.filter((route) => !keeper.routes.some((other) => isSame(route, other)));
   const gone = keeper.routes.filter(
     (route) => route.endpoint === endpoint && !found.some((other) => isSame(route, other)),
@@ -119,7 +121,9 @@ export function endSession(keeper: Keeper, cause: CallError): void {
   outage.errors = [...outage.errors, error].slice(-length);
   const round = Math.floor(outage.count / length);
   notify(keeper, { type: "disconnected", error: failureFrom(outageError(keeper)), isRefused: isRefused(keeper) });
-  if (round === 0) setTimer(keeper, "session", 0, 0);
+  if (keeper.route?.isFallback && keeper.route.problem === stillResolving && round < 2)
+    setTimer(keeper, "session", 0, fallbackLookUpMs);
+  else if (round === 0) setTimer(keeper, "session", 0, 0);
   else setTimer(keeper, "session", 0, ...backOffMs(round, Math.min(config.ttlMs, ...keeper.leases.keys())));
 }
 

@@ -29,6 +29,8 @@ export interface Route {
   /** Follows the endpoint in messages. */
   readonly via?: string;
   readonly isProxied?: boolean;
+  /** Whether it is tried because a proxy has failed. */
+  readonly isFallback?: boolean;
   /** Why the name has no address yet. */
   readonly problem?: string;
 }

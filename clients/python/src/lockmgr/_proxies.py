@@ -9,8 +9,6 @@ from contextlib import suppress
 from typing import TypedDict
 from urllib.parse import unquote_to_bytes, urlsplit
 
-from ._errors import LockError
-
 _PROXY_VARIABLES = ("grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy")
 _EXCEPTION_VARIABLES = ("no_grpc_proxy", "no_proxy", "NO_PROXY")
 
@@ -18,8 +16,11 @@ _EXCEPTION_VARIABLES = ("no_grpc_proxy", "no_proxy", "NO_PROXY")
 class Proxy(TypedDict):
     variable: str
     host: str
+    """Empty if the variable names no HTTP proxy."""
     port: int
     authorization: str | None
+    next: "Proxy | None"
+    """What the client tries if this one fails. None for a direct connection."""
 
 
 def split_endpoint(endpoint: str) -> tuple[str, int]:
@@ -49,24 +50,36 @@ def is_loopback(host: str) -> bool:
 
 
 def proxy_for(endpoint: str, environment: Mapping[str, str]) -> Proxy | None:
+    """The first proxy to try."""
     host, port = split_endpoint(endpoint)
-    variable, url = _first_set(_PROXY_VARIABLES, environment)
-    _, exceptions = _first_set(_EXCEPTION_VARIABLES, environment)
+    exceptions = next(iter(_values_of(_EXCEPTION_VARIABLES, environment)), "")
     entries = "".join(exceptions.split()).lower().split(",")
-    if not url or is_loopback(host) or any(_matches(entry, host, port) for entry in entries):
+    if is_loopback(host) or any(_matches(entry, host, port) for entry in entries):
         return None
-    # The errors do not show the value, which may contain a password.
+    proxy = None
+    for url, variable in reversed(_values_of(_PROXY_VARIABLES, environment).items()):
+        proxy = _parse(variable, url, proxy)
+    return proxy
+
+
+def _parse(variable: str, url: str, following: Proxy | None) -> Proxy:
+    proxy = Proxy(variable=variable, host="", port=0, authorization=None, next=following)
     with suppress(ValueError):
         parts = urlsplit(url if "://" in url else f"http://{url}")
         if parts.scheme == "http" and parts.hostname and parts.port != 0 and "@" not in "".join(parts[2:]):
             credentials = unquote_to_bytes(f"{parts.username}:{parts.password or ''}")
             authorization = None if parts.username is None else f"Basic {b64encode(credentials).decode()}"
-            return Proxy(variable=variable, host=parts.hostname, port=parts.port or 80, authorization=authorization)
-    raise LockError("INVALID", f"the proxy in {variable} must have the form http://[user:password@]host[:port]")
+            proxy.update({"host": parts.hostname, "port": parts.port or 80, "authorization": authorization})
+    return proxy
 
 
-def _first_set(variables: tuple[str, ...], environment: Mapping[str, str]) -> tuple[str, str]:
-    return next(((name, value) for name in variables if (value := environment.get(name, "").strip())), ("", ""))
+def _values_of(variables: tuple[str, ...], environment: Mapping[str, str]) -> dict[str, str]:
+    """Each value that is not empty, with the first variable that has it."""
+    values: dict[str, str] = {}
+    for variable in variables:
+        if value := environment.get(variable, "").strip():
+            values.setdefault(value, variable)
+    return values
 
 
 def _matches(entry: str, host: str, port: int) -> bool:

@@ -1,13 +1,15 @@
 // When every client uses an HTTP proxy, and what it reports about one.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { until } from "../../../cluster/cluster.ts";
 import { freePort } from "../../../cluster/ports.ts";
 import { expect } from "../scenario.ts";
 import { type Rule, slowLookUpMs } from "./rule.ts";
-import { startTap, type Tap } from "./tap.ts";
-import { certifiedIp, hiddenName, login, token } from "./world.ts";
+import { type Destination, startTap, type Tap } from "./tap.ts";
+import { certifiedIp, login, newHiddenName, token } from "./world.ts";
 
 const proxyIp = "192.0.2.80";
 const remoteIp = "192.0.2.2";
@@ -74,7 +76,7 @@ const routings: Readonly<Record<string, Routing>> = {
   },
 };
 
-/** One client gets all hosts as its endpoints. Every connection fails, so it tries them all. */
+/** One client gets all hosts as its endpoints. Every connection fails, so it tries them all. The first way counts. */
 const routingRule =
   ({ env, routes }: Routing): Rule =>
   async ({ names, proxy, start }) => {
@@ -94,23 +96,24 @@ const routingRule =
       // Hosts with the same address are told apart by their ports.
       endpoints.push({ host, tap: await startTap(ip, /^(127\.|::1)/.test(ip) ? await freePort() : port, "reset") });
     }
-    const routesOf = ({ host, tap }: (typeof endpoints)[number]) => [
-      ...[...proxies].flatMap(([variable, { received }]) =>
-        received().toLowerCase().includes(`connect ${host.toLowerCase()}:${tap.port} `) ? [variable] : [],
-      ),
-      ...(tap.connections() > 0 ? ["direct"] : []),
-    ];
+    const routeOf = ({ host, tap }: (typeof endpoints)[number]): string | undefined => {
+      const request = `connect ${host.toLowerCase()}:${tap.port} `;
+      const turns = [...proxies].map(([variable, { turnOf }]) => ({ route: variable, turn: turnOf(request) }));
+      return [...turns, { route: "direct", turn: tap.turnOf("") }]
+        .filter(({ turn }) => turn !== undefined)
+        .sort((a, b) => Number(a.turn) - Number(b.turn))[0]?.route;
+    };
     const list = endpoints.map(({ host, tap }) => `${host}:${tap.port}`).join();
     let hasGivenUp = false;
     const outcome = start(variables).connect({ endpoints: list });
     void outcome.then(() => {
       hasGivenUp = true;
     });
-    await until("every endpoint is tried", () => hasGivenUp || endpoints.every((one) => routesOf(one).length > 0));
+    await until("every endpoint is tried", () => hasGivenUp || endpoints.every(routeOf));
     if (hasGivenUp) await expect(outcome, { error: "UNREACHABLE" });
     const actual: Record<string, string[]> = {};
     for (const endpoint of endpoints) {
-      const route = routesOf(endpoint).join(" and ");
+      const route = routeOf(endpoint) ?? "none";
       actual[route] = [...(actual[route] ?? []), endpoint.host];
     }
     assert.deepEqual(actual, routes);
@@ -128,6 +131,78 @@ function ipOf(host: string): string {
   return ipOf(host);
 }
 
+/** If a process stops for seconds, a working proxy seems silent and gives way. A fault of the client shows each time. */
+const despiteStalls =
+  (rule: Rule): Rule =>
+  (context) =>
+    rule(context)
+      .catch(() => rule(context))
+      .catch(() => rule(context));
+
+const warning = /connecting (directly|through .*) instead/;
+
+async function responding(response: string): Promise<number> {
+  const port = await freePort();
+  const server = createServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end(response)));
+  await once(server.listen(port, "127.0.0.1"), "listening");
+  return port;
+}
+
+/** Returns the value of the variable, and the tap in front of the proxy, if there is one. */
+type Fault = (context: Parameters<Rule>[0]) => Promise<{ readonly url: string; readonly tap?: Tap }>;
+
+async function tapped(destination: Destination): ReturnType<Fault> {
+  const tap = await startTap(proxyIp, await freePort(), destination);
+  return { url: urlOf(tap.port), tap };
+}
+
+const faults: Readonly<Record<string, Fault>> = {
+  "is for SOCKS": async () => ({ url: urlOf(1080).replace("http", "socks5") }),
+  "is no URL": async () => ({ url: urlOf(1080, `1/${login.password}`) }),
+  "is down": async () => ({ url: urlOf(await freePort()) }),
+  "has an unknown name": async ({ name }) => ({ url: urlOf(3128, login.password, `proxy.${name}`) }),
+  "has a name without an answer": async ({ name, names }) => {
+    names.answers.set(`proxy.${name}`, "silent");
+    return { url: urlOf(3128, login.password, `proxy.${name}`) };
+  },
+  "responds with 407": async () => tapped(await responding("HTTP/1.1 407 Who Are You\r\n\r\n")),
+  "responds with 502": async () => tapped(await responding("HTTP/1.1 502 Bad Gateway\r\n\r\n")),
+  "closes the connection": async () => tapped(await responding("")),
+  "is silent": () => tapped("silent"),
+};
+
+/** The client has two endpoints, and returns to the proxy for neither when it reconnects. */
+const fallbackRule =
+  (fault: Fault): Rule =>
+  async (context) => {
+    const { name, names, healthy, proxy, start } = context;
+    const { url, tap } = await fault(context);
+    names.answers.set(name, { ips: [remoteIp] });
+    const nodes = [
+      await startTap(remoteIp, await freePort(), healthy),
+      await startTap(remoteIp, await freePort(), healthy),
+    ];
+    const user = start({ HTTPS_PROXY: url });
+    await expect(user.connect({ endpoints: nodes.map(({ port }) => `${name}:${port}`).join() }));
+    const release = await user.hold();
+    // gRPC may dial once more for a closed channel, so only a lock name shows that the client has returned.
+    tap?.redirect(proxy);
+    for (const failing of nodes) {
+      for (const node of nodes) node.redirect(node === failing ? "reset" : healthy);
+      await user.hold();
+    }
+    await release();
+    assert.doesNotMatch(tap?.received().replaceAll(name, "") ?? "", /[\da-f]{8}(-[\da-f]{4}){3}-/);
+    await until("the client warns", () => warning.test(user.stderr()));
+    const warnings = user
+      .stderr()
+      .split("\n")
+      .filter((line) => warning.test(line));
+    assert.equal(warnings.length, 1, user.stderr());
+    assert.match(warnings.join(), /HTTPS_PROXY\)?(: \w| does not respond)/);
+    assert.ok(!user.stderr().includes(login.password));
+  };
+
 export const proxyRules: Readonly<Record<string, Rule>> = {
   "a proxy that is down or silent or rejects the login is named, without the password": async (context) => {
     const { proxy, start } = context;
@@ -139,19 +214,61 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     for (const port of ports) {
       const user = start({ HTTPS_PROXY: urlOf(port, "wrong-word") });
       const named = [/HTTPS_PROXY/, new RegExp(`${proxyIp}:${port}`)];
-      const { error, message = "" } = await user.fail({ endpoints: `${hiddenName}:9090` }, ...named);
+      const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090` }, ...named);
       assert.equal(error, "UNREACHABLE");
       assert.doesNotMatch(message, /wrong-word/);
     }
   },
 
-  "a proxy with another scheme is an error, but not for loopback": async ({ healthy, start }) => {
-    const user = start({ https_proxy: urlOf(1080).replace("http", "socks5") });
-    const { error, message = "" } = await user.fail({ endpoints: `${hiddenName}:9090` }, /https_proxy/);
-    assert.equal(error, "INVALID");
+  "a proxy with another scheme is named if the node is unreachable, and ignored for loopback": async (context) => {
+    const user = context.start({ https_proxy: urlOf(1080).replace("http", "socks5") });
+    const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090` }, /https_proxy/);
+    assert.equal(error, "UNREACHABLE");
     assert.ok(!message.includes(login.password), message);
-    await expect(user.connect({ endpoints: `127.0.0.1:${healthy}` }));
+    await expect(user.connect({ endpoints: `127.0.0.1:${context.healthy}` }));
+    assert.doesNotMatch(user.stderr(), warning);
   },
+
+  ...Object.fromEntries(
+    Object.entries(faults).map(([title, fault]) => [
+      `a proxy that ${title} gives way to a direct connection, with one warning`,
+      fallbackRule(fault),
+    ]),
+  ),
+
+  "a proxy that fails gives way to that of the next variable": async ({ healthy, proxy, start }) => {
+    const { port } = await startTap(certifiedIp, await freePort(), healthy);
+    const user = start({ grpc_proxy: urlOf(await freePort()), http_proxy: urlOf(proxy, login.password, "127.0.0.1") });
+    await expect(user.connect({ endpoints: `${newHiddenName()}:${port}` }));
+    await until("the client warns", () => warning.test(user.stderr()));
+    for (const part of [/grpc_proxy/, /connecting through .*http_proxy/]) assert.match(user.stderr(), part);
+  },
+
+  "a proxy that stops working gives way, and the lock survives": despiteStalls(async ({ healthy, proxy, start }) => {
+    const tap = await startTap(proxyIp, await freePort(), proxy);
+    const { port } = await startTap(remoteIp, await freePort(), healthy);
+    const user = start({ HTTPS_PROXY: urlOf(tap.port) });
+    await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
+    const release = await user.hold();
+    assert.match(tap.received(), /^CONNECT /);
+    tap.redirect("reset");
+    await user.hold();
+    await release();
+  }),
+
+  "a proxy that works at one of its addresses never gives way": despiteStalls(
+    async ({ name, names, healthy, proxy, start }) => {
+      names.answers.set(name, { ips: ["192.0.2.81", proxyIp, "192.0.2.79"] });
+      const tap = await startTap(proxyIp, await freePort(), proxy);
+      const { port } = await startTap(remoteIp, await freePort(), healthy);
+      const user = start({ HTTPS_PROXY: urlOf(tap.port, login.password, name) });
+      await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
+      tap.redirect(proxy);
+      await user.hold();
+      assert.doesNotMatch(user.stderr(), warning);
+      assert.match(tap.received(), /^CONNECT /);
+    },
+  ),
 
   "a token for this machine never reaches the proxy": async ({ healthy, proxy, start }) => {
     const tap = await startTap(proxyIp, await freePort(), proxy);
@@ -163,7 +280,8 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     assert.equal(tap.connections(), 0);
   },
 
-  "a lock survives a new tunnel with TLS to a name that only the proxy resolves": async (context) => {
+  "a lock survives a new tunnel with TLS to a name that only the proxy resolves": despiteStalls(async (context) => {
+    const hiddenName = newHiddenName();
     const { name, names, secure, proxy, start } = context;
     names.answers.set(name, { ips: [proxyIp] });
     const tap = await startTap(proxyIp, await freePort(), proxy);
@@ -175,7 +293,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     await user.hold();
     await release();
     assert.ok(!names.asked.has(hiddenName), "a client has asked the name server");
-  },
+  }),
 
   "a proxy whose look-ups are slower than one attempt only delays the connection": async (context) => {
     const { name, names, healthy, proxy, start } = context;
@@ -185,5 +303,5 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     await expect(user.connect({ endpoints: `${name}:${port}` }));
   },
 
-  ...Object.fromEntries(Object.entries(routings).map(([name, routing]) => [name, routingRule(routing)])),
+  ...Object.fromEntries(Object.entries(routings).map(([name, routing]) => [name, despiteStalls(routingRule(routing))])),
 };

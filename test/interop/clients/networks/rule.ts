@@ -22,16 +22,19 @@ interface Context extends World {
 
 interface User {
   readonly connect: (fields: ConnectFields) => Promise<Response>;
+  /** What the client has logged. */
+  readonly stderr: () => string;
   /** Takes a lock. The result releases it, and rejects if the lock was lost. */
   readonly hold: () => Promise<() => Promise<void>>;
   /** Asserts that connecting fails with a message that has all these parts. */
   readonly fail: (fields: ConnectFields, ...parts: readonly RegExp[]) => Promise<Response>;
 }
 
-export function newUser({ send }: Driver): User {
+export function newUser({ send, stderr }: Driver): User {
   const connect: User["connect"] = (fields) => send({ op: "connect", ...patient, ...fields }).response;
   return {
     connect,
+    stderr,
     hold: async () => {
       const { id: lock, response } = send({ op: "lock", names: [randomUUID()] });
       await expect(response);

@@ -1,5 +1,6 @@
 // The servers that all rules share inside the namespaces. They end with this process.
 
+import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { at, leaderOf, others, startCluster, until } from "../../../cluster/cluster.ts";
@@ -29,8 +30,10 @@ export interface World {
 export const token = "lockmgr_network";
 export const login = { user: "app", password: "open-sesame" } as const;
 export const certifiedIp = "192.0.2.10";
-/** Only the proxy can resolve this name, to `certifiedIp`. */
-export const hiddenName = "hidden.locks.test";
+const hiddenNames = Array.from({ length: 50 }, (_, number) => `hidden-${number}.locks.test`);
+let hiddenNamesUsed = 0;
+/** Only the proxy can resolve such a name, to `certifiedIp`. No other rule uses it. */
+export const newHiddenName = (): string => hiddenNames[hiddenNamesUsed++] ?? assert.fail("too few hidden names");
 
 export async function startWorld(plan: Plan): Promise<World> {
   const [names, nodes, secure, proxy] = await Promise.all([
@@ -67,7 +70,7 @@ async function startTinyproxy(program: string): Promise<number> {
   const [directory, port] = [temporaryDirectory(), await freePort()];
   const settings = [`Port ${port}`, "Listen 127.0.0.1", "MaxClients 500", `BasicAuth ${login.user} ${login.password}`];
   writeFileSync(join(directory, "settings"), `${settings.join("\n")}\n`);
-  writeFileSync(join(directory, "hosts"), `${certifiedIp} ${hiddenName}\n`);
+  writeFileSync(join(directory, "hosts"), hiddenNames.map((name) => `${certifiedIp} ${name}\n`).join(""));
   const script = 'mount --bind hosts /etc/hosts && exec setpriv --pdeathsig KILL "$0" -d -c settings';
   await startServer(directory, { program: "unshare", args: ["--mount", "sh", "-c", script, program], port, env: {} });
   return port;

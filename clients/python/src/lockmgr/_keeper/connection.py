@@ -13,7 +13,7 @@ from .._options import Settings, require
 from .._proxies import join_address, split_endpoint
 from ..v1 import lock_pb2 as wire
 from .authorities import default_authorities
-from .routes import Route
+from .routes import INVALID_PROXY, Route
 
 _BY_STATUS: dict[int, ErrorCode] = {
     3: "INVALID", 4: "NO_QUORUM", 5: "NOT_FOUND", 7: "NOT_HELD", 8: "OVERLOADED", 9: "NOT_HELD", 11: "REVISION_GONE",
@@ -139,6 +139,7 @@ def is_refusal(error: LockError) -> bool:
     """Whether an attempt to connect has failed for a reason that waiting rarely changes."""
     if error.code == "UNREACHABLE":
         pattern = "connection refused|handshake|peer name|hostname verification|socket closed|response code 40[37]"
-        return _NO_GRPC in error.message or bool(re.search(pattern, error.message, re.IGNORECASE))
+        is_final = _NO_GRPC in error.message or INVALID_PROXY in error.message
+        return is_final or bool(re.search(pattern, error.message, re.IGNORECASE))
     is_permanent = error.code in ("INVALID", "UNAUTHENTICATED", "FORBIDDEN", "UNSUPPORTED", "QUOTA_EXCEEDED")
     return is_permanent and not is_transient(error)

@@ -12,12 +12,28 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from .._clock import now
 from .._errors import LockError
 from .._options import Settings
 from .._proxies import Proxy, ip_of, is_loopback, join_address, split_endpoint
 
 _FRESH_WAIT = 0.05
 """How long an attempt waits for a look-up. A healthy name server responds in this time."""
+_PROXY_LOOKUP_LIMIT = 2
+"""After this time, a proxy without an address has failed."""
+INVALID_PROXY = "it must have the form http://[user:password@]host[:port]"
+
+
+@dataclass(eq=False)
+class Way:
+    """Leads to an endpoint through a proxy, or directly."""
+
+    proxy: Proxy | None
+    name: "Name"
+    failed: set[str | None] = field(default_factory=set)
+    """The addresses at which an attempt has opened no connection."""
+    cause: str = ""
+    """Why the next way is tried as well."""
 
 
 @dataclass(frozen=True)
@@ -25,15 +41,24 @@ class Route:
     endpoint: str
     address: str | None
     """The IP address to connect to: that of the proxy, if there is one. None while the name has no address."""
-    proxy: Proxy | None = field(compare=False)
+    way: Way
+
+    @property
+    def proxy(self) -> Proxy | None:
+        return self.way.proxy
 
     def __str__(self) -> str:
         endpoint = self.endpoint.removeprefix("http://")
         if self.proxy:
-            proxy = join_address(self.proxy["host"], self.proxy["port"])
-            return f"{endpoint} through the proxy {proxy} (from {self.proxy['variable']})"
+            return f"{endpoint} {_through(self.proxy)}"
         is_plain = self.address is None or ip_of(split_endpoint(self.endpoint)[0])
         return endpoint if is_plain else f"{endpoint} ({self.address})"
+
+
+def _through(proxy: Proxy) -> str:
+    if not proxy["host"]:
+        return f"through the proxy in {proxy['variable']}"
+    return f"through the proxy {join_address(proxy['host'], proxy['port'])} (from {proxy['variable']})"
 
 
 class Name:
@@ -42,13 +67,14 @@ class Name:
     def __init__(self, host: str, resolved: asyncio.Event) -> None:
         self._host, self._ip, self._resolved = host, ip_of(host), resolved
         self.addresses = [str(self._ip)] if self._ip else []
-        self.problem = f"resolving the name {host} takes too long"
+        self.problem = f"resolving the name {host} takes too long" if host else INVALID_PROXY
         """Why there are no addresses."""
+        self.overdue_at = now() + _PROXY_LOOKUP_LIMIT if host else 0
         self._lookup: asyncio.Task[None] | None = None
         self._thread = ThreadPoolExecutor(1)  # In a shared pool, slow names would delay the others.
 
     async def refresh(self) -> None:
-        if not self._ip and (self._lookup is None or self._lookup.done()):
+        if self._host and not self._ip and (self._lookup is None or self._lookup.done()):
             self._lookup = asyncio.create_task(self._look_up())
             await asyncio.wait([self._lookup], timeout=_FRESH_WAIT)
 
@@ -57,7 +83,7 @@ class Name:
         try:
             found = await asyncio.wrap_future(self._thread.submit(_addresses_of, self._host))
         except (OSError, ValueError) as error:
-            self.problem = f"cannot resolve the name {self._host}: {error}"
+            self.problem, self.overdue_at = f"cannot resolve the name {self._host}: {error}", 0
         if is_loopback(self._host):  # Such a name may get a token without TLS, whatever a name server says (RFC 6761).
             found = [address for address in found if is_loopback(address)] or ["127.0.0.1", "::1"]
         if found and not self.addresses:
@@ -67,26 +93,55 @@ class Name:
 
 class Routes:
     def __init__(self, settings: Settings) -> None:
-        self._proxies = settings.proxies
         self._resolved = asyncio.Event()
-        self._names: dict[str, Name] = {}
-        for endpoint in random.sample(settings.endpoints, len(settings.endpoints)):
-            proxy = self._proxies.get(endpoint)
-            self._names[endpoint] = Name(proxy["host"] if proxy else split_endpoint(endpoint)[0], self._resolved)
+        self._ways = {
+            endpoint: [self._way(endpoint, settings.proxies.get(endpoint))]
+            for endpoint in random.sample(settings.endpoints, len(settings.endpoints))
+        }
+
+    def _way(self, endpoint: str, proxy: Proxy | None) -> Way:
+        return Way(proxy, Name(proxy["host"] if proxy else split_endpoint(endpoint)[0], self._resolved))
 
     def current(self) -> list[Route]:
         return [
-            Route(endpoint, address, self._proxies.get(endpoint))
-            for endpoint, name in self._names.items()
-            for address in name.addresses or (None,)
+            Route(endpoint, address, way)
+            for endpoint, ways in self._ways.items()
+            for way in reversed(ways)
+            for address in way.name.addresses or (None,)
         ]
+
+    def causes(self, route: Route) -> list[str]:
+        """Why the other ways to the endpoint have failed, as far as they use a proxy."""
+        return [way.cause for way in self._ways[route.endpoint] if way.cause and way is not route.way]
+
+    def fail(self, route: Route, error: LockError) -> None:
+        """Adds the next way if a proxy is silent, or has failed at all its addresses."""
+        way = route.way
+        if not way.proxy or way.cause or (route.address is None and now() < way.name.overdue_at):
+            return
+        way.failed.add(route.address)
+        if way.failed.issuperset(way.name.addresses) or error.message.endswith("does not respond"):
+            way.cause = error.message
+            self._ways[route.endpoint].append(self._way(route.endpoint, way.proxy["next"]))
+
+    def settle(self, route: Route) -> str | None:
+        """Keeps only the way that has reached a node, for all endpoints. Returns a warning if that drops proxies."""
+        place = self._ways[route.endpoint].index(route.way)
+        causes = self.causes(route)[:place]
+        for endpoint, ways in self._ways.items():
+            while len(ways) <= place and (proxy := ways[-1].proxy):
+                ways.append(self._way(endpoint, proxy["next"]))
+            ways[:] = [kept := ways[: place + 1][-1]]
+            kept.failed, kept.cause = set(), ""
+        instead = f"connecting {_through(route.proxy) if route.proxy else 'directly'} instead"
+        return "; ".join([*causes, instead]) if causes else None
 
     async def round(self) -> AsyncIterator[Route]:
         """Yields each route once, including those that look-ups add during the round."""
         self._resolved.clear()
         tried: set[Route] = set()
         while any(route not in tried for route in self.current()):
-            await asyncio.gather(*(name.refresh() for name in self._names.values()))
+            await asyncio.gather(*(way.name.refresh() for ways in self._ways.values() for way in ways))
             if route := next((route for route in self.current() if route not in tried), None):
                 tried.add(route)
                 yield route
@@ -104,7 +159,7 @@ class Routes:
         return LockError("UNREACHABLE", f"no response from {route} within {seconds:g}s")
 
     def lookup_error(self, route: Route) -> LockError:
-        return LockError("UNREACHABLE", f"cannot connect to {route}: {self._names[route.endpoint].problem}")
+        return LockError("UNREACHABLE", f"cannot connect to {route}: {route.way.name.problem}")
 
 
 def _addresses_of(host: str) -> list[str]:

@@ -101,6 +101,8 @@ class Session:
         self._errors: dict[Route, LockError] = {}
         self._response_limit = min(max(settings.ttl / 4, 0.4), 3)
         self._tunnel_limits: dict[Route, float] = {}
+        self._has_connected = False
+        """Whether the current attempt has reached a node, if it has a proxy or follows one."""
         self._failed_rounds = 0
         self._ids = itertools.count(1)
         self._calls: dict[int, Inbox] = {}
@@ -109,10 +111,17 @@ class Session:
     def outage(self) -> LockError | None:
         """Why there is no session. A node that responds says most, then a name without an address."""
         ranks = {
-            error: (error.code == "UNREACHABLE", route.address is not None, connection.is_unroutable(error))
+            route: (error.code == "UNREACHABLE", route.address is not None, connection.is_unroutable(error))
             for route, error in self._errors.items()
         }
-        return min(ranks, key=ranks.__getitem__, default=None)
+        if not ranks:
+            return None
+        # The error of a direct connection is shown together with those of the proxies.
+        route = min(ranks, key=lambda route: (ranks[route][0], bool(route.way.cause), ranks[route]))
+        error, causes = self._errors[route], self.routes.causes(route)
+        if causes and error.code == "UNREACHABLE":
+            return LockError("UNREACHABLE", "; ".join([*causes, error.message]))
+        return error
 
     async def live_lease(self) -> Lease:
         while not (self._up.is_set() and self.lease and self.lease.is_alive()):
@@ -175,7 +184,10 @@ class Session:
         while True:
             started = now()
             async for route in self.routes.round():
+                self._has_connected = False
                 error = await self._use(route, route.address) if route.address else self.routes.lookup_error(route)
+                if error.code == "UNREACHABLE" and not self._has_connected:
+                    self.routes.fail(route, error)
                 is_news = self.lease and not self._errors
                 logger.log(logging.WARNING if is_news else logging.DEBUG, "not connected: %s", error.message)
                 self._errors[route] = error
@@ -218,8 +230,11 @@ class Session:
     async def _serve(self, route: Route, address: str) -> None:
         """Runs one stream. Returns when the lease is lost, and raises when the stream fails."""
         async with connection.open_channel(route, address, self.settings) as channel:
-            if route.proxy:
+            if route.proxy or self.routes.causes(route):
                 await self._open_tunnel(route, channel)
+                self._has_connected = channel.get_state() == grpc.ChannelConnectivity.READY
+                if self._has_connected and (warning := self.routes.settle(route)):
+                    logger.warning("%s", warning)
             stream: Stream = channel.stream_stream(
                 "/lockmgr.v1.LockService/Session",
                 wire.SessionRequest.SerializeToString,

@@ -1,5 +1,6 @@
 package lockmgr;
 
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -77,11 +78,13 @@ final class Dialer implements Runnable {
   private Attempt attempt(Target target) throws InterruptedException {
     try {
       var connection = target.dial(Duration.ofMillis(keeper.settings.responseTimeoutMs()));
+      directory.settle(target).ifPresent(warning -> keeper.workers.log(Level.WARNING, warning));
       var ended = new CompletableFuture<Attempt>();
       keeper.workers.post(() -> keeper.begin(target.toString(), connection, ended));
       return Futures.get(ended);
     } catch (NetException failure) {
-      return new Attempt(Errors.of(failure), false, failure.kind() != NetException.Kind.TIMEOUT);
+      var error = Errors.of(directory.fail(target, failure));
+      return new Attempt(error, false, failure.kind() != NetException.Kind.TIMEOUT);
     } catch (RuntimeException failure) {
       // From a class of the program, such as its key manager. The next attempt may succeed.
       var message = "cannot connect to " + target + ": " + failure;

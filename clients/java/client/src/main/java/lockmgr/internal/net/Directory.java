@@ -11,8 +11,11 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 
 /**
  * The addresses of all endpoints, and which one to try next. It belongs to one thread.
@@ -21,13 +24,24 @@ import java.util.concurrent.ThreadLocalRandom;
  * Until a look-up succeeds, a name keeps its last known addresses.
  */
 public final class Directory {
+  /** After this time, a proxy without an address has failed. */
+  private static final long PROXY_LOOK_UP_MS_MAX = 2000;
+
+  /** A healthy name server responds in this time. */
+  private static final long FALLBACK_LOOK_UP_MS = 100;
+
+  /** The first way to each endpoint. */
   private final List<Entry> entries = new ArrayList<>();
+
   private final BlockingQueue<LookUp> results = new LinkedBlockingQueue<>();
   private final Credentials credentials;
   private long attempts;
 
+  /** One way to an endpoint: through a proxy, or directly. */
   private static final class Entry {
     final Endpoint endpoint;
+
+    /** Null if the proxy is invalid. */
     final Resolver resolver;
 
     /** Empty until the first look-up has ended. */
@@ -35,14 +49,29 @@ public final class Directory {
 
     boolean isResolving;
 
+    /** The next way, after this one has failed. */
+    Entry fallback;
+
+    /** Why the ways before this one have failed. */
+    List<String> skipped = List.of();
+
     Entry(Endpoint endpoint) {
       this.endpoint = endpoint;
-      resolver = new Resolver(endpoint.firstHop().host());
+      resolver = endpoint.firstHop() == null ? null : new Resolver(endpoint.firstHop().host());
+    }
+
+    String slowLookUp() {
+      return endpoint.cannotConnect("timed out resolving " + endpoint.firstHop().host());
     }
   }
 
-  /** Has either addresses or a failure. */
-  private record LookUp(Entry entry, List<InetAddress> ips, NetException failure) {}
+  /** Has either addresses or a failure. After an interim result, the look-up continues. */
+  private record LookUp(
+      Entry entry, List<InetAddress> ips, NetException failure, boolean isInterim) {
+    LookUp(Entry entry, List<InetAddress> ips, NetException failure) {
+      this(entry, ips, failure, false);
+    }
+  }
 
   private Directory(List<Endpoint> endpoints, Credentials credentials) {
     this.credentials = credentials;
@@ -59,17 +88,113 @@ public final class Directory {
   /** Looks up all names again, except those whose look-up is still running. */
   public void refresh() {
     collect();
-    for (var entry : entries) {
-      var ip = entry.endpoint.firstHop().ip();
-      if (ip.isPresent()) {
-        apply(new LookUp(entry, List.of(ip.get()), null));
-      } else if (!entry.isResolving) {
-        var thread = new Thread(() -> results.add(lookUp(entry)), "lockmgr-look-up");
-        thread.setDaemon(true);
-        thread.start();
-        entry.isResolving = true;
+    ways().forEach(this::resolve);
+  }
+
+  private void resolve(Entry entry) {
+    var endpoint = entry.endpoint;
+    if (entry.resolver == null) {
+      var message =
+          endpoint.cannotConnect(
+              "it must have the form http://[user:password@]host[:port],"
+                  + " with special characters percent-encoded");
+      apply(
+          new LookUp(entry, List.of(), new NetException(NetException.Kind.REFUSED, message, null)));
+      return;
+    }
+    var ip = endpoint.firstHop().ip();
+    if (ip.isPresent()) {
+      apply(new LookUp(entry, List.of(ip.get()), null));
+    } else if (!entry.isResolving) {
+      var thread = new Thread(() -> results.add(lookUp(entry)), "lockmgr-look-up");
+      thread.setDaemon(true);
+      thread.start();
+      entry.isResolving = true;
+      if (endpoint.proxy() != null && entry.targets.isEmpty()) {
+        var slow = new NetException(NetException.Kind.TIMEOUT, entry.slowLookUp(), null);
+        CompletableFuture.delayedExecutor(
+                PROXY_LOOK_UP_MS_MAX, TimeUnit.MILLISECONDS, Runnable::run)
+            .execute(() -> results.add(new LookUp(entry, List.of(), slow, true)));
       }
     }
+  }
+
+  /** Lists a fallback before the way that has failed. */
+  private List<Entry> ways() {
+    var all = new ArrayList<Entry>();
+    for (var first : entries) {
+      int at = all.size();
+      for (var entry = first; entry != null; entry = entry.fallback) {
+        all.add(at, entry);
+      }
+    }
+    return all;
+  }
+
+  private Optional<Entry> wayOf(Target target) {
+    return ways().stream().filter(entry -> entry.endpoint == target.endpoint).findFirst();
+  }
+
+  /**
+   * Notes an attempt that has opened no connection. If a proxy is silent, or has failed at all its
+   * addresses, the next way is tried as well. The result also says why earlier ways have failed.
+   */
+  public NetException fail(Target target, NetException failure) throws InterruptedException {
+    var entry = wayOf(target).orElseThrow();
+    if (failure.kind() == NetException.Kind.INVALID) {
+      return failure;
+    }
+    var causes = Stream.concat(entry.skipped.stream(), Stream.of(failure.getMessage())).toList();
+    target.hasFailed = true;
+    boolean isOver =
+        failure.kind() == NetException.Kind.TIMEOUT
+            || entry.targets.stream().allMatch(other -> other.hasFailed);
+    if (entry.endpoint.proxy() != null && entry.fallback == null && isOver) {
+      entry.fallback = after(entry);
+      entry.fallback.skipped = causes;
+      while (entry.fallback.isResolving) {
+        var result = results.poll(FALLBACK_LOOK_UP_MS, TimeUnit.MILLISECONDS);
+        if (result == null) {
+          break;
+        }
+        apply(result);
+      }
+    }
+    return new NetException(failure.kind(), String.join("; ", causes), failure.getCause());
+  }
+
+  /** Returns the way that follows a proxy. */
+  private Entry after(Entry entry) {
+    if (entry.fallback != null) {
+      return entry.fallback;
+    }
+    var next = new Entry(entry.endpoint.fallback());
+    resolve(next);
+    return next;
+  }
+
+  /**
+   * Keeps only the way that has reached a node, for all endpoints. Returns a warning if that drops
+   * proxies.
+   */
+  public Optional<String> settle(Target target) {
+    var skipped = wayOf(target).orElseThrow().skipped;
+    entries.replaceAll(
+        first -> {
+          var kept = first;
+          for (int n = 0; n < skipped.size() && kept.endpoint.proxy() != null; n++) {
+            kept = after(kept);
+          }
+          kept.fallback = null;
+          kept.skipped = List.of();
+          kept.targets.forEach(other -> other.hasFailed = false);
+          return kept;
+        });
+    var proxy = target.endpoint.proxy();
+    var way = proxy == null ? "directly" : "through " + proxy;
+    return skipped.isEmpty()
+        ? Optional.empty()
+        : Optional.of(String.join("; ", skipped) + "; connecting " + way + " instead");
   }
 
   /** After {@link #refresh}, waits until there is a target. */
@@ -84,7 +209,7 @@ public final class Directory {
    */
   public List<Target> targets() {
     collect();
-    return entries.stream().flatMap(entry -> entry.targets.stream()).toList();
+    return ways().stream().flatMap(entry -> entry.targets.stream()).toList();
   }
 
   /**
@@ -98,13 +223,10 @@ public final class Directory {
 
   /** Returns the error message for a name that was missing from the latest {@link #targets}. */
   public Optional<String> unresolved() {
-    return entries.stream()
+    return ways().stream()
         .filter(entry -> entry.targets.isEmpty())
         .findFirst()
-        .map(
-            entry ->
-                entry.endpoint.cannotConnect(
-                    "timed out resolving " + entry.endpoint.firstHop().host()));
+        .map(Entry::slowLookUp);
   }
 
   private static LookUp lookUp(Entry entry) {
@@ -147,7 +269,10 @@ public final class Directory {
 
   private void apply(LookUp result) {
     var entry = result.entry();
-    entry.isResolving = false;
+    if (result.isInterim() && !entry.targets.isEmpty()) {
+      return;
+    }
+    entry.isResolving = result.isInterim();
     if (result.failure() == null) {
       entry.targets = result.ips().stream().map(ip -> targetAt(entry, ip)).toList();
     } else if (entry.targets.stream().allMatch(target -> target.ip == null)) {

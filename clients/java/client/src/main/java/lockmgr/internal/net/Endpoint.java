@@ -56,7 +56,12 @@ record Endpoint(Address node, Proxy proxy, boolean usesTls, boolean needsLoopbac
             .formatted(node));
   }
 
-  /** Returns where the TCP connection goes. */
+  /** Returns the same node with the way that follows its proxy. */
+  Endpoint fallback() {
+    return new Endpoint(node, proxy.next(), usesTls, needsLoopback);
+  }
+
+  /** Returns where the TCP connection goes, or null if the proxy is invalid. */
   Address firstHop() {
     return proxy == null ? node : proxy.address();
   }

@@ -4,6 +4,8 @@ import java.math.BigInteger;
 import java.net.InetAddress;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
@@ -15,9 +17,11 @@ import java.util.stream.Stream;
  * An HTTP proxy from the environment. The clients of all languages have these rules, so the JVM's
  * properties such as https.proxyHost do not count.
  *
+ * @param address null if the variable names no HTTP proxy, so that each attempt fails
  * @param user null without a login, as is the password
+ * @param next what the client tries if this proxy fails; null for a direct connection
  */
-record Proxy(Address address, String variable, String user, String password) {
+record Proxy(Address address, String variable, String user, String password, Proxy next) {
   // An @ behind the host would show that a password with / or # was mistaken for the port.
   private static final Pattern URL =
       Pattern.compile(
@@ -26,46 +30,50 @@ record Proxy(Address address, String variable, String user, String password) {
   private static final Pattern WITH_PORT = Pattern.compile("(\\[.*]|[^:]*):([^:]*)");
   private static final Pattern RANGE = Pattern.compile("(.*)/(\\d{1,3})");
 
-  /** Is empty for a direct connection. */
-  static Optional<Proxy> of(Address node, Map<String, String> environment) throws NetException {
-    var variable = firstSet(environment, "grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy");
+  /** Returns the first proxy to try. Is empty for a direct connection. */
+  static Optional<Proxy> of(Address node, Map<String, String> environment) {
     var exceptions =
-        firstSet(environment, "no_grpc_proxy", "no_proxy", "NO_PROXY")
-            .map(environment::get)
+        valuesOf(environment, "no_grpc_proxy", "no_proxy", "NO_PROXY").keySet().stream()
+            .findFirst()
             .orElse("");
     var entries = Stream.of(exceptions.replaceAll("\\s", "").toLowerCase(Locale.ROOT).split(","));
-    if (variable.isEmpty()
-        || node.isThisMachine()
-        || entries.anyMatch(entry -> covers(entry, node))) {
+    if (node.isThisMachine() || entries.anyMatch(entry -> covers(entry, node))) {
       return Optional.empty();
     }
-    return Optional.of(parse(variable.get(), environment.get(variable.get()).strip()));
+    var values = valuesOf(environment, "grpc_proxy", "https_proxy", "HTTPS_PROXY", "http_proxy");
+    return Optional.ofNullable(parse(values.entrySet().iterator()));
   }
 
-  private static Optional<String> firstSet(Map<String, String> environment, String... names) {
-    return Stream.of(names)
-        .filter(name -> !environment.getOrDefault(name, "").isBlank())
-        .findFirst();
-  }
-
-  private static Proxy parse(String variable, String text) throws NetException {
-    var url = URL.matcher(text);
-    if (!url.matches() || Pattern.compile("%(?!\\p{XDigit}{2})").matcher(text).find()) {
-      throw NetException.invalid(
-          variable
-              + " must be http://host:port or http://user:password@host:port,"
-              + " with special characters percent-encoded");
+  /** Returns each value that is not empty, with the first variable that has it. */
+  private static Map<String, String> valuesOf(Map<String, String> environment, String... names) {
+    var values = new LinkedHashMap<String, String>();
+    for (var name : names) {
+      values.putIfAbsent(environment.getOrDefault(name, "").strip(), name);
     }
-    int port = Address.parsePort(Objects.requireNonNullElse(url.group("port"), "80"));
+    values.remove("");
+    return values;
+  }
+
+  private static Proxy parse(Iterator<Map.Entry<String, String>> values) {
+    if (!values.hasNext()) {
+      return null;
+    }
+    var value = values.next();
+    var variable = value.getValue();
+    var next = parse(values);
+    var url = URL.matcher(value.getKey());
+    boolean isUrl =
+        url.matches() && !Pattern.compile("%(?!\\p{XDigit}{2})").matcher(value.getKey()).find();
+    int port = isUrl ? Address.parsePort(Objects.requireNonNullElse(url.group("port"), "80")) : 0;
     if (port == 0) {
-      throw NetException.invalid("the port in " + variable + " must be from 1 to 65535");
+      return new Proxy(null, variable, null, null, next);
     }
     var address = new Address(Address.withoutBrackets(url.group("host")), port);
     if (url.group("user") == null) {
-      return new Proxy(address, variable, null, null);
+      return new Proxy(address, variable, null, null, next);
     }
     var password = Objects.requireNonNullElse(url.group("password"), "");
-    return new Proxy(address, variable, decode(url.group("user")), decode(password));
+    return new Proxy(address, variable, decode(url.group("user")), decode(password), next);
   }
 
   private static String decode(String text) {
@@ -105,6 +113,6 @@ record Proxy(Address address, String variable, String user, String password) {
 
   @Override
   public String toString() {
-    return "the proxy " + address + " (" + variable + ")";
+    return "the proxy " + (address == null ? "in " + variable : address + " (" + variable + ")");
   }
 }

@@ -14,7 +14,7 @@ public final class Target {
   /** Less than the 10 s after which Netty gives up on a proxy. */
   private static final Duration TUNNEL_TIMEOUT_MAX = Duration.ofMillis(9_500);
 
-  private final Endpoint endpoint;
+  final Endpoint endpoint;
   private final Credentials credentials;
 
   /** Null if there is a failure instead. */
@@ -24,6 +24,9 @@ public final class Target {
 
   /** The number of its latest attempt, or 0. */
   long attempt;
+
+  /** An attempt has opened no connection, and none has opened one since then. */
+  boolean hasFailed;
 
   private int timeoutsInRow;
 

@@ -84,18 +84,17 @@ class EndpointTest {
         "user:4711@proxy.test:65536",
         "user:4711@"
       })
-  void invalidProxyIsReportedWithoutItsPassword(String url) {
-    var message =
-        assertThrows(NetException.class, () -> parse("a.test:1", NONE, Map.of("grpc_proxy", url)))
-            .getMessage();
-    assertTrue(message.contains("grpc_proxy") && !message.contains("4711"), message);
+  void invalidProxyIsNamedWithoutItsPassword(String url) throws NetException {
+    var proxy = parse("a.test:1", NONE, Map.of("grpc_proxy", url)).proxy();
+    assertEquals("the proxy in grpc_proxy", proxy.toString());
   }
 
   @Test
   void loginOfProxyIsDecoded() throws NetException {
     var proxy =
         parse("a.test:1", NONE, Map.of("http_proxy", "a%40b:c+d%2F:e@[2001:db8::1]")).proxy();
-    assertEquals(new Proxy(new Address("2001:db8::1", 80), "http_proxy", "a@b", "c+d/:e"), proxy);
+    var address = new Address("2001:db8::1", 80);
+    assertEquals(new Proxy(address, "http_proxy", "a@b", "c+d/:e", null), proxy);
   }
 
   @ParameterizedTest
