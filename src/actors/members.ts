@@ -23,7 +23,7 @@ import {
  * Formats have levels, so that a cluster can be upgraded one node at a time. A row that is stored or sent to other
  * nodes never changes. A new version adds rows, and uses them only when the cluster has their level.
  */
-export const formatLevel = 3;
+export const formatLevel = 4;
 /** The level of a cluster whose log does not define one yet. */
 export const firstLevel = 1;
 /** Adds minimum holds: the fields `hold`, and the command `countdown`. */
@@ -32,6 +32,8 @@ export const holdLevel = 2;
 export const leaderTimeLevel = 3;
 /** From this level on, records are charged to principals, and views name them. */
 export const chargeLevel = 3;
+/** Adds the operation `setLeaseTtl`, and the field `isOnlyLease` of lists. */
+export const leaseTtlLevel = 4;
 
 const memberFields = {
   node,

@@ -488,8 +488,8 @@ const lockToGateway = {
 
 const leaseChange = kinds("change", {
   opened: { lease, ttl: span, renewals: integer, principal: optional(text) },
-  /** Renewed through the log: the full ttl starts again, and an expiry with a lower count of renewals is void. */
-  renewed: { lease, renewals: integer },
+  /** Renewed through the log: the ttl, or this new one, starts again. An expiry with fewer renewals is void. */
+  renewed: { lease, renewals: integer, ttl: optional(span) },
   ended: { lease },
   /** The lease actor must propose an `alarm` entry after `span`. */
   alarmSet: { alarm: text, span },

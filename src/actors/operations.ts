@@ -36,7 +36,15 @@ import {
   union,
   type ValueOf,
 } from "./fields.ts";
-import { chargeLevel, firstLevel, holdLevel, leaderTimeLevel, memberProblem, memberView } from "./members.ts";
+import {
+  chargeLevel,
+  firstLevel,
+  holdLevel,
+  leaderTimeLevel,
+  leaseTtlLevel,
+  memberProblem,
+  memberView,
+} from "./members.ts";
 import { principal, type Quotas, type Right } from "./principals.ts";
 import type { LeaseId, Millis } from "./scalars.ts";
 
@@ -160,6 +168,16 @@ const operations = {
     usage: () => ({ leases: 1 }),
     identity: ["owner", "ttl"],
     level: firstLevel,
+  }),
+  /** Gives a lease that a client opened another ttl, which starts again. */
+  setLeaseTtl: row({
+    number: 26,
+    kind: "write",
+    fields: { lease, ttl: span, by },
+    right: null,
+    cost: "state",
+    identity: ["lease", "ttl"],
+    level: leaseTtlLevel,
   }),
   /** Ends a lease that a client opened. Releases its locks, and removes its waiting requests from their queues. */
   endLease: row({
@@ -342,6 +360,8 @@ const operations = {
       /** The page begins after this name. */
       after: text,
       limit: integer,
+      /** Shows only the grants of `lease`. Absent below `leaseTtlLevel`. */
+      isOnlyLease: taggedMark(1),
     },
     right: null,
     cost: "request",
@@ -551,6 +571,10 @@ export function levelOf(given: Operation): number {
 
 /** The operation without those fields that a cluster of this level cannot read, and can do without. */
 export function forLevel<Given extends Operation>(given: Given, level: number): Given {
+  if (level < leaseTtlLevel && "isOnlyLease" in given) {
+    const { isOnlyLease: _, ...older } = given;
+    return older as unknown as Given;
+  }
   if (level >= chargeLevel) return given;
   const { isElection: _, within: _within, ...rest } = given as Given & Pick<AcquireAll, "isElection" | "within" | "by">;
   if (rest.by === undefined) return rest as unknown as Given;
@@ -799,6 +823,7 @@ export interface OutcomeRow extends Row {
 export const outcomeRows = {
   leaseOpened: { number: 0, fields: { lease, ttl: span }, status: "OK" },
   leaseRenewed: { number: 1, fields: { lease, ttl: span }, status: "OK" },
+  leaseTtlSet: { number: 46, fields: { lease, ttl: span }, status: "OK" },
   granted: { number: 2, fields: { lease, token, ttl: span }, status: "OK" },
   released: { number: 3, fields: { token }, status: "OK" },
   /** `check`: the lock is held. */

@@ -80,6 +80,11 @@ export const examples: Readonly<Record<string, Examples>> = {
     body: {},
     response: { ttl_ms: 10_000, usable_ms: 9_850 },
   },
+  "POST /v1/leases/{lease_id}:setTtl": {
+    parameters: { lease_id: 7 },
+    body: { ttl_ms: 10_000 },
+    response: { ttl_ms: 10_000, usable_ms: 9_850 },
+  },
   "DELETE /v1/leases/{lease_id}": { parameters: { lease_id: 7 }, response: { locks: 1 } },
   "GET /v1/leases": {
     parameters: { owner: "billing-1" },

@@ -43,6 +43,7 @@ const member = ({ env, regionPort }: Site) => ({ node_id: env.NODE_ID, address: 
 const native: readonly (readonly [call: string, need: Need, request: Row["request"]])[] = [
   ["LockService/OpenLease", "some", () => ({ owner, ttl_ms: 5_000 })],
   ["LockService/RenewLease", "some", () => ({ lease_id })],
+  ["LockService/SetLeaseTtl", "some", () => ({ lease_id, ttl_ms: 300_000 })],
   ["LockService/RevokeLease", "some", () => ({ lease_id })],
   ["LockService/ListLeases", "some", () => ({})],
   ["LockService/Acquire", "hold", (lock) => ({ demands: [{ lock }], owner, ttl_ms: 5_000 })],

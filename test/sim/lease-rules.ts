@@ -220,7 +220,8 @@ function noteTable(life: Life, message: LockToLease, now: number): void {
         break;
       case "renewed": {
         const known = life.leases.get(change.lease);
-        if (known !== undefined) Object.assign(known, { renewals: change.renewals, since: now });
+        if (known !== undefined)
+          Object.assign(known, { ttl: change.ttl ?? known.ttl, renewals: change.renewals, since: now });
         break;
       }
       case "ended":

@@ -136,8 +136,11 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
 function onRenewed(state: LeaseState, change: Extract<LeaseChange, { type: "renewed" }>, now: Instant): void {
   const lease = state.leases.get(change.lease);
   invariant(lease !== undefined, "a lease is renewed between its opening and its end");
-  const isNotQueued = isExpiring(state, lease);
+  const { ttl = lease.ttl } = change;
+  // The heap finds a later deadline by itself, but not an earlier one.
+  const isNotQueued = isExpiring(state, lease) || ttl < lease.ttl;
   noteDecided(state, lease);
+  lease.ttl = ttl;
   lease.renewals = change.renewals;
   lease.expiringIn = null;
   if (isNotQueued) startLeaseTimer(state, lease, now);

@@ -14,7 +14,7 @@ export interface TimedLease {
   readonly id: LeaseId;
   /** The principal that opened it, if it is known. */
   readonly principal?: string;
-  readonly ttl: Millis;
+  ttl: Millis;
   /** The number of renewals that went through the log. */
   renewals: number;
   /** A moment of the lease clock (see `leaseClock`). Has a meaning while the timers run or pause. */

@@ -29,6 +29,13 @@ export interface paths {
      */
     post: operations["renewLease"];
   };
+  "/v1/leases/{lease_id}:setTtl": {
+    /**
+     * Gives a lease another ttl, and starts it again
+     * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+     */
+    post: operations["setLeaseTtl"];
+  };
   "/v1/leases/{lease_id}": {
     /**
      * Ends a lease, releases its locks and removes its requests from their queues
@@ -1396,6 +1403,11 @@ export interface components {
        * @description As Grant.usable_ms, counted from before this renewal was sent.
        */
       readonly usable_ms: number;
+      /**
+       * Format: int64
+       * @description Only on a session: the term of Raft, as in Welcome.
+       */
+      readonly term?: number;
     };
     /** @description Ends the leadership. */
     readonly ResignRequest: {
@@ -1421,6 +1433,29 @@ export interface components {
        * @description The number of locks that it held.
        */
       readonly locks: number;
+    };
+    /** @description Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent. */
+    readonly SetLeaseTtlRequest: {
+      /**
+       * Format: int64
+       * @description As in OpenLeaseRequest.
+       */
+      readonly ttl_ms: number | string;
+      /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. Repeat a request until it has a response before you send the next, which it could overtake. */
+      readonly request_id?: string | null;
+    };
+    /** @description A lease whose ttl has been changed. */
+    readonly SetLeaseTtlResponse: {
+      /**
+       * Format: int64
+       * @description How long the lease lasts without a renewal, in milliseconds.
+       */
+      readonly ttl_ms: number;
+      /**
+       * Format: int64
+       * @description As Grant.usable_ms, counted from before the first attempt of this request was sent.
+       */
+      readonly usable_ms: number;
     };
     /** @description Changes the log level of a node. */
     readonly SetLogLevelRequest: {
@@ -1796,6 +1831,54 @@ export interface operations {
       200: {
         content: {
           readonly "application/json": components["schemas"]["RenewLeaseResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Gives a lease another ttl, and starts it again
+   * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   */
+  setLeaseTtl: {
+    parameters: {
+      path: {
+        /**
+         * @description The lease.
+         * @example 7
+         */
+        lease_id: number | string;
+      };
+    };
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "ttl_ms": 10000
+         * }
+         */
+        readonly "application/json": components["schemas"]["SetLeaseTtlRequest"];
+      };
+    };
+    responses: {
+      /** @description A lease whose ttl has been changed. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["SetLeaseTtlResponse"];
         };
       };
       400: components["responses"]["400"];
@@ -2197,6 +2280,8 @@ export interface operations {
         page_size?: number;
         /** @description The `next_page_token` of the previous page; empty for the first page. */
         page_token?: string;
+        /** @description With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later. */
+        without_other_holders?: boolean;
       };
     };
     responses: {

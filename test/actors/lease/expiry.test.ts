@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { instant, leaseId } from "../../../src/actors/scalars.ts";
+import { instant, leaseId, millis } from "../../../src/actors/scalars.ts";
 import {
   changed,
   confirm,
@@ -32,6 +32,21 @@ test("the expiry of a lease is proposed after ttl·(1+ρ) + ε without a renewal
   assert.equal(passTime(replica, 1_199), []);
   assert.equal(passTime(replica, 1_200), [proposes([1, 0, 1])]);
 });
+
+for (const [ttl, expiresAt] of [
+  [1_000, 1_700],
+  [10_000, 11_600],
+] as const) {
+  test(`a lease of 5 000 ms that gets a ttl of ${ttl} ms expires that long after the change`, () => {
+    const replica = leader();
+    receive(replica, changed(opened(1, { ttl: 5_000 })));
+    passTime(replica, 500);
+    receive(replica, changed({ type: "renewed", lease: leaseId(1), renewals: 1, ttl: millis(ttl) }));
+    assert.equal(passTime(replica, expiresAt - 1), []);
+    assert.equal(passTime(replica, expiresAt), [proposes([1, 1, 1])]);
+    assert.equal(passTime(replica, 20_000), []);
+  });
+}
 
 test("the tick comes when the next deadline is due", () => {
   const replica = leader(1);

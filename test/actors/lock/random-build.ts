@@ -8,6 +8,7 @@ import type { LockState } from "../../../src/actors/lock/state.ts";
 import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
 import type { Command, LockRecord } from "../../../src/actors/messages.ts";
 import type { Demand, Write } from "../../../src/actors/operations.ts";
+import { leaseId, millis } from "../../../src/actors/scalars.ts";
 import { fc } from "../../fast-check.ts";
 import { acquire, acquireUnder, expire, noop, openLease, release, second, writeCommand } from "./build.ts";
 import {
@@ -53,6 +54,7 @@ const acts = [
   "expire",
   "endLease",
   "open",
+  "setTtl",
   "older",
   "olderUnder",
   "olderRelease",
@@ -156,6 +158,8 @@ function writeOf(state: LockState, { act, one, other, demands, mistake, ...optio
       return lease === undefined || leasesOf(state).length < 3 ? null : endLease(lease);
     case "open":
       return openLease(ownerOf(1 + (other % 4)));
+    case "setTtl":
+      return { type: "setLeaseTtl", lease: leaseId(1 + (one % 8)), ttl: millis(1_000 + other) };
     case "older":
       return acquire(lock, ownerOf(1 + (other % 4)));
     case "olderUnder":

@@ -1,5 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { leaseId, millis } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   acquireUnder,
@@ -14,7 +15,7 @@ import {
   replica,
   stateOf,
 } from "./build.ts";
-import { acquireAll, granted, replicaWithLeases } from "./queue-build.ts";
+import { acquireAll, endLease, granted, replicaWithLeases } from "./queue-build.ts";
 import { as, testCases } from "./steps.ts";
 
 const test = suite("actors/lock: retries");
@@ -26,10 +27,20 @@ const heldByBert = { type: "held", holder: holderOf("bert", { lease: implicitLea
 /** Anna's acquire of a lock without a lease of her own. */
 const annas = as("r", acquire("job", "anna"));
 const annasUnder = as("r", acquireUnder(1, "job", "anna"));
+const setTtl = (ttl: number) => ({ type: "setLeaseTtl", lease: leaseId(1), ttl: millis(ttl) }) as const;
 
 testCases(
   test,
   {
+    "a retry of a change of the ttl does not undo a later change": [
+      [openLease("anna"), "leaseOpened"],
+      [as("first", setTtl(2_000)), { type: "leaseTtlSet", lease: 1, ttl: 2_000 }],
+      [setTtl(9_000), "leaseTtlSet"],
+      [as("first", setTtl(2_000)), { type: "leaseTtlSet", lease: 1, ttl: 2_000 }],
+      [annasUnder, granted(1, 1, 9_000)],
+      [endLease(1), "leaseClosed"],
+      [setTtl(9_000), "leaseEnded"],
+    ],
     "a retry of an acquire gets its grant instead of `held`": [
       [annas, grantedAlone],
       [annas, grantedAlone],

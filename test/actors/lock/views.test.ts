@@ -4,7 +4,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Outcome, ViewQuery } from "../../../src/actors/operations.ts";
+import { leaseTtlLevel } from "../../../src/actors/members.ts";
+import { forLevel, type Outcome, type ViewQuery } from "../../../src/actors/operations.ts";
 import { fencingToken, instant, leaseId, wallTime } from "../../../src/actors/scalars.ts";
 import { expire, implicitLeaseId } from "./build.ts";
 import {
@@ -241,6 +242,17 @@ test("locks can be listed by owner, lease or time of the grant, which excludes f
   assert.equal(listed({ owner: "carl", grantedBefore: wallTime(200) }), []);
   assert.equal(listed({ prefix: "c", owner: "anna" }), ["c"]);
   assert.equal(listed({ lease: leaseId(9) }), []);
+});
+
+test("a list can leave out the holders of other leases, from its level on", () => {
+  const state = replicaWithLeases();
+  for (const lease of [1, 2, 2, 3]) grantAtOnce(state, acquireAll(lease, [shared("a"), shared("b")]));
+  const tokensAt = (level: number) => {
+    const outcome = viewOf(state, forLevel(list({ lease: leaseId(2), isOnlyLease: true }), level));
+    return outcome.type === "lockList" && outcome.locks.map(({ grants }) => grants.map(({ token }) => token).join());
+  };
+  assert.equal(tokensAt(leaseTtlLevel), ["2,3", "2,3"]);
+  assert.equal(tokensAt(leaseTtlLevel - 1), ["1,2,3,4", "1,2,3,4"]);
 });
 
 test("a page ends at its size limit, and the next one continues after it", () => {

@@ -159,6 +159,13 @@ test("the initial locks match the prefix, lock or lease of the watch", () => {
   assert.equal(present({ lease: leaseId(2) }), ["a/c", "b"]);
 });
 
+test("a holder that resumes after a revision that the log has lost gets the next events", () => {
+  const state = replicaWithLeases();
+  grantAtOnce(state, acquireAll(1, "x"));
+  startWatch(state, { holder: leaseId(1) }, 1_000);
+  assert.is(eventsOfWrite(state, forceRelease("x")).length, 1);
+});
+
 test("the holder of a lease gets the ends of its grants, and requests to yield", () => {
   const state = replicaWithLeases();
   grantAtOnce(state, acquireAll(1, "x"));

@@ -99,6 +99,8 @@ function done(turn: Turn, asked: Write): Outcome {
   switch (asked.type) {
     case "openLease":
       return openLease(turn, asked);
+    case "setLeaseTtl":
+      return withoutLease(turn.model, asked.lease) ?? setLeaseTtl(turn, asked);
     case "endLease":
       return withoutLease(turn.model, asked.lease) ?? closeLease(turn, asked.lease);
     case "acquire":
@@ -127,6 +129,12 @@ function openLease({ model }: Turn, { owner, ttl, by }: WriteOf<"openLease">): O
   const lease = leaseId(model.leaseId);
   model.leases.push({ id: lease, owner, ttl, renewals: 0, ...(by && { principal: by.name }) });
   return { type: "leaseOpened", lease, ttl };
+}
+
+function setLeaseTtl({ model }: Turn, { lease, ttl }: WriteOf<"setLeaseTtl">): Outcome {
+  model.leases = model.leases.map((each) => (each.id === lease ? { ...each, ttl } : each));
+  renew(model, lease);
+  return { type: "leaseTtlSet", lease, ttl };
 }
 
 function closeLease(turn: Turn, lease: LeaseId): Outcome {

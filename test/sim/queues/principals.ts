@@ -15,6 +15,7 @@ export function refusalOfForeign(model: Model, asked: Write): Outcome | null {
     case "acquire":
     case "acquireAll":
       return "lease" in asked.under ? unknown(asked.under.lease) : null;
+    case "setLeaseTtl":
     case "releaseAll":
     case "proclaim":
       return unknown(asked.lease);

@@ -10,7 +10,15 @@ import { firstLeaderTime } from "../../leader-time.ts";
 import { firstLevel, leaderTimeLevel } from "../../members.ts";
 import type { Command, Entry, LockRecord } from "../../messages.ts";
 import { mayWait, type Outcome, type Write } from "../../operations.ts";
-import { fencingToken, type Instant, isImplicit, type LeaseId, leaseId, type RequestId } from "../../scalars.ts";
+import {
+  fencingToken,
+  type Instant,
+  isImplicit,
+  type LeaseId,
+  leaseId,
+  type Millis,
+  type RequestId,
+} from "../../scalars.ts";
 import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
 import { grantOfRequest, hasCharges, leaseOf, putLease, type Table } from "../table/table.ts";
@@ -23,10 +31,12 @@ import {
   cancel,
   endLease,
   forceRelease,
+  leaseRefusal,
   openLease,
   proclaim,
   queued,
   releaseAll,
+  type WriteOf,
 } from "./commands.ts";
 import { countDown } from "./delays.ts";
 import { acquire, release } from "./legacy.ts";
@@ -157,18 +167,27 @@ function respondToRetry(context: ApplyContext, outcome: Outcome): Outcome {
   }
 }
 
-function renew({ table, changes }: ApplyContext, id: LeaseId): void {
+function renew({ table, changes }: ApplyContext, id: LeaseId, changed?: { readonly ttl: Millis }): void {
   const lease = table.leases.get(id);
   invariant(lease !== undefined, "a grant belongs to a live lease");
   const renewals = lease.renewals + 1;
-  putLease(table, { ...lease, renewals });
-  changes.push({ type: "renewed", lease: id, renewals });
+  putLease(table, { ...lease, renewals, ...changed });
+  changes.push({ type: "renewed", lease: id, renewals, ...changed });
+}
+
+function setLeaseTtl(context: ApplyContext, { lease, ttl, by }: WriteOf<"setLeaseTtl">): Outcome {
+  const refusal = leaseRefusal(context.table, lease, by);
+  if (refusal !== null) return refusal;
+  renew(context, lease, { ttl });
+  return { type: "leaseTtlSet", lease, ttl };
 }
 
 function applyNew(context: ApplyContext, write: Write, requestId: RequestId): Outcome {
   switch (write.type) {
     case "openLease":
       return openLease(context, write);
+    case "setLeaseTtl":
+      return setLeaseTtl(context, write);
     case "endLease":
       return endLease(context, write);
     case "acquire":

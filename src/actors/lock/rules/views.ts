@@ -3,7 +3,7 @@
 // previous page ended, and a page ends early if few records match.
 
 import { countUntil, itemsFrom, sizeOf } from "../../collections/sorted-list.ts";
-import type { WaiterRecord } from "../../messages.ts";
+import type { LockRecord, WaiterRecord } from "../../messages.ts";
 import type {
   DelayView,
   GrantView,
@@ -30,7 +30,7 @@ export type Pace = (lock: string) => Millis | null;
 export function evaluateView(table: Table, query: ViewQuery, pace: Pace, sinceWait: SinceWait): Outcome {
   switch (query.type) {
     case "inspect":
-      return { type: "lockView", lock: lockView(table, query.lock, query.token) };
+      return { type: "lockView", lock: lockView(table, query.lock, grantsWith(table, query.lock, query.token)) };
     case "list": {
       const { page, next } = pageOf(lockViews(table, query), query.limit, charactersOfLock);
       return { type: "lockList", locks: page, next };
@@ -94,19 +94,29 @@ export function pageOf<View, Cursor>(
 /** The maximum number of holders that are shown for a lock, oldest first, and of lock-delays, longest first. */
 const shownMax = 1000;
 
-function lockView(table: Table, lock: string, token: FencingToken | null = null): LockView {
-  const grants = pageOf(grantViews(table, lock, token), shownMax, charactersOfGrant).page;
+function lockView(table: Table, lock: string, records: Iterable<LockRecord>): LockView {
+  const grants = pageOf(grantViews(table, records), shownMax, charactersOfGrant).page;
   const delays = pageOf(delayViews(table, lock), shownMax, ({ owner }) => owner.length).page;
   return { lock, grants, delays, queue: queueLength(table, lock) };
 }
 
-function* grantViews(
-  table: Table,
-  lock: string,
-  token: FencingToken | null,
-): Iterable<Examined<GrantView, FencingToken>> {
-  const named = token === null ? undefined : grantOn(table, lock, token);
-  const records = token === null ? holdersOf(table, lock) : named === undefined ? [] : [named];
+/** All grants of a lock if the token is null. */
+function grantsWith(table: Table, lock: string, token: FencingToken | null): Iterable<LockRecord> {
+  if (token === null) return holdersOf(table, lock);
+  const named = grantOn(table, lock, token);
+  return named === undefined ? [] : [named];
+}
+
+function* grantsUnder({ locksOf }: Table, lock: string, lease: LeaseId): Iterable<LockRecord> {
+  const held = locksOf.get(lease);
+  if (held === undefined) return;
+  for (const record of itemsFrom(held, countUntil(held, { lock, token: fencingToken(0) }))) {
+    if (record.lock !== lock) return;
+    yield record;
+  }
+}
+
+function* grantViews(table: Table, records: Iterable<LockRecord>): Iterable<Examined<GrantView, FencingToken>> {
   for (const record of records) {
     yield [record.token, { ...holder(table, record), ...termsOf(record), ...shownPrincipal(table, record.lease) }];
   }
@@ -137,7 +147,8 @@ function* lockViews(table: Table, query: Listed): Iterable<Examined<LockView, st
     for (const name of names) {
       // All names with this prefix are next to each other.
       if (!name.startsWith(prefix)) break;
-      yield [name, isListed(table, name, query) ? lockView(table, name) : null];
+      const shown = query.isOnlyLease && lease !== null ? grantsUnder(table, name, lease) : holdersOf(table, name);
+      yield [name, isListed(table, name, query) ? lockView(table, name, shown) : null];
     }
   }
 }

@@ -122,6 +122,7 @@ function isUnsafeToRepeat({ type }: Outcome, write: Write | null): boolean {
   switch (type) {
     case "granted":
     case "leaseOpened":
+    case "leaseTtlSet":
       return true;
     // A release that names a fencing token cannot end another grant.
     case "released":

@@ -128,7 +128,9 @@ export function watch(watching: Watching, table: Table, call: CallId, options: W
   const { what, visible, recent, hasDeadlocks = false } = options;
   const principal = watchedLease(table, what)?.principal;
   const filter = { what, visible, hasDeadlocks, principal, present: null };
-  const after = options.after ?? (recent === undefined ? null : revisionBefore(watching, table, filter, recent));
+  const asked = options.after ?? (recent === undefined ? null : revisionBefore(watching, table, filter, recent));
+  // A log that has returned from an old copy uses revisions again. A holder had better get an event twice than never.
+  const after = asked !== null && "holder" in what ? logIndex(Math.min(asked, table.index)) : asked;
   if (after !== null && isTooOld(watching, table, filter, after)) return [tooOld(watching, call)];
   const watcher: Watcher = {
     call,

@@ -26,9 +26,10 @@ export function addOpenApi(app: FastifyInstance, settings: Settings): void {
 export function openApi(settings: Settings): object {
   const document = JSON.parse(readFileSync(protoFile("openapi.json"), "utf8"));
   document.info.version = settings.version;
-  const { OpenLeaseRequest, AcquireRequest, AcquireOneRequest } = document.components.schemas;
+  const { OpenLeaseRequest, SetLeaseTtlRequest, AcquireRequest, AcquireOneRequest } = document.components.schemas;
   const createLease = document.paths["/v1/lease"].post.requestBody.content["application/json"].schema;
   setLimit(OpenLeaseRequest.properties.ttl_ms, leaseTtl(settings));
+  setLimit(SetLeaseTtlRequest.properties.ttl_ms, leaseTtl(settings));
   setLimit(AcquireRequest.properties.ttl_ms, lockTtl(settings));
   setLimit(AcquireOneRequest.properties.ttl_ms, lockTtl(settings));
   setLimit(createLease.properties.ttl_seconds, number(1, ttlSecondsMax(settings)));

@@ -245,6 +245,7 @@ function listLocks(request: lockProto.ListLocksRequest, arrivedAt: WallTime): Vi
     grantedBefore: minAgeMs === 0n ? null : wallTime(Math.max(0, Math.floor(arrivedAt) - Number(minAgeMs))),
     after: messages.nameOfToken(pageToken),
     limit: pageSize || pageDefault,
+    ...(request.withoutOtherHolders && { isOnlyLease: true }),
   };
 }
 
@@ -471,6 +472,14 @@ const rows = {
     withLease: underLease,
     response: (outcome, _, { settings }) =>
       outcome.type === "leaseRenewed" ? messages.toTtl(outcome.ttl, settings) : null,
+  }),
+  setLeaseTtl: row(locks.setLeaseTtl, {
+    routes: ["POST /v1/leases/{lease_id}:setTtl"],
+    limits: (settings) => ({ leaseId: id, ttlMs: leaseTtl(settings), requestId }),
+    toOperation: ({ leaseId, ttlMs }) => ({ type: "setLeaseTtl", lease: leaseNamed(leaseId), ttl: spanOf(ttlMs) }),
+    scope: ofLease,
+    response: (outcome, _, { settings }) =>
+      outcome.type === "leaseTtlSet" ? messages.toTtl(outcome.ttl, settings) : null,
   }),
   revokeLease: row(locks.revokeLease, {
     routes: ["DELETE /v1/leases/{lease_id}"],

@@ -26,7 +26,7 @@ const never = 2 ** 30;
 export function newTestSession({
   keepaliveMs = never,
   ...parts
-}: { keepaliveMs?: number } & Partial<Pick<RequestContext, "inspectNode">> = {}) {
+}: { keepaliveMs?: number } & Partial<Pick<RequestContext, "inspectNode" | "clusterStatus">> = {}) {
   const { config } = settings();
   const node = { ...config.node, inflightBytesMax: 1 << 24 };
   const { context, messages, advance } = openContext({ config: { ...config, node } });
@@ -59,7 +59,7 @@ export function newTestSession({
   });
   const served = new Session(
     {
-      context,
+      context: { ...context, ...parts },
       calls: newSessionCalls(newNativeMethods(context)),
       cluster: newClusterUid({ ...context, ...parts }),
       meterOf: (name) => ({ count: (code) => void counted.push(`${name} ${code}`) }),

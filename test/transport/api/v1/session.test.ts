@@ -2,9 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
+import { leaseId, logIndex, millis, term } from "../../../../src/actors/scalars.ts";
 import { openMax } from "../../../../src/transport/api/v1/session/session.ts";
 import { until } from "../../../cluster/cluster.ts";
+import { clusterStatus } from "../scripted-gateway.ts";
 import { blocker, event } from "./context.ts";
 import {
   acquire,
@@ -38,7 +39,7 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   const [welcome, ...others] = harness.takeFrames().flat();
   assert.equal(others, []);
   const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_850n };
-  const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined };
+  const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined, term: 0n };
   assert.equal(welcome, { id: 1n, message: { $case: "welcome", value } });
   assert.is(harness.pipe.resumed, 1);
   harness.watched(22, [event(21, { kind: "forced", text: "why" })]);
@@ -66,6 +67,23 @@ test("hello with a lease renews it and resumes its events", () => {
   assert.ok(welcome?.message?.$case === "welcome" && events?.message?.$case === "events");
   assert.equal([welcome.message.value.lease?.leaseId, welcome.message.value.revision], [7n, 15n]);
   assert.equal([events.message.value.events.length, events.message.value.revision], [1, 18n]);
+});
+
+test("the welcome and every renewal name the term, so that a connected client learns of a new leader", () => {
+  let current = clusterStatus({ term: term(3) });
+  const harness = newTestSession({ clusterStatus: () => current });
+  const renewed = { type: "leaseRenewed", lease: leaseId(7), ttl: millis(10_000) } as const;
+  harness.send(hello(7n, 0n));
+  harness.result(renewed);
+  harness.watched(18);
+  harness.send({ $case: "renew", value: { leaseId: 0n } });
+  current = clusterStatus({ term: term(4) });
+  harness.result(renewed);
+  const terms = harness
+    .takeFrames()
+    .flat()
+    .map(({ message }) => (message?.value as { term?: bigint } | undefined)?.term);
+  assert.equal(terms, [3n, 4n]);
 });
 
 test("a lease of another cluster is not renewed, also if this node learns of its cluster only later", async () => {

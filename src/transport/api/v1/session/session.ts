@@ -269,7 +269,7 @@ export class Session {
       if (this.#state.type !== "opening") return this.#sendEvents(id, page);
       const nodeId = this.#shared.context.settings.nodeName;
       const revision = BigInt(after ?? page.response.revision);
-      this.#send(id, { $case: "welcome", value: { lease, nodeId, clusterUid, revision } });
+      this.#send(id, { $case: "welcome", value: { lease, nodeId, clusterUid, revision, term: this.#term() } });
       // A page without events has the current revision, which the client needs to resume its lease later.
       if (after === null) page.next();
       else this.#sendEvents(id, page);
@@ -309,9 +309,14 @@ export class Session {
 
   readonly #respond: Done = (id, result) => {
     if (isFailure(result)) this.#sendFailure(id, result);
-    else this.#send(id, result);
+    else if (result.$case !== "renewed") this.#send(id, result);
+    else this.#send(id, { $case: "renewed", value: { ...result.value, term: this.#term() } });
     if (this.#state.type === "closing") this.#closeIfDone();
   };
+
+  #term(): bigint {
+    return BigInt(this.#shared.context.clusterStatus()?.term ?? 0);
+  }
 
   #watch(id: bigint, request: WatchRequest, lease: bigint): void {
     const isOwn = request.what?.$case === "leaseId" && request.what.value === 0n;

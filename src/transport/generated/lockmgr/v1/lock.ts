@@ -128,6 +128,26 @@ export interface RenewLeaseResponse {
   ttlMs: bigint;
   /** As Grant.usable_ms, counted from before this renewal was sent. */
   usableMs: bigint;
+  /** Only on a session: the term of Raft, as in Welcome. */
+  term?: bigint | undefined;
+}
+
+/** Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent. */
+export interface SetLeaseTtlRequest {
+  /** The lease. */
+  leaseId: bigint;
+  /** As in OpenLeaseRequest. */
+  ttlMs: bigint;
+  /** See LockService. Repeat a request until it has a response before you send the next, which it could overtake. */
+  requestId: string;
+}
+
+/** A lease whose ttl has been changed. */
+export interface SetLeaseTtlResponse {
+  /** How long the lease lasts without a renewal, in milliseconds. */
+  ttlMs: bigint;
+  /** As Grant.usable_ms, counted from before the first attempt of this request was sent. */
+  usableMs: bigint;
 }
 
 /** Ends a lease. */
@@ -371,6 +391,8 @@ export interface ListLocksRequest {
   pageSize: number;
   /** The `next_page_token` of the previous page; empty for the first page. */
   pageToken: string;
+  /** With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later. */
+  withoutOtherHolders?: boolean | undefined;
 }
 
 /** A page of locks. */
@@ -650,7 +672,11 @@ export interface ClientMessage {
     /** The response to a ping of the service. */
     | { $case: "pong"; value: Pong } //
     /** Opens an additional lease. */
-    | { $case: "openLease"; value: OpenLeaseRequest }
+    | { $case: "openLease"; value: OpenLeaseRequest } //
+    /** Lists the waiting requests of a lease. */
+    | { $case: "listLeaseWaiters"; value: ListLeaseWaitersRequest } //
+    /** Changes the ttl of a lease. */
+    | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest }
     | undefined;
   /** The W3C `traceparent` of the caller's span. A node that exports spans continues this trace. */
   traceparent?: string | undefined;
@@ -734,7 +760,11 @@ export interface ServerMessage {
     /** The call has failed. */
     | { $case: "error"; value: CallError } //
     /** An additional lease has been opened. */
-    | { $case: "leaseOpened"; value: OpenLeaseResponse }
+    | { $case: "leaseOpened"; value: OpenLeaseResponse } //
+    /** A page of the waiting requests of a lease. */
+    | { $case: "leaseWaiters"; value: ListLeaseWaitersResponse } //
+    /** The ttl of the lease has been changed. */
+    | { $case: "leaseTtlSet"; value: SetLeaseTtlResponse }
     | undefined;
 }
 
@@ -751,6 +781,12 @@ export interface Welcome {
    * must not send their ids, tokens or revisions again. A cluster that is restored from a backup is another one.
    */
   clusterUid?: string | undefined;
+  /**
+   * The term of Raft at this node. A new leader may have returned from an old copy of its data, so a live lease does not
+   * prove its grants. After a welcome, and when a renewal names another term, compare the grants and waiting requests of
+   * the lease with your own. Absent before 0.2.0.
+   */
+  term?: bigint | undefined;
 }
 
 /** The state of a waiting request. */
@@ -986,7 +1022,7 @@ export const RenewLeaseRequest: MessageFns<RenewLeaseRequest> = {
 };
 
 function createBaseRenewLeaseResponse(): RenewLeaseResponse {
-  return { ttlMs: 0n, usableMs: 0n };
+  return { ttlMs: 0n, usableMs: 0n, term: undefined };
 }
 
 export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
@@ -1003,6 +1039,12 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
       }
       writer.uint32(16).int64(message.usableMs);
     }
+    if (message.term !== undefined) {
+      if (BigInt.asUintN(64, message.term) !== message.term) {
+        throw new globalThis.Error("value provided for field message.term of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.term);
+    }
     return writer;
   },
 
@@ -1016,6 +1058,151 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
       const message = createBaseRenewLeaseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ttlMs = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.usableMs = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.term = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetLeaseTtlRequest(): SetLeaseTtlRequest {
+  return { leaseId: 0n, ttlMs: 0n, requestId: "" };
+}
+
+export const SetLeaseTtlRequest: MessageFns<SetLeaseTtlRequest> = {
+  encode(message: SetLeaseTtlRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leaseId !== 0n) {
+      if (BigInt.asUintN(64, message.leaseId) !== message.leaseId) {
+        throw new globalThis.Error("value provided for field message.leaseId of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.leaseId);
+    }
+    if (message.ttlMs !== 0n) {
+      if (BigInt.asIntN(64, message.ttlMs) !== message.ttlMs) {
+        throw new globalThis.Error("value provided for field message.ttlMs of type int64 too large");
+      }
+      writer.uint32(16).int64(message.ttlMs);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(26).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetLeaseTtlRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetLeaseTtlRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leaseId = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ttlMs = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSetLeaseTtlResponse(): SetLeaseTtlResponse {
+  return { ttlMs: 0n, usableMs: 0n };
+}
+
+export const SetLeaseTtlResponse: MessageFns<SetLeaseTtlResponse> = {
+  encode(message: SetLeaseTtlResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ttlMs !== 0n) {
+      if (BigInt.asIntN(64, message.ttlMs) !== message.ttlMs) {
+        throw new globalThis.Error("value provided for field message.ttlMs of type int64 too large");
+      }
+      writer.uint32(8).int64(message.ttlMs);
+    }
+    if (message.usableMs !== 0n) {
+      if (BigInt.asIntN(64, message.usableMs) !== message.usableMs) {
+        throw new globalThis.Error("value provided for field message.usableMs of type int64 too large");
+      }
+      writer.uint32(16).int64(message.usableMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetLeaseTtlResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetLeaseTtlResponse();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
@@ -2377,7 +2564,15 @@ export const CheckResponse: MessageFns<CheckResponse> = {
 };
 
 function createBaseListLocksRequest(): ListLocksRequest {
-  return { prefix: "", owner: "", leaseId: 0n, minAgeMs: 0n, pageSize: 0, pageToken: "" };
+  return {
+    prefix: "",
+    owner: "",
+    leaseId: 0n,
+    minAgeMs: 0n,
+    pageSize: 0,
+    pageToken: "",
+    withoutOtherHolders: undefined,
+  };
 }
 
 export const ListLocksRequest: MessageFns<ListLocksRequest> = {
@@ -2405,6 +2600,9 @@ export const ListLocksRequest: MessageFns<ListLocksRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(50).string(message.pageToken);
+    }
+    if (message.withoutOtherHolders !== undefined) {
+      writer.uint32(56).bool(message.withoutOtherHolders);
     }
     return writer;
   },
@@ -2468,6 +2666,14 @@ export const ListLocksRequest: MessageFns<ListLocksRequest> = {
             }
 
             message.pageToken = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.withoutOtherHolders = reader.bool();
             continue;
           }
         }
@@ -3986,6 +4192,12 @@ export const ClientMessage: MessageFns<ClientMessage> = {
       case "openLease":
         OpenLeaseRequest.encode(message.message.value, writer.uint32(170).fork()).join();
         break;
+      case "listLeaseWaiters":
+        ListLeaseWaitersRequest.encode(message.message.value, writer.uint32(178).fork()).join();
+        break;
+      case "setLeaseTtl":
+        SetLeaseTtlRequest.encode(message.message.value, writer.uint32(186).fork()).join();
+        break;
     }
     if (message.traceparent !== undefined) {
       writer.uint32(322).string(message.traceparent);
@@ -4172,6 +4384,25 @@ export const ClientMessage: MessageFns<ClientMessage> = {
             }
 
             message.message = { $case: "openLease", value: OpenLeaseRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.message = {
+              $case: "listLeaseWaiters",
+              value: ListLeaseWaitersRequest.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.message = { $case: "setLeaseTtl", value: SetLeaseTtlRequest.decode(reader, reader.uint32()) };
             continue;
           }
           case 40: {
@@ -4413,6 +4644,12 @@ export const ServerMessage: MessageFns<ServerMessage> = {
       case "leaseOpened":
         OpenLeaseResponse.encode(message.message.value, writer.uint32(178).fork()).join();
         break;
+      case "leaseWaiters":
+        ListLeaseWaitersResponse.encode(message.message.value, writer.uint32(186).fork()).join();
+        break;
+      case "leaseTtlSet":
+        SetLeaseTtlResponse.encode(message.message.value, writer.uint32(194).fork()).join();
+        break;
     }
     return writer;
   },
@@ -4606,6 +4843,25 @@ export const ServerMessage: MessageFns<ServerMessage> = {
             message.message = { $case: "leaseOpened", value: OpenLeaseResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.message = {
+              $case: "leaseWaiters",
+              value: ListLeaseWaitersResponse.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.message = { $case: "leaseTtlSet", value: SetLeaseTtlResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4620,7 +4876,7 @@ export const ServerMessage: MessageFns<ServerMessage> = {
 };
 
 function createBaseWelcome(): Welcome {
-  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined };
+  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined, term: undefined };
 }
 
 export const Welcome: MessageFns<Welcome> = {
@@ -4639,6 +4895,12 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.clusterUid !== undefined) {
       writer.uint32(34).string(message.clusterUid);
+    }
+    if (message.term !== undefined) {
+      if (BigInt.asUintN(64, message.term) !== message.term) {
+        throw new globalThis.Error("value provided for field message.term of type uint64 too large");
+      }
+      writer.uint32(40).uint64(message.term);
     }
     return writer;
   },
@@ -4686,6 +4948,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.clusterUid = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.term = reader.uint64() as bigint;
             continue;
           }
         }
@@ -4933,6 +5203,19 @@ export const LockServiceService = {
     responseSerialize: (value: RenewLeaseResponse): Buffer => Buffer.from(RenewLeaseResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RenewLeaseResponse => RenewLeaseResponse.decode(value),
   },
+  /**
+   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
+   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   */
+  setLeaseTtl: {
+    path: "/lockmgr.v1.LockService/SetLeaseTtl" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetLeaseTtlRequest): Buffer => Buffer.from(SetLeaseTtlRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): SetLeaseTtlRequest => SetLeaseTtlRequest.decode(value),
+    responseSerialize: (value: SetLeaseTtlResponse): Buffer => Buffer.from(SetLeaseTtlResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): SetLeaseTtlResponse => SetLeaseTtlResponse.decode(value),
+  },
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease: {
     path: "/lockmgr.v1.LockService/RevokeLease" as const,
@@ -5156,6 +5439,11 @@ export interface LockServiceServer extends UntypedServiceImplementation {
   openLease: handleUnaryCall<OpenLeaseRequest, OpenLeaseResponse>;
   /** POST /v1/leases/{lease_id}:renew. Starts the lease's ttl again. */
   renewLease: handleUnaryCall<RenewLeaseRequest, RenewLeaseResponse>;
+  /**
+   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
+   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   */
+  setLeaseTtl: handleUnaryCall<SetLeaseTtlRequest, SetLeaseTtlResponse>;
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease: handleUnaryCall<RevokeLeaseRequest, RevokeLeaseResponse>;
   /** GET /v1/leases. Lists the active leases, by id or by their number of locks. */
@@ -5249,6 +5537,25 @@ export interface LockServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RenewLeaseResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
+   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   */
+  setLeaseTtl(
+    request: SetLeaseTtlRequest,
+    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
+  ): ClientUnaryCall;
+  setLeaseTtl(
+    request: SetLeaseTtlRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
+  ): ClientUnaryCall;
+  setLeaseTtl(
+    request: SetLeaseTtlRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
   ): ClientUnaryCall;
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease(
