@@ -23,6 +23,8 @@ export interface TcpProxy {
   readonly treat: (direction: Direction, treatment: Treatment) => void;
   /** Resets every connection and rejects new ones, or accepts new ones again. */
   readonly cut: (isCut: boolean) => void;
+  /** As a balancer in front of a dead machine: the open connections fall silent for good, and so do this many new ones. */
+  readonly silence: (count: number) => void;
   /** How many bytes have arrived in that direction. */
   readonly arrived: (direction: Direction) => number;
   readonly close: () => Promise<void>;
@@ -33,12 +35,14 @@ interface State {
   readonly arrived: Record<Direction, number>;
   readonly connections: Set<Connection>;
   isCut: boolean;
+  silentCount: number;
 }
 
 interface Connection {
   /** Applies changed treatments. */
   readonly adjust: () => void;
   readonly reset: () => void;
+  isSilent: boolean;
 }
 
 /** The maximum number of waiting bytes in one direction of a connection. At the limit the proxy stops reading. */
@@ -50,6 +54,7 @@ export async function startProxy(targetPort: number): Promise<TcpProxy> {
     arrived: { there: 0, back: 0 },
     connections: new Set(),
     isCut: false,
+    silentCount: 0,
   };
   const server = createServer({ noDelay: true }, (caller) => {
     caller.on("error", () => undefined);
@@ -66,6 +71,10 @@ export async function startProxy(targetPort: number): Promise<TcpProxy> {
     cut: (isCut) => {
       state.isCut = isCut;
       if (isCut) for (const connection of state.connections) connection.reset();
+    },
+    silence: (count) => {
+      state.silentCount = count;
+      for (const connection of state.connections) connection.isSilent = true;
     },
     arrived: (direction) => state.arrived[direction],
     close: () =>
@@ -93,15 +102,17 @@ function connect(state: State, caller: Socket, targetPort: number): void {
     closeAbruptly(caller);
     closeAbruptly(callee);
   };
+  const isSilent = () => connection.isSilent;
   const lanes = [
-    openLane(state, "there", { from: caller, to: callee, reset }),
-    openLane(state, "back", { from: callee, to: caller, reset }),
+    openLane(state, "there", { from: caller, to: callee, reset, isSilent }),
+    openLane(state, "back", { from: callee, to: caller, reset, isSilent }),
   ];
   const connection: Connection = {
     adjust: () => {
       for (const lane of lanes) lane.adjust();
     },
     reset,
+    isSilent: state.silentCount-- > 0,
   };
   state.connections.add(connection);
   callee.on("error", reset);
@@ -125,6 +136,7 @@ interface Ends {
   readonly from: Socket;
   readonly to: Socket;
   readonly reset: () => void;
+  readonly isSilent: () => boolean;
 }
 
 /** Bytes that wait, or null for the end of the stream. */
@@ -134,7 +146,7 @@ interface Piece {
 }
 
 /** One direction of one connection. */
-function openLane(state: State, direction: Direction, { from, to, reset }: Ends): Lane {
+function openLane(state: State, direction: Direction, { from, to, reset, isSilent }: Ends): Lane {
   const waiting: Piece[] = [];
   let waitingBytes = 0;
   let hasLost = false;
@@ -172,6 +184,7 @@ function openLane(state: State, direction: Direction, { from, to, reset }: Ends)
   }
 
   function take(bytes: Buffer | null): void {
+    if (isSilent()) return;
     waiting.push({ bytes, cameAt: performance.now() });
     waitingBytes += bytes?.length ?? 0;
     if (waitingBytes >= waitingBytesMax) from.pause();

@@ -27,7 +27,16 @@ export interface ModeFields {
   readonly permits?: number;
 }
 
-export interface LockFields extends ModeFields {
+export interface Workers {
+  /**
+   * Before the response, `count` workers take the lock `name` at the same time, and release it at once. They are started
+   * under the lock or the leadership, and inherit from it whatever the language passes on: the context, the scope. If
+   * one fails, its error is the response.
+   */
+  readonly workers?: { readonly name: string; readonly count: number };
+}
+
+export interface LockFields extends ModeFields, Workers {
   /** A name has the mode of the command. If there is an object, which has its own mode, the command has none. */
   readonly names: readonly (string | ({ readonly name: string } & ModeFields))[];
   /** 0: do not wait. */
@@ -38,9 +47,11 @@ export interface LockFields extends ModeFields {
   readonly metadata?: string | Readonly<Record<string, string>>;
   /** Another lock that the same task takes inside the block. The response is about this lock. */
   readonly nested?: string;
+  /** Every kind of callback that the client offers is first given one that throws the worst that the language has. */
+  readonly hasBrokenCallbacks?: boolean;
 }
 
-export interface CampaignFields {
+export interface CampaignFields extends Workers {
   readonly name: string;
   readonly value?: string;
   /** 0: do not wait. */
@@ -82,6 +93,8 @@ type Operation =
   | { readonly op: "state"; readonly lock: number }
   /** Waits until the client signals the loss, and responds with `reason`. */
   | { readonly op: "lost"; readonly lock: number }
+  /** Waits until the holder is asked to yield, or has been asked before, and responds with `yielding`. */
+  | { readonly op: "asked"; readonly lock: number }
   /** Waits until the client leads, and responds with `token`. */
   | ({ readonly op: "campaign" } & CampaignFields)
   /** Changes the value of a campaign. Fails with `LOST` after a known loss, and with `NOT_HELD` after `resign`. */
@@ -118,6 +131,7 @@ export interface Response {
   readonly reason?: LossReason | undefined;
   /** The owner that holds the lock: with `LOCKED`, and for `verify`. */
   readonly holder?: string | undefined;
+  readonly yielding?: { readonly lock: string; readonly reason: string; readonly graceMs: number };
   readonly current?: boolean;
   readonly event?: SeenEvent;
   /** Null: there is no leader. */

@@ -91,7 +91,7 @@ export interface Context {
   readonly proxy: TcpProxy;
 }
 
-interface Claim extends Readonly<Record<"cancel" | "state" | "lost", () => Promise<Response>>> {
+interface Claim extends Readonly<Record<"cancel" | "state" | "lost" | "asked", () => Promise<Response>>> {
   readonly response: Promise<Response>;
   /** Rejects unless the request is granted. */
   readonly token: () => Promise<number>;
@@ -240,6 +240,7 @@ function claimOf(driver: Driver, { id: lock, response }: ReturnType<Driver["send
     cancel: () => driver.send({ op: "cancel", lock }).response,
     state: () => driver.send({ op: "state", lock }).response,
     lost: () => driver.send({ op: "lost", lock }).response,
+    asked: () => driver.send({ op: "asked", lock }).response,
   };
 }
 

@@ -12,6 +12,7 @@ import {
   LockError,
   type LockEvent,
   type WatchFilter,
+  type YieldAsked,
 } from "../../../src/client/index.ts";
 import type {
   CampaignFields,
@@ -38,6 +39,7 @@ let tracing: Promise<void> | undefined;
 const waits = new Map<number, AbortController>();
 const blocks = new Map<number, Block>();
 const leaderships = new Map<number, Leadership>();
+const asked = new Map<number, Promise<YieldAsked>>();
 const readers = new Map<number, Reader>();
 
 createInterface(process.stdin)
@@ -84,6 +86,8 @@ async function execute(id: number, command: Command): Promise<Response> {
       if (!signal.aborted) await once(signal, "abort");
       return { reason: failure(signal.reason).reason };
     }
+    case "asked":
+      return { yielding: await (asked.get(command.lock) as Promise<YieldAsked>) };
     case "campaign":
       return campaign(id, fields as CampaignFields);
     case "proclaim":
@@ -138,13 +142,14 @@ function enter(id: number, { names, nested, ...fields }: LockFields): Promise<Re
   const wanted = names.map((name) => (typeof name === "string" ? name : withMode(name)));
   const options = { ...withMode(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
-    const stay = ({ token, signal }: Held) =>
+    const stay = ({ token, signal, lock }: Held) =>
       new Promise<void>((resolve) => {
         const leave = () => {
           resolve();
           return result;
         };
         blocks.set(id, { signal, leave });
+        asked.set(id, new Promise((tell) => lock.on("yield", tell)));
         respond({ token });
       });
     const isOneName = wanted.length === 1 && typeof wanted[0] === "string";
@@ -159,6 +164,7 @@ function enter(id: number, { names, nested, ...fields }: LockFields): Promise<Re
 async function campaign(id: number, { name, ...fields }: CampaignFields): Promise<Response> {
   const leadership = await client.elect(name, { ...fields, signal: cancellable(id) });
   leaderships.set(id, leadership);
+  asked.set(id, new Promise((tell) => leadership.lock.on("yield", tell)));
   return { token: leadership.token };
 }
 

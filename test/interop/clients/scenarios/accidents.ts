@@ -5,11 +5,7 @@ import { connect } from "../../../../src/client/index.ts";
 import { patient } from "../../../client/time.ts";
 import { at } from "../../../cluster/cluster.ts";
 import { type Context, EarlyExpiry, expect, replaceNode, type Scenario } from "../scenario.ts";
-
-async function post({ cluster }: Context, path: string, body: object): Promise<void> {
-  const response = await fetch(`${at(cluster.sites, 0).http}${path}`, { method: "POST", body: JSON.stringify(body) });
-  assert.equal(response.status, 200, await response.text());
-}
+import { post } from "./disturbances.ts";
 
 async function releaseByToken(context: Context): Promise<void> {
   const { leaseId, token } = at((await context.other.check(context.name)).holders, 0);

@@ -1,5 +1,6 @@
 // What several scenarios do to the service.
 
+import assert from "node:assert/strict";
 import type { Client } from "../../../../src/client/index.ts";
 import { at, leaderOf } from "../../../cluster/cluster.ts";
 import { type Context, expect } from "../scenario.ts";
@@ -16,6 +17,12 @@ export async function connectToLeader({ cluster, proxies, connect }: Context): P
     else at(cluster.nodes, leader).signal(signal);
     for (const proxy of proxies) proxy.cut(false);
   };
+}
+
+/** Sends a request over HTTP, as another program would. */
+export async function post({ cluster }: Context, path: string, body: object): Promise<void> {
+  const response = await fetch(`${at(cluster.sites, 0).http}${path}`, { method: "POST", body: JSON.stringify(body) });
+  assert.equal(response.status, 200, await response.text());
 }
 
 /** As many names as one request can have. */
