@@ -20,6 +20,7 @@ spec:
     rotationPolicy: Always
   dnsNames:
     - "*.{{ include "lockmgr.headless" $ }}.{{ $namespace }}.{{ $domain }}"
+    - {{ include "lockmgr.headless" $ }}.{{ $namespace }}.{{ $domain }}
     - {{ $fullname }}.{{ $namespace }}.{{ $domain }}
     - {{ $fullname }}.{{ $namespace }}.svc
     - {{ $fullname }}.{{ $namespace }}
