@@ -16,6 +16,7 @@ import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
+import { holderScenarios } from "./scenarios/holders.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
 import { watchScenarios } from "./scenarios/watches.ts";
@@ -40,6 +41,7 @@ const languages: Readonly<Record<"typescript" | "python" | "go" | "java", Langua
 };
 
 const scenarios = [
+  ...holderScenarios,
   ...accidentScenarios,
   ...faultScenarios,
   ...watchScenarios,
@@ -50,9 +52,13 @@ const scenarios = [
 ];
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
-const variantScenarios = [...electionScenarios, ...watchScenarios, ...queryScenarios, ...lockScenarios].filter(
-  ({ nodes }) => nodes === undefined,
-);
+const variantScenarios = [
+  ...holderScenarios,
+  ...electionScenarios,
+  ...watchScenarios,
+  ...queryScenarios,
+  ...lockScenarios,
+].filter(({ nodes }) => nodes === undefined);
 
 /** Scenarios mostly wait, so several run at a time on the shared node. */
 const concurrency = 4;
