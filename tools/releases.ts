@@ -13,8 +13,14 @@ import { promisify } from "node:util";
 export const releases = {
   b606a57: "b606a57dc2434c086156383d20d59d6c3d413e87",
   "9e4d005c": "9e4d005c5391d43fbf75809b4dc5940dc8563a9f",
+  a8c864a7: "a8c864a7af1f9661a1a58470a45e65b7c29119d6",
 } as const;
 export type Release = keyof typeof releases;
+
+/** The releases whose programs, data and clusters need no migration: all after the first. */
+export const compatibleReleases = (Object.keys(releases) as Release[]).filter(
+  (release): release is Exclude<Release, "b606a57"> => release !== "b606a57",
+);
 
 /** The root of the repository. The compiled file is in dist/tools. */
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
@@ -52,6 +58,11 @@ export async function buildRelease(release: Release): Promise<string> {
     rmSync(draft, { recursive: true, force: true });
   }
   return folder;
+}
+
+/** Returns a file as a release had it. */
+export async function releasedFile(release: Release, path: string): Promise<string> {
+  return (await promisify(execFile)("git", ["show", `${releases[release]}:${path}`], { cwd: root })).stdout;
 }
 
 async function run(program: string, args: readonly string[], cwd: string): Promise<void> {

@@ -28,8 +28,9 @@ interface Schema {
 /** Some keys exclude or hide others. So each chart is rendered with all keys except those of one list, in turn. */
 const charts: Readonly<Record<string, readonly (readonly string[])[]>> = {
   lockmgr: [
-    ["tls.existingSecret", "access.existingSecret", "development"],
-    ["tls.certManager", "access.file"],
+    ["tls.existingSecret", "access.existingSecret", "development", "access.keys", "restore.file"],
+    ["tls.certManager", "access.file", "access.keys.configMap", "restore.file"],
+    ["tls.certManager", "access.file", "access.keys.fromKubernetes", "join", "config.CREATE_CLUSTER"],
   ],
   "lockmgr-istio": [[], ["nodeTls"]],
 };
@@ -50,7 +51,9 @@ const examples: Values = {
   "image.digest": `sha256:${"0".repeat(64)}`,
   "join[]": "a:9090",
   maxOldSpaceMiB: 512,
+  "networkPolicy.issuerCidrs[]": "10.1.0.0/16",
   "networkPolicy.regionCidrs[]": "10.1.0.0/16",
+  regionId: "here",
   "regionService.address": "a:9091",
   "regionService.loadBalancerSourceRanges[]": "10.1.0.0/16",
   "tolerations[]": { operator: "Exists" },
@@ -122,9 +125,9 @@ async function checkUpgrade({ report, kubernetes }: Bench, release: string, old:
       if (chart !== "lockmgr") return;
       const { status } = await kubernetes.call("GET", `/api/v1/namespaces/${namespace}/configmaps/lockmgr-founders`);
       equal(status, 404, "this list of founders would survive an uninstall");
-      // No pod has become ready, so the cluster may not exist yet. Only 9e4d005c has a list to take over.
+      // No pod has become ready, so the cluster may not exist yet. b606a57 has no list to take over.
       const { CREATE_CLUSTER } = await releaseIn(kubernetes, namespace).settingsOf(0);
-      equal(CREATE_CLUSTER, `${release === "9e4d005c"}`);
+      equal(CREATE_CLUSTER, `${release !== "b606a57"}`);
     });
   }
   if (release !== "9e4d005c") return;

@@ -5,10 +5,12 @@
 //   npm run interop -- LANGUAGE WORD     the rules of one client library that contain the word
 //   npm run interop -- python asyncio    all scenarios with the asyncio client, which otherwise runs a part of them
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
+//   npm run interop -- released LANGUAGE the programs and clients of the releases in one language
 
 import { at, withCluster } from "../cluster/cluster.ts";
 import type { Site } from "../cluster/node-process.ts";
 import { runPage } from "../docs/run-page.ts";
+import { runReleased } from "../released/programs/languages.ts";
 import { runAllLanguages, runClient, runNetworks } from "./clients/languages.ts";
 import { runConsole } from "./console/rules.ts";
 import { runGuards } from "./guards.ts";
@@ -35,6 +37,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   typescript: () => runClient(report, "typescript", word),
   spring: () => runSpring(report),
   proxies: () => runProxies(report),
+  released: () => runReleased(report, word),
   networks: () => runNetworks(report, word),
   together: () => runAllLanguages(report),
   stubs: () => runStubs(report),

@@ -4,15 +4,17 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { type Client, connect } from "../../src/client/index.ts";
+import { type Release, releasedFile } from "../../tools/releases.ts";
 import { at, type Cluster, leaderOf, until, withCluster } from "../cluster/cluster.ts";
+import { temporaryDirectory } from "../cluster/node-process.ts";
 import { blocksOf } from "../docs/page.ts";
 import { patienceMs } from "../patience.ts";
 import { cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
-import { buildJava, classpathOf, javaFolder, maven, quickStart } from "./clients/java-build.ts";
+import { buildJava, dependenciesOf, javac, javaFolder, maven, quickStart } from "./clients/java-build.ts";
 import type { Report } from "./report.ts";
 import { root, run } from "./run.ts";
 
@@ -248,22 +250,69 @@ function testsOf(module: string): string[] {
   return names.filter((name) => name.endsWith(".java")).map((name) => join(folder, name));
 }
 
-/** Compiles against the artifacts as they were built, and the frameworks of an application. Returns the class path. */
-async function compile(frameworks: Frameworks, files: readonly string[]): Promise<string> {
-  const classes = emptyBuildFolder(`spring-${frameworks.boot}`);
-  const classpath = [
-    classes,
-    ...modules.map((module) => join(javaFolder, module, "target", "classes")),
+/** The class path of an application with these frameworks, and with the artifacts that were built in `folder`. */
+export function springClasspath(folder: string = javaFolder, frameworks: Frameworks = older): string {
+  return [
+    ...["client", ...modules].map((module) => join(folder, module, "target", "classes")),
     join(librariesOf(frameworks), "*"),
     // The client's own JUnit must not mix with that of Spring Boot.
-    ...classpathOf("client")
+    ...dependenciesOf(join(javaFolder, "client"))
       .split(delimiter)
       .filter((entry) => !basename(entry).startsWith("junit")),
   ].join(delimiter);
-  const flags = [...quickStart.map((flag) => `-J${flag}`), "-proc:none", "-encoding", "UTF-8"];
-  const { code, output } = await run("javac", [...flags, "-cp", classpath, "-d", classes, ...files]);
-  assert.equal(code, 0, output);
+}
+
+/** Compiles against the artifacts as they were built, and the frameworks of an application. Returns the class path. */
+async function compile(frameworks: Frameworks, files: readonly string[]): Promise<string> {
+  const classes = emptyBuildFolder(`spring-${frameworks.boot}`);
+  const classpath = [classes, springClasspath(javaFolder, frameworks)].join(delimiter);
+  await javac(classpath, classes, files);
   return classpath;
+}
+
+/** Returns null on success, otherwise the error. */
+export const downloadSpring = (): Promise<string | null> => download(older);
+
+/**
+ * Compiles the application of a release with the artifacts of that release, in `folder`. One instance keeps them, and
+ * one runs with today's.
+ */
+export async function runReleasedApplication(release: Release, folder: string, endpoint: string): Promise<void> {
+  const classes = temporaryDirectory();
+  const files = programs.map((program) => join(classes, basename(program)));
+  for (const file of files) writeFileSync(file, await releasedFile(release, `test/interop/spring/${basename(file)}`));
+  await javac(springClasspath(), temporaryDirectory(), files);
+  await javac(springClasspath(folder), classes, files);
+  const operator = await connect(endpoint, {
+    lease: false,
+    connectTimeoutMs: patienceMs,
+    requestTimeoutMs: patienceMs,
+  });
+  const instances = [folder, javaFolder].map((each) =>
+    start([classes, springClasspath(each)].join(delimiter), endpoint),
+  );
+  try {
+    for (const instance of instances) await instance.next("started");
+    for (const [index, runner] of instances.entries()) {
+      runner.send("examples");
+      assert.equal(
+        await runner.next("worked"),
+        "worked report billing/invoice/7 rates exports account/1 account/2 scheduler",
+      );
+      runner.send("tick");
+      const outcome = await outcomeOf(runner);
+      const { token } = at((await operator.check(lockName)).holders, 0);
+      assert.equal(outcome, `running ${token}`);
+      assert.equal(await outcomeOf(at(tick(at(instances, 1 - index)), 0)), "ended");
+      runner.send("finish");
+      assert.equal(await runner.next("ended"), "ended");
+      assert.equal(runner.poll("published"), `published ${token}`);
+      await operator.forceRelease(lockName, { reason: "the next tick is due" });
+    }
+  } finally {
+    for (const instance of instances) instance.kill();
+    await operator.close();
+  }
 }
 
 async function runJunit(classpath: string, endpoint: string): Promise<void> {

@@ -1,4 +1,4 @@
-// Nodes of this build and of the last release apply the same log, and a node whose digest differs stops. So every entry
+// Nodes of this build and of a release apply the same log, and a node whose digest differs stops. So every entry
 // must have the same effect on both, above all the writes of the older interfaces, which only this build translates.
 
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import * as tables from "../../../src/actors/lock/table/table.ts";
 import type { Command, Entry } from "../../../src/actors/messages.ts";
 import type { Principal } from "../../../src/actors/principals.ts";
 import { instant } from "../../../src/actors/scalars.ts";
-import { buildRelease } from "../../../tools/releases.ts";
+import { buildRelease, compatibleReleases } from "../../../tools/releases.ts";
 import { fc } from "../../fast-check.ts";
 import {
   acquire,
@@ -30,12 +30,18 @@ import { entryOf, type Step, steps } from "./random-build.ts";
 const test = suite("actors/lock: a mixed cluster");
 
 const current = { ...apply, ...applyContext, ...tables };
-const folder = join(await buildRelease("9e4d005c"), "dist/src/actors/lock");
-const load = (name: string) => import(pathToFileURL(join(folder, `${name}.js`)).href);
-const released: typeof current = Object.assign(
-  {},
-  ...(await Promise.all(["apply", "apply-context", "table"].map(load))),
-);
+
+/** Where each release has the modules of `current`. */
+const modules: Readonly<Record<(typeof compatibleReleases)[number], readonly string[]>> = {
+  "9e4d005c": ["apply", "apply-context", "table"],
+  a8c864a7: ["rules/apply", "rules/apply-context", "table/table"],
+};
+
+async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
+  const folder = join(await buildRelease(name), "dist/src/actors/lock");
+  const load = (module: string) => import(pathToFileURL(join(folder, `${module}.js`)).href);
+  return Object.assign({}, ...(await Promise.all(modules[name].map(load))));
+}
 
 function effectOf(build: typeof current, table: tables.Table, entry: Entry) {
   const context = build.newApplyContext(table, instant(0));
@@ -73,7 +79,7 @@ function olderWrite(state: LockState, { one, other, mistake, demands }: Step): C
   return writeCommand(state, writes[one % writes.length] as (typeof writes)[number], { as });
 }
 
-test("an entry has the same outcome, events, changes of leases and digest as in release 9e4d005c", () => {
+function compareWith(released: typeof current): void {
   const seen = new Set<string>();
   fc.assert(
     fc.property(steps(), steps(), (history, older) => {
@@ -102,6 +108,12 @@ test("an entry has the same outcome, events, changes of leases and digest as in 
   for (const [write, types] of Object.entries(outcomes)) {
     for (const type of types) assert.ok(seen.has(`${write} ${type}`), `no ${write} had the outcome ${type}`);
   }
-});
+}
+
+for (const name of compatibleReleases) {
+  const released = await rulesOf(name);
+  test(`an entry has the same outcome, events, changes of leases and digest as in ${name}`, () =>
+    compareWith(released));
+}
 
 test.run();

@@ -7,6 +7,7 @@ import { releases } from "../../../tools/releases.ts";
 import { temporaryDirectory } from "../../cluster/node-process.ts";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
+import { withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../cache.ts";
 import { runFetching } from "../fetching.ts";
 import { isInstalled, type RunOptions, type RunResult, root, run } from "../run.ts";
@@ -24,7 +25,7 @@ function stdoutOf({ code, output, stdout }: RunResult): string {
 const hasRaceDetector = async () => stdoutOf(await run("go", ["env", "CGO_ENABLED"])).trim() === "1";
 
 /** All commands use the same flags, so that gRPC is compiled only once. */
-async function go(command: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
+export async function go(command: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
   const flags = ["-buildvcs=false", `-race=${await hasRaceDetector()}`];
   return stdoutOf(await run("go", [command, ...flags, ...args], { cwd: folder, withinMs: compileMsMax, ...options }));
 }
@@ -55,7 +56,9 @@ export const goChecks = {
       env: { LOCKMGR_ENDPOINTS: endpoint },
     });
   },
-  "the programs of docs/use/GO.md and docs/use/migration do what the pages say": runExamples,
+  "the programs of docs/use/GO.md and docs/use/migration do what the pages say, also those of the releases": (
+    endpoint: string,
+  ) => withExamples(pages, endpoint, runExamples),
 };
 
 function stubsIn(module: string): string {
@@ -66,11 +69,7 @@ function stubsIn(module: string): string {
 }
 
 /** The blocks that begin with `package` are programs. The others continue the first one. */
-async function runExamples(endpoint: string): Promise<void> {
-  const page = ["GO.md", "migration/ETCD.md", "migration/CONSUL.md"]
-    .map((name) => readFileSync(join(root, "docs", "use", name), "utf8"))
-    .join("\n")
-    .replaceAll("localhost:9090", endpoint);
+function programsOf(page: string): string[] {
   const blocks = blocksOf(page).flatMap(({ language, text }) => (language === "go" ? [text] : []));
   const whole = blocks.filter((text) => text.startsWith("package "));
   const [first = ""] = whole;
@@ -79,15 +78,25 @@ async function runExamples(endpoint: string): Promise<void> {
     work := context.Context.Err
     ${rest.map((text) => `{\n${text}\n}`).join("\n")}
   }`;
-  const programs = [...whole, continued];
+  return [...whole, continued];
+}
+
+const pages = {
+  paths: ["docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
+  older: { "9e4d005c": ["docs/GO.md"] },
+  examplesIn: (page: string) => programsOf(page).map((text) => ({ text })),
+};
+
+async function runExamples(programs: readonly { readonly text: string }[]): Promise<void> {
+  const page = readFileSync(join(root, "docs/use/GO.md"), "utf8");
   const cwd = temporaryDirectory();
-  for (const [index, text] of programs.entries()) {
+  for (const [index, { text }] of programs.entries()) {
     mkdirSync(join(cwd, `example${index}`));
     writeFileSync(join(cwd, `example${index}`, "main.go"), text);
   }
   await installThenUpgrade(/^\$ go (mod edit .*)$/m.exec(page)?.[1] ?? assert.fail("the page installs nothing"), cwd);
   await go("build", ["-mod=readonly", "-o", "bin/", "./..."], { cwd });
-  for (const [index, text] of programs.entries()) {
+  for (const [index, { text }] of programs.entries()) {
     const printed = stdoutOf(await run(join(cwd, "bin", `example${index}`), []));
     assert.ok(isShown(printed, printsOf(text)), `expected\n${printsOf(text)}\nprinted\n${printed}`);
   }

@@ -1,8 +1,9 @@
 // Builds the modules in clients/java once for all parts, and finds the tools of Java.
 
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
 import { buildOnce, cachedFolder, installOnce } from "../cache.ts";
 import type { Found } from "../debian.ts";
 import { fetchStep, runFetching } from "../fetching.ts";
@@ -45,14 +46,30 @@ export const buildJava: () => Promise<Found> = buildOnce(async () => {
   return { folder: javaFolder, reason: "" };
 });
 
+export const javaReleases: readonly Release[] = compatibleReleases.filter((release) => release !== "9e4d005c");
+
+/** After `buildJava`: the modules of a release with their compiled classes and tests, laid out like `javaFolder`. */
+export async function buildReleasedJava(release: Release): Promise<string> {
+  const folder = cachedFolder("released-java", release);
+  const problem = await installOnce(folder, async (target) => {
+    const sources = await buildRelease(release);
+    for (const part of ["clients/java", "proto"]) cpSync(join(sources, part), join(target, part), { recursive: true });
+    const { code, output } = await maven(["--quiet", "package", "-DskipTests"], { cwd: join(target, "clients/java") });
+    return code === 0 ? null : output;
+  });
+  assert.equal(problem, null);
+  return join(folder, "clients/java");
+}
+
+/** Compiles the files into the folder `classes`. */
+export async function javac(classpath: string, classes: string, files: readonly string[]): Promise<void> {
+  const flags = [...quickStart.map((flag) => `-J${flag}`), "-proc:none", "-encoding", "UTF-8"];
+  const { code, output } = await run("javac", [...flags, "-cp", classpath, "-d", classes, ...files]);
+  assert.equal(code, 0, output);
+}
+
 /** After `classpathGoal`. */
 export const dependenciesOf = (folder: string): string => readFileSync(join(folder, "target", "classpath"), "utf8");
-
-/** After `buildJava`: a module with its tests and their dependencies. */
-export function classpathOf(module: string): string {
-  const own = ["test-classes", "classes"].map((name) => join(javaFolder, module, "target", name));
-  return [...own, dependenciesOf(join(javaFolder, module))].join(delimiter);
-}
 
 /** The home of a JDK with virtual threads: an installed one, or that of conda-forge. */
 export async function findJdk21(): Promise<Found> {

@@ -2,10 +2,11 @@
 
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, delimiter, join, relative } from "node:path";
+import { basename, delimiter, dirname, join, relative } from "node:path";
 import { at, withCluster } from "../../cluster/cluster.ts";
 import { temporaryDirectory } from "../../cluster/node-process.ts";
-import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
+import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
+import { type Placed, withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../cache.ts";
 import { type RunResult, root, run } from "../run.ts";
 import type { Toolchain } from "../toolchains.ts";
@@ -82,7 +83,9 @@ export const javaChecks = {
     await installed(endpoint);
   },
   "the tests for virtual threads pass on a JDK that has them": testVirtualThreads,
-  "the programs of docs/use/JAVA.md do what the page says, also with other versions of gRPC and Protobuf": runExamples,
+  "the programs of docs/use/JAVA.md, also the released ones, do what it says, also with other gRPC and Protobuf": (
+    endpoint: string,
+  ) => withExamples(pages, endpoint, (examples) => runExamples(endpoint, examples)),
 };
 
 /** Runs the command of the page with all checks. It uses a copy, because other parts run the classes of the checkout. */
@@ -129,10 +132,16 @@ async function testVirtualThreads(endpoint: string): Promise<void> {
   assert.equal(assertTested(await maven(args, { cwd, env: { LOCKMGR_TEST_ENDPOINT: endpoint } })), 0);
 }
 
+const pages = {
+  paths: ["docs/use/JAVA.md"],
+  older: { "9e4d005c": [] },
+  examplesIn: (page: string) => blocksOf(page).filter(({ language }) => ["java", "java fragment"].includes(language)),
+};
+
 /** Makes new projects with the dependency of the page. */
-async function runExamples(endpoint: string): Promise<void> {
+async function runExamples(endpoint: string, examples: readonly Placed<Block>[]): Promise<void> {
   const { repository } = await installed(endpoint);
-  const blocks = blocksOf(readPage().replaceAll("localhost:9090", endpoint));
+  const blocks = blocksOf(readPage());
   const dependency = blocks.find(({ language }) => language === "xml")?.text ?? assert.fail("no dependency is shown");
   const cwd = temporaryDirectory();
   for (const [name, imported] of Object.entries(boms)) {
@@ -144,11 +153,18 @@ async function runExamples(endpoint: string): Promise<void> {
   writeFileSync(join(cwd, "pom.xml"), pomOf("all", `<packaging>pom</packaging><modules>${modules.join("")}</modules>`));
   stdoutOf(await maven([...classpathGoal, repository], { cwd }));
 
-  const programs = blocks
-    .filter(({ language }) => ["java", "java fragment"].includes(language))
-    .map(({ language, line, text }) => ({ ...programOf(text, line, endpoint), text, runs: language === "java" }));
-  for (const { name, source } of programs) writeFileSync(join(cwd, `${name}.java`), source);
-  const files = programs.map(({ name }) => `${name}.java`);
+  const programs = examples.map(({ language, line, text, version, endpoint }) => {
+    const { name, source } = programOf(text, line, endpoint);
+    // Two versions of an example have the same name.
+    const own = `of_${version}`;
+    const file = join(cwd, own, `${name}.java`);
+    return { name: `${own}.${name}`, file, source: `package ${own}; ${source}`, text, runs: language === "java" };
+  });
+  for (const { file, source } of programs) {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, source);
+  }
+  const files = programs.map(({ file }) => file);
   const classpath = (project: string) => ["-cp", [".", dependenciesOf(join(cwd, project))].join(delimiter)];
   stdoutOf(await run("javac", ["-encoding", "UTF-8", ...classpath("plain"), ...files], { cwd }));
   const runnable = programs.filter(({ runs }) => runs);

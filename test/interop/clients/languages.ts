@@ -33,7 +33,7 @@ interface Language {
 
 const typescriptDriver = fileURLToPath(new URL("typescript-driver.js", import.meta.url));
 
-const languages: Readonly<Record<"typescript" | "python" | "go" | "java", Language>> = {
+export const languages: Readonly<Record<"typescript" | "python" | "go" | "java", Language>> = {
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
   python: { driver: buildOnce(buildPythonDriver), variant: "asyncio", checks: pythonChecks },
   go: { driver: buildOnce(buildGoDriver), checks: goChecks },

@@ -6,8 +6,9 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { at, until, withCluster } from "../../cluster/cluster.ts";
 import { temporaryDirectory } from "../../cluster/node-process.ts";
-import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
+import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
+import { type Placed, withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../cache.ts";
 import { protect } from "../protection.ts";
 import { type RunOptions, type RunResult, root, run } from "../run.ts";
@@ -68,6 +69,15 @@ export async function buildPythonDriver(): Promise<Toolchain> {
   return { command: ["env", `PYTHONPATH=${installed.client}`, installed.python, driver], reason: "" };
 }
 
+/** After `buildPythonDriver`: the command for a program with the client in the folder `client`. Default: today's. */
+export const pythonCommand = (program: string, client: string = installed.client): string[] => [
+  "env",
+  `PYTHONPATH=${client}`,
+  installed.python,
+  "-B",
+  program,
+];
+
 async function runTests(file: string, env: RunOptions["env"], python = "python"): Promise<void> {
   const args = ["-m", "unittest", "-v", `tests/${file}.py`];
   // An exception in a thread or in a keeper does not fail a test.
@@ -121,7 +131,8 @@ export const pythonChecks = {
       );
     }
   },
-  "the programs of docs/use/PYTHON.md do what it says": runExamples,
+  "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
+    withExamples(pages, endpoint, runExamples),
 };
 
 function stubsIn(sources: string): string {
@@ -132,14 +143,19 @@ function stubsIn(sources: string): string {
     .join("");
 }
 
+const pages = {
+  paths: ["docs/use/PYTHON.md"],
+  older: { "9e4d005c": ["docs/PYTHON.md"] },
+  examplesIn: (page: string) => blocksOf(page).filter(({ language }) => language === "python"),
+};
+
 /** Checks the types of each program against the installed package, and runs it. */
-async function runExamples(endpoint: string): Promise<void> {
-  const page = readFileSync(join(root, "docs/use/PYTHON.md"), "utf8").replaceAll("localhost:9090", endpoint);
-  const blocks = blocksOf(page).filter(({ language }) => language === "python");
+async function runExamples(examples: readonly Placed<Block>[]): Promise<void> {
+  const blocks = examples.map((block) => ({ ...block, line: `${block.line}_of_${block.version}` }));
   assert.ok(blocks.length > 0, "the page has no programs");
   const directory = temporaryDirectory();
-  const fileOf = (line: number) => join(directory, `line_${line}.py`);
-  for (const { text, line } of blocks) {
+  const fileOf = (line: string) => join(directory, `line_${line}.py`);
+  for (const { text, line, endpoint } of blocks) {
     const beginning = text.includes("import ") ? "" : `import lockmgr\nclient = lockmgr.connect("${endpoint}")\n`;
     writeFileSync(fileOf(line), beginning + text);
   }

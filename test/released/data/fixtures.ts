@@ -2,7 +2,7 @@
 // has a JSON file that says how it was made and what the released nodes responded. Neither may ever change.
 
 import { execFile, execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { root } from "../../../tools/releases.ts";
@@ -26,8 +26,14 @@ export interface Counters {
   readonly last_lease_id: number;
 }
 
+/** The principals of a node with an access file, and the token of each. `ops` manages all locks. */
+export interface Access {
+  readonly access?: object;
+  readonly tokens?: Readonly<Record<string, string>>;
+}
+
 /** What a single node contained. */
-export interface Contents extends Counters {
+export interface Contents extends Counters, Access {
   readonly leases: readonly object[];
   readonly locks: readonly {
     readonly name: string;
@@ -38,6 +44,7 @@ export interface Contents extends Counters {
   readonly free: readonly string[];
   /** Requests that were granted. */
   readonly retries: readonly {
+    readonly as?: string;
     readonly lock: string;
     readonly request: { readonly lease_id: number };
     readonly token: number;
@@ -67,17 +74,33 @@ export async function restore(directory: string, file: string): Promise<string> 
   return join(directory, `${file}.restored`);
 }
 
-/** Calls the HTTP interface of a node: GET, or POST if there is a body. */
-export type Http = (path: string, body?: object) => Promise<{ readonly status: number; readonly body: unknown }>;
+/** Calls the HTTP interface of a node: GET, or POST if there is a body. The default principal is `ops`. */
+export type Http = (
+  path: string,
+  body?: object,
+  principal?: string,
+) => Promise<{ readonly status: number; readonly body: unknown }>;
 
 /** Runs today's node on `dataDir` during `use`. */
-export async function withNode(dataDir: string, use: (http: Http) => Promise<void>): Promise<void> {
+export async function withNode(
+  dataDir: string,
+  use: (http: Http) => Promise<void>,
+  { access, tokens }: Access = {},
+): Promise<void> {
   const site = at(await planSites(1, dataDir), 0);
-  const node = launch(site, { env: { DATA_DIR: dataDir } });
+  const env: Record<string, string> = { DATA_DIR: dataDir };
+  if (access !== undefined) {
+    env.ACCESS_FILE = join(temporaryDirectory(), "access.json");
+    writeFileSync(env.ACCESS_FILE, JSON.stringify(access));
+  }
+  const node = launch(site, { env });
   try {
     await untilReady(node);
-    await use(async (path, body) => {
-      const response = await fetch(`${site.http}${path}`, body && { method: "POST", body: JSON.stringify(body) });
+    await use(async (path, body, principal = "ops") => {
+      const response = await fetch(`${site.http}${path}`, {
+        ...(tokens && { headers: { authorization: `Bearer ${tokens[principal]}` } }),
+        ...(body && { method: "POST", body: JSON.stringify(body) }),
+      });
       return { status: response.status, body: await response.json() };
     });
   } finally {
@@ -102,8 +125,12 @@ export function assertHas(actual: unknown, expected: unknown, path: string): voi
 
 export const lockPath = (name: string): string => `/v1/locks/${encodeURIComponent(name)}`;
 
-export const acquire = (http: Http, name: string, request: object = { owner: "new", ttl_ms: 300_000 }) =>
-  http(`${lockPath(name)}:acquire`, request);
+export const acquire = (
+  http: Http,
+  name: string,
+  request: object = { owner: "new", ttl_ms: 300_000 },
+  principal?: string,
+) => http(`${lockPath(name)}:acquire`, request, principal);
 
 /** A restore drops waiting requests, which their clients repeat. */
 export const withoutWaiters = (contents: Contents): Contents => ({
@@ -135,11 +162,14 @@ export async function checkBehaviour(http: Http, contents: Contents): Promise<vo
     assertHas(await acquire(http, name), { status: 409, body: { reason } }, name);
   }
   for (const name of contents.free) await checkCounters(http, name, contents);
-  for (const { lock, request, token } of contents.retries) {
+  for (const { as, lock, request, token } of contents.retries) {
     const { lease_id } = request;
-    assertHas(await http(`/v1/leases/${lease_id}:renew`, {}), { status: 200 }, `renewal for ${lock}`);
-    assertHas(await acquire(http, lock, request), { body: { granted: { token } } }, `retry for ${lock}`);
-    const released = await http(`${lockPath(lock)}:release`, { lease_id, token });
+    const renewal = `/v1/leases/${lease_id}:renew`;
+    if (as !== undefined)
+      assertHas(await http(renewal, {}, "payments"), { status: 404 }, `foreign renewal for ${lock}`);
+    assertHas(await http(renewal, {}, as), { status: 200 }, `renewal for ${lock}`);
+    assertHas(await acquire(http, lock, request, as), { body: { granted: { token } } }, `retry for ${lock}`);
+    const released = await http(`${lockPath(lock)}:release`, { lease_id, token }, as);
     assertHas(released, { body: { how: "released" } }, `release of ${lock}`);
     const next = contents.locks.find(({ name }) => name === lock)?.waiters.slice(0, 1);
     const holders = next?.map(({ owner }) => ({ owner }));

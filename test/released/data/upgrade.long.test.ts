@@ -1,8 +1,8 @@
-// A cluster of the real release 9e4d005c is upgraded to this build, one node at a time, while clients work.
+// A cluster of each real release is upgraded to this build, one node at a time, while clients work.
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease } from "../../../tools/releases.ts";
+import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
 import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../cluster/cluster.ts";
 import { recordFault, recordPhase } from "../../cluster/history.ts";
 import { checkHistory, startHistory } from "../../cluster/history-check.ts";
@@ -13,8 +13,8 @@ import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
 
-test("old and new nodes work together, and a node can go back until the last one is upgraded", async () => {
-  const released = { program: join(await buildRelease("9e4d005c"), "dist", "src", "main.js") };
+async function upgradeFrom(release: Release): Promise<void> {
+  const released = { program: join(await buildRelease(release), "dist", "src", "main.js") };
   const sites = await planSites(3, temporaryDirectory());
   const started = await startSites(sites, released);
   const nodes = [...started.nodes];
@@ -82,6 +82,11 @@ test("old and new nodes work together, and a node can go back until the last one
     await workload.stop();
     await Promise.all(nodes.map(kill));
   }
-});
+}
+
+for (const name of compatibleReleases) {
+  test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
+    upgradeFrom(name));
+}
 
 test.run();

@@ -61,12 +61,7 @@ async function factsOf(help: Help, command: readonly string[] = []): Promise<str
   return facts;
 }
 
-const expectedHelp = await factsOf(await helpOfRelease(released));
 const actualHelp = factsOf(helpOfToday);
-
-test("every command, argument, flag, default and variable of 9e4d005c stays", async () => {
-  assert.equal(missing(expectedHelp, await actualHelp), []);
-});
 
 test("those of b606a57 stay, except for the documented default of --wait", async () => {
   assert.equal(missing(await factsOf(await helpOfRelease(b606a57)), await actualHelp), [
@@ -173,6 +168,11 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("completion bash", [], { values: false });
   await call("acquire a --ttl soon");
   await call("check a --endpoints", [`127.0.0.1:${await freePort()}`]);
+  if (build === released["9e4d005c"]) return results;
+
+  await call("usage", [], { values: false });
+  await call("health");
+  await call("leader transfer node-9");
   return results;
 }
 
@@ -184,25 +184,32 @@ function typesOf(value: unknown): unknown {
 
 const script = (build: string, nodeBuild: string) =>
   withNode(nodeBuild, (node) => runScript(build, node), ["--lock-max-timeout-ms", "3600000"]);
-const [expected, ofToday, ofRelease] = await Promise.all([
-  script(released, released),
-  script(today, today),
-  script(released, today),
-]);
+const scriptOfToday = script(today, today);
 
-test("a script for 9e4d005c gets the same exit codes and the same JSON", () => {
-  assert.equal(differences(expected, ofToday), []);
-});
+for (const [name, build] of Object.entries(released)) {
+  const expectedHelp = await factsOf(await helpOfRelease(build));
+  const [expected, ofToday, ofRelease] = await Promise.all([script(build, build), scriptOfToday, script(build, today)]);
 
-test("the command line of 9e4d005c works with today's node", () => {
-  assert.equal(differences(expected, ofRelease), []);
-});
+  test(`every command, argument, flag, default and variable of ${name} stays`, async () => {
+    assert.equal(missing(expectedHelp, await actualHelp), []);
+  });
 
-test("the script uses every command of 9e4d005c", () => {
-  const commands = expectedHelp.filter((fact) => /^[a-z][a-z-]*( [a-z]+)?$/.test(fact) && !/^serve$|help$/.test(fact));
-  const isUsed = (command: string) =>
-    Object.keys(expected).some((line) => `${line} `.replace(/^\d+ /, "").startsWith(`${command} `));
-  assert.equal(missing(commands, commands.filter(isUsed)), []);
-});
+  test(`a script for ${name} gets the same exit codes and the same JSON`, () => {
+    assert.equal(differences(expected, ofToday), []);
+  });
+
+  test(`the command line of ${name} works with today's node`, () => {
+    assert.equal(differences(expected, ofRelease), []);
+  });
+
+  test(`the script uses every command of ${name}`, () => {
+    const commands = expectedHelp.filter(
+      (fact) => /^[a-z][a-z-]*( [a-z]+)?$/.test(fact) && !/^serve$|help$/.test(fact),
+    );
+    const isUsed = (command: string) =>
+      Object.keys(expected).some((line) => `${line} `.replace(/^\d+ /, "").startsWith(`${command} `));
+    assert.equal(missing(commands, commands.filter(isUsed)), []);
+  });
+}
 
 test.run();

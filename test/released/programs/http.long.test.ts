@@ -88,6 +88,9 @@ const requests: readonly Request[] = [
   ["GET /"],
 ];
 
+/** The routes that 9e4d005c lacks. They follow the others. */
+const laterRequests: readonly Request[] = [["GET /v1/usage"], ["POST /v1/leader:transfer", { node_id: "node-9" }]];
+
 async function send({ site }: NodeProcess, [route, body, headers = {}]: Request) {
   const [method = "", path = ""] = route.split(" ");
   const response = await fetch(site.http + path, { method, headers, body: body ? JSON.stringify(body) : null });
@@ -123,9 +126,9 @@ type Json = any;
 
 const documentOf = async ({ site }: NodeProcess): Promise<Json> => (await fetch(`${site.http}/openapi.json`)).json();
 
-async function observe(node: NodeProcess) {
+async function observe(node: NodeProcess, sent: readonly Request[]) {
   const responses: Record<string, object> = {};
-  for (const [index, request] of requests.entries()) {
+  for (const [index, request] of sent.entries()) {
     // Through JSON, so that what is undefined is absent.
     responses[`${index} ${request[0]}`] = JSON.parse(JSON.stringify(await send(node, request)));
   }
@@ -136,22 +139,9 @@ async function observe(node: NodeProcess) {
   };
 }
 
-const [expected, actual] = await Promise.all([withNode(released, observe), withNode(today, observe)]);
-
-test("the responses of 9e4d005c keep their statuses, headers and fields", () => {
-  assert.equal(differences(expected.responses, actual.responses), []);
-});
-
 /** Every operation as "GET /path". */
 const routesOf = ({ paths }: Json): string[] =>
   Object.keys(paths).flatMap((path) => Object.keys(paths[path]).map((verb) => `${verb.toUpperCase()} ${path}`));
-
-test("the requests of this test reach every route of 9e4d005c", () => {
-  const sent = [...requests.map(([route]) => route.replace(/\?.*/, "")), "GET /metrics", "GET /openapi.json"];
-  const isSent = (route: string) =>
-    sent.some((each) => new RegExp(`^${route.replace(/\{\w+\}/g, "[^/:]+")}$`).test(each));
-  assert.equal(missing(routesOf(expected.document), routesOf(expected.document).filter(isSent)), []);
-});
 
 /** What generated clients depend on, as one line for each value. The order of lists and the prose do not matter. */
 function factsOf(value: Json, path = ""): string[] {
@@ -164,19 +154,37 @@ function factsOf(value: Json, path = ""): string[] {
   );
 }
 
-test("the OpenAPI document keeps every operation, status, schema and limit of 9e4d005c", () => {
-  assert.equal(missing(factsOf(expected.document), factsOf(actual.document)), []);
-});
+const actual = await withNode(today, (node) => observe(node, [...requests, ...laterRequests]));
 
-test("the metrics of 9e4d005c keep their names, types and labels", () => {
-  const namesOf = (metrics: string): string[] => [
-    ...(metrics.match(/^# TYPE (lockmgr|process)_.*/gm) ?? []),
-    ...[...metrics.matchAll(/^(lockmgr_\w+)\{(.*)\}/gm)].flatMap(([, name, labels = ""]) =>
-      labels.split(/(?<="),/).map((label) => `${name} ${label.replace(/^version=.*/, "version")}`),
-    ),
-  ];
-  assert.equal(missing(namesOf(expected.metrics), namesOf(actual.metrics)), []);
-});
+for (const [name, build] of Object.entries(released)) {
+  const known = name === "9e4d005c" ? requests : [...requests, ...laterRequests];
+  const expected = await withNode(build, (node) => observe(node, known));
+
+  test(`the responses of ${name} keep their statuses, headers and fields`, () => {
+    assert.equal(differences(expected.responses, actual.responses), []);
+  });
+
+  test(`the requests of this test reach every route of ${name}`, () => {
+    const sent = [...known.map(([route]) => route.replace(/\?.*/, "")), "GET /metrics", "GET /openapi.json"];
+    const isSent = (route: string) =>
+      sent.some((each) => new RegExp(`^${route.replace(/\{\w+\}/g, "[^/:]+")}$`).test(each));
+    assert.equal(missing(routesOf(expected.document), routesOf(expected.document).filter(isSent)), []);
+  });
+
+  test(`the OpenAPI document keeps every operation, status, schema and limit of ${name}`, () => {
+    assert.equal(missing(factsOf(expected.document), factsOf(actual.document)), []);
+  });
+
+  test(`the metrics of ${name} keep their names, types and labels`, () => {
+    const namesOf = (metrics: string): string[] => [
+      ...(metrics.match(/^# TYPE (lockmgr|process)_.*/gm) ?? []),
+      ...[...metrics.matchAll(/^(lockmgr_\w+)\{(.*)\}/gm)].flatMap(([, name, labels = ""]) =>
+        labels.split(/(?<="),/).map((label) => `${name} ${label.replace(/^version=.*/, "version")}`),
+      ),
+    ];
+    assert.equal(missing(namesOf(expected.metrics), namesOf(actual.metrics)), []);
+  });
+}
 
 test("the operations of b606a57 keep their ids, and only the documented schemas are gone", async () => {
   const namesOf = (document: Json): string[] => [

@@ -13,10 +13,8 @@ const buf = join(today, "node_modules/@bufbuild/buf/bin/buf");
 /** The other folders of b606a57 describe its log, its snapshots and the traffic between its nodes. */
 const internal = ["log", "peer", "snapshot"].map((name) => `proto/lockmgr/${name}`);
 
-for (const [name, build, ignore] of [
-  ["9e4d005c", released, []],
-  ["b606a57", b606a57, internal],
-] as const) {
+for (const [name, build] of Object.entries({ ...released, b606a57 })) {
+  const ignore = build === b606a57 ? internal : [];
   test(`clients that were generated from the schemas of ${name} keep working`, async () => {
     const config = JSON.stringify({ version: "v2", modules: [{ path: "proto" }], breaking: { use: ["FILE"], ignore } });
     const result = await runNode([buf, "breaking", today, "--against", build, "--config", config], {

@@ -1,5 +1,5 @@
-// The SDK: its exports with `import` and `require`, its types, and the results of a program that uses every method.
-// That program also runs with the released SDK against today's node.
+// The SDK: its exports with `import` and `require`, its types, a test double of each type, and the results of a program
+// that uses every method. That program also runs with the released SDK against today's node.
 
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { b606a57, differences, missing, released, runNode, today, withNode } fro
 
 const test = suite("released/programs/sdk");
 
-const releases = { "9e4d005c": released, b606a57 };
+const releases = { ...released, b606a57 };
 
 /** The entries of the package, and the file in which each release declares their names. */
 const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts" };
@@ -38,6 +38,8 @@ function typeChecks(release: string, entry: keyof typeof entries): string {
   );
   assert.ok(types.length > 10, declarations);
   const helpers = JSON.stringify(fileURLToPath(new URL("./sdk-types.js", import.meta.url)));
+  const hasRuleOfDoubles = release !== b606a57 && release !== released["9e4d005c"];
+  const doubleOf = (name: string) => `export const doubleOf${name} = (double: Old.${name}): New.${name} => double;`;
   return [
     `import type { Lost, Narrowed, None } from ${helpers} with { "resolution-mode": "import" };`,
     `import * as Old from "released${entry}";`,
@@ -46,10 +48,15 @@ function typeChecks(release: string, entry: keyof typeof entries): string {
       ([old, now], index) =>
         `export type Check${index} = [None<Lost<${old}, ${now}>>, None<Narrowed<${old}, ${now}>>];`,
     ),
-    // The checks can fail: the other way round, something is lost.
-    entry === "" ? "// @ts-expect-error\nexport type Control = None<Lost<typeof New, typeof Old>>;" : "",
+    // A test double has exactly the members of the released type.
+    ...(hasRuleOfDoubles ? types.map(doubleOf) : []),
+    // The checks can fail: the other way round, something is lost, and Client has gained two members in a8c864a7.
+    ...(entry === "" && !hasRuleOfDoubles
+      ? ["export type Control = None<Lost<typeof New, typeof Old>>;", doubleOf("Client")]
+      : []
+    ).map((line) => `// @ts-expect-error\n${line}`),
     // Results may gain fields, but no other values. Error codes were added after b606a57.
-    release === released ? "export const values: typeof Old = New;" : "",
+    release !== b606a57 ? "export const values: typeof Old = New;" : "",
   ].join("\n");
 }
 
@@ -102,14 +109,18 @@ const resultsOf = (build: string, nodeBuild: string): Promise<unknown> =>
     return JSON.parse(stdout);
   });
 
-const expected = await resultsOf(released, released);
+const ofToday = await resultsOf(today, today);
 
-test("a program for 9e4d005c gets the same results and errors", async () => {
-  assert.equal(differences(expected, await resultsOf(today, today)), []);
-});
+for (const [name, build] of Object.entries(released)) {
+  const expected = await resultsOf(build, build);
 
-test("the SDK of 9e4d005c works with today's node", async () => {
-  assert.equal(differences(expected, await resultsOf(released, today)), []);
-});
+  test(`a program for ${name} gets the same results and errors`, async () => {
+    assert.equal(differences(expected, ofToday), []);
+  });
+
+  test(`the SDK of ${name} works with today's node`, async () => {
+    assert.equal(differences(expected, await resultsOf(build, today)), []);
+  });
+}
 
 test.run();

@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
+import { compatibleReleases } from "../../../tools/releases.ts";
 import { suite } from "../../suite.ts";
 import { b606a57, missing, released, runNode, serverOf, today, withNode } from "./builds.ts";
 
@@ -17,13 +18,14 @@ interface Parser {
 }
 
 async function parserOf(build: string, ...modules: readonly string[]): Promise<Parser> {
-  const urls = modules.map((module) => pathToFileURL(join(build, "dist/src/transport", module)).href);
+  const urls = modules.map((module) => pathToFileURL(join(build, "dist/src", module)).href);
   return Object.assign({}, ...(await Promise.all(urls.map((url) => import(url)))));
 }
 
 const parsers = {
-  "9e4d005c": await parserOf(released, "config/table.js", "config/parse.js"),
-  b606a57: await parserOf(b606a57, "settings-table.js", "read-settings.js"),
+  "9e4d005c": await parserOf(released["9e4d005c"], "transport/config/table.js", "transport/config/parse.js"),
+  a8c864a7: await parserOf(released.a8c864a7, "config/table.js", "config/parse.js"),
+  b606a57: await parserOf(b606a57, "transport/settings-table.js", "transport/read-settings.js"),
 };
 
 const flagOf = (variable: string): string => `--${variable.toLowerCase().replaceAll("_", "-")}`;
@@ -36,9 +38,11 @@ async function listed(build: string): Promise<string[]> {
   );
 }
 
-test("every flag, variable and default of 9e4d005c stays", async () => {
-  assert.equal(missing(await listed(released), await listed(today)), []);
-});
+for (const [name, build] of Object.entries(released)) {
+  test(`every flag, variable and default of ${name} stays`, async () => {
+    assert.equal(missing(await listed(build), await listed(today)), []);
+  });
+}
 
 test("every flag and variable of b606a57 stays, and only the documented defaults differ", async () => {
   assert.equal(missing(await listed(b606a57), await listed(today)), [
@@ -61,11 +65,13 @@ async function problemsOf(build: string, argv: readonly string[], env: Environme
   return problems.filter((line) => !line.startsWith("--no-such-flag:"));
 }
 
-test("every variable of 9e4d005c that can be invalid is still read", async () => {
-  const env = Object.fromEntries(Object.keys(parsers["9e4d005c"].table).map((variable) => [variable, "?"]));
-  const names = async (build: string) => (await problemsOf(build, [], env)).map((line) => line.replace(/:.*/, ""));
-  assert.equal(missing(await names(released), await names(today)), []);
-});
+for (const name of compatibleReleases) {
+  test(`every variable of ${name} that can be invalid is still read`, async () => {
+    const env = Object.fromEntries(Object.keys(parsers[name].table).map((variable) => [variable, "?"]));
+    const names = async (build: string) => (await problemsOf(build, [], env)).map((line) => line.replace(/:.*/, ""));
+    assert.equal(missing(await names(released[name]), await names(today)), []);
+  });
+}
 
 /** Ways to write a value, by the description of its kind. The limits and the words in that description are added. */
 const spellings: readonly (readonly [accepts: RegExp, ...values: string[]])[] = [
@@ -132,6 +138,7 @@ function acceptedEnvironments({ table, readSettings }: Parser) {
 /** Limits that the rules of the release reject in all of these environments. */
 const unreachable: Readonly<Record<string, readonly string[]>> = {
   "9e4d005c": ["INFLIGHT_BYTES_MAX=1024", "IO_THREADS=8"],
+  a8c864a7: ["IO_THREADS=8"],
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 
@@ -158,7 +165,8 @@ test("flags with one dash, with an address and without a value are accepted", as
     "--raft-addr",
     "a.test:3",
   ];
-  for (const build of [released, today]) assert.equal(await problemsOf(build, argv, { OPEN_ACCESS: "true" }), []);
+  for (const build of [...Object.values(released), today])
+    assert.equal(await problemsOf(build, argv, { OPEN_ACCESS: "true" }), []);
 });
 
 test("a node starts with --requests-remembered, and logs that it has no effect", async () => {

@@ -1,0 +1,115 @@
+// The data directory and the backup of each release stay usable as they are. They contain locks of every mode,
+// lock-delays and waiting requests, once in the snapshot and once in the log after it.
+
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { compatibleReleases } from "../../../tools/releases.ts";
+import { suite } from "../../suite.ts";
+import {
+  acquire,
+  assertHas,
+  type Contents,
+  checkBehaviour,
+  checkContents,
+  expectationOf,
+  type Http,
+  lockmgr,
+  lockPath,
+  restore,
+  unpack,
+  withNode,
+  withoutWaiters,
+} from "./fixtures.ts";
+
+const test = suite("released/data/directories");
+
+/** What a directory of level 3 has in addition. A restore drops the waiters and outcomes that these depend on. */
+interface Level3 {
+  readonly usage: readonly object[];
+  readonly elections: readonly string[];
+  readonly outcomes: readonly {
+    readonly as: string;
+    readonly path: string;
+    readonly request: object;
+    readonly response: object;
+  }[];
+  readonly semaphores: readonly {
+    readonly lock: string;
+    readonly releases: readonly {
+      readonly as: string;
+      readonly lease_id: number;
+      readonly token: number;
+      readonly holders_then: readonly string[];
+    }[];
+  }[];
+  readonly nested: readonly { readonly as: string; readonly lock: string; readonly lease_id: number }[];
+}
+
+async function checkUsageAndElections(http: Http, { usage, elections }: Level3): Promise<void> {
+  assertHas(await http("/v1/usage"), { body: { principals: usage } }, "usage");
+  const { queues } = (await http("/v1/queues?limit=100")).body as { queues: { lock: string; election?: boolean }[] };
+  assert.equal(queues.flatMap(({ lock, election }) => (election ? [lock] : [])).sort(), elections.toSorted());
+}
+
+async function checkStoredRequests(http: Http, { outcomes, semaphores, nested }: Level3): Promise<void> {
+  for (const { as, path, request, response } of outcomes) {
+    assertHas(await http(path, request, as), { status: 200, body: response }, `retry of ${path}`);
+  }
+  // The waiter has a lower limit than the holders, so it is granted only when it fits that limit.
+  for (const { lock, releases } of semaphores) {
+    for (const { as, lease_id, token, holders_then } of releases) {
+      assertHas(
+        await http(`${lockPath(lock)}:release`, { lease_id, token }, as),
+        { status: 200 },
+        `release of ${lock}`,
+      );
+      const holders = holders_then.map((owner) => ({ owner }));
+      assertHas(await http(lockPath(lock)), { body: { lock: { holders } } }, `${lock} after a release`);
+    }
+  }
+  // This wait closes a cycle only if the stored waiter is still nested in the holder of the lock.
+  for (const { as, lock, lease_id } of nested) {
+    const waited = await acquire(http, lock, { lease_id, wait_ms: 10_000 }, as);
+    assertHas(waited, { body: { reason: "deadlock" } }, `wait for ${lock}`);
+  }
+}
+
+for (const name of compatibleReleases) {
+  const fixture = `data-${name}`;
+  const contents = expectationOf<Contents>(fixture);
+  const level3 = name === "9e4d005c" ? null : expectationOf<Level3>(fixture);
+
+  async function checkBackup(directory: string, file: string): Promise<void> {
+    const check = async (http: Http) => {
+      await checkContents(http, withoutWaiters(contents));
+      await checkBehaviour(http, withoutWaiters(contents));
+    };
+    await withNode(await restore(directory, file), check, contents);
+  }
+
+  test(`a node has everything in the directory of ${name}, also after a second start`, async () => {
+    const dataDir = join(unpack(fixture), "data");
+    const look = async (http: Http) => {
+      await checkContents(http, contents);
+      if (level3 !== null) await checkUsageAndElections(http, level3);
+    };
+    const use = async (http: Http) => {
+      await look(http);
+      await checkBehaviour(http, contents);
+      if (level3 !== null) await checkStoredRequests(http, level3);
+    };
+    await withNode(dataDir, look, contents);
+    await withNode(dataDir, use, contents);
+  });
+
+  test(`snapshot save --data-dir reads the directory of ${name}, and its backup restores`, async () => {
+    const directory = unpack(fixture);
+    const { code, stderr } = await lockmgr(directory, "snapshot", "save", "saved.backup", "--data-dir", "data");
+    assert.is(code, 0, stderr);
+    await checkBackup(directory, "saved.backup");
+  });
+
+  test(`the backup of ${name} restores`, () => checkBackup(unpack(fixture), "locks.backup"));
+}
+
+test.run();

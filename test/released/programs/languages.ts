@@ -1,0 +1,207 @@
+// The part `released` of the interop tests: Python, Go and Java. The driver of a release is a program for that release.
+// It runs unchanged with today's client, against today's node and that of the release, and with its own client against
+// today's node. Its commands are fixed here, because today's scenarios may use newer ones.
+
+import assert from "node:assert/strict";
+import { readdirSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { buildRelease, compatibleReleases, type Release, root } from "../../../tools/releases.ts";
+import { at, type Cluster, withCluster } from "../../cluster/cluster.ts";
+import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { go } from "../../interop/clients/go.ts";
+import {
+  buildReleasedJava,
+  dependenciesOf,
+  javac,
+  javaFolder,
+  javaReleases,
+  quickStart,
+} from "../../interop/clients/java-build.ts";
+import { languages } from "../../interop/clients/languages.ts";
+import { pythonCommand } from "../../interop/clients/python.ts";
+import { type Context, expect, runScenario } from "../../interop/clients/scenario.ts";
+import type { Report } from "../../interop/report.ts";
+import { run } from "../../interop/run.ts";
+import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring.ts";
+import { goDoubles, type JavaType, javaDoubles, javaTypes } from "./doubles.ts";
+
+interface Programs {
+  /** The commands of the release's driver with today's client, and with the client of the release. */
+  readonly upgraded: readonly string[];
+  readonly unchanged: readonly string[];
+  /** Further rules. `endpoint` is today's node. */
+  readonly checks: Readonly<Record<string, (endpoint: string) => Promise<void>>>;
+}
+
+const programsIn = { python: pythonPrograms, go: goPrograms, java: javaPrograms };
+
+/** Runs the rules of the languages whose name contains `word`. */
+export async function runReleased(report: Report, word: string): Promise<void> {
+  const chosen = (["python", "go", "java"] as const).filter((language) => language.includes(word));
+  assert.ok(chosen.length > 0, `no language contains "${word}"; use one of ${Object.keys(programsIn).join(", ")}`);
+  const installed: typeof chosen = [];
+  for (const language of chosen) {
+    const { command, reason } = await languages[language].driver();
+    const problem = command === null ? reason : language === "java" ? await downloadSpring() : null;
+    if (problem === null) installed.push(language);
+    else report.skip(`the programs of the releases in ${language}`, problem);
+  }
+  for (const release of compatibleReleases) {
+    const folder = await buildRelease(release);
+    const runAll = async (today: Cluster, old: Cluster) => {
+      for (const language of installed.filter((each) => each !== "java" || javaReleases.includes(release))) {
+        const { upgraded, unchanged, checks } = await programsIn[language](folder, release);
+        for (const [rule, command, cluster] of [
+          ["its program works with today's client", upgraded, today],
+          ["today's client works with its node", upgraded, old],
+          ["its client works with today's node", unchanged, today],
+        ] as const) {
+          const scenario = { rule, run: (context: Context) => useClient(context, release) };
+          await report.rule(`${language} of ${release}: ${rule}`, () => runScenario(scenario, command, { cluster }));
+        }
+        for (const [rule, check] of Object.entries(checks)) {
+          await report.rule(`${language} of ${release}: ${rule}`, () => check(at(today.sites, 0).grpc));
+        }
+      }
+    };
+    const program = join(folder, "dist/src/main.js");
+    await withCluster({ size: 1 }, (today) => withCluster({ size: 1, program }, (old) => runAll(today, old)));
+  }
+}
+
+async function useClient(context: Context, release: Release): Promise<void> {
+  await useLocks(context);
+  // The clients of 9e4d005c have only locks.
+  if (release !== "9e4d005c") await useElectionsAndQueries(context);
+  await context.hold();
+  await expect(context.send({ op: "close" }));
+  await context.untilLockHas({ holders: 0, waiters: 0 });
+}
+
+async function useLocks({ name, hold, request, enqueue, other, untilLockHas }: Context): Promise<void> {
+  const first = await hold({ metadata: { job: "größe" } });
+  const { owner, token, metadata } = at((await other.check(name)).holders, 0);
+  assert.deepEqual([owner, token, JSON.parse(metadata)], [name, await first.token(), { job: "größe" }]);
+  await expect(first.state(), { held: true });
+  await expect(request({ waitMs: 0 }).response, { error: "LOCKED", holder: name });
+  const cancelled = await enqueue();
+  await cancelled.cancel();
+  await expect(cancelled.response, { error: "ABORTED" });
+  await untilLockHas({ holders: 1, waiters: 0 });
+
+  const both = await enqueue({ names: [name, `${name}/second`], priority: 3 });
+  await expect(first.unlock());
+  assert.ok((await both.token()) > token);
+  assert.ok((await other.verify(`${name}/second`, await both.token())).current);
+  await expect(both.unlock());
+
+  const readers = [await hold({ shared: true }), await hold({ shared: true })];
+  for (const reader of readers) await expect(reader.unlock());
+  const permits = await hold({ limit: 3, permits: 2 });
+  await expect(request({ limit: 3, permits: 2, waitMs: 0 }).response, { error: "LOCKED" });
+  await other.forceRelease(name, { reason: "gone" });
+  await expect(permits.lost(), { reason: "forced" });
+  await expect(permits.state(), { held: false });
+
+  const job = `${name}/job`;
+  await expect((await hold({ names: [job], holdAtLeastMs: 3_600_000 })).unlock());
+  assert.equal((await other.check(job)).delays.length, 1);
+}
+
+async function useElectionsAndQueries({ name: owner, campaign, observe, watch, send }: Context): Promise<void> {
+  const name = `${owner}/election`;
+  const leader = campaign({ name, value: "first" });
+  const token = await leader.token();
+  await expect(send({ op: "verify", name, token }), { current: true, holder: owner });
+  assert.deepEqual(
+    (await send({ op: "check", name })).holders?.map(({ metadata }) => metadata),
+    ["first"],
+  );
+  const [leaders, events] = [observe(name), watch({ name })];
+  assert.equal((await leaders.leader())?.value, "first");
+  assert.equal((await events.event()).token, token);
+  await expect(leader.proclaim("second"));
+  assert.equal((await leaders.leader())?.value, "second");
+  assert.equal((await events.event()).kind, "proclaimed");
+  await expect(leader.resign());
+  assert.equal(await leaders.leader(), null);
+  await expect(send({ op: "verify", name, token }), { current: false });
+  for (const reader of [leaders, events]) await expect(reader.stop());
+}
+
+async function pythonPrograms(folder: string): Promise<Programs> {
+  const [driver, client] = [join(folder, "clients/python/tests/driver.py"), join(folder, "clients/python/src")];
+  const requiredIn = async (client?: string): Promise<Record<string, string[]>> => {
+    const [command = "", ...args] = pythonCommand(join(root, "test/released/programs/required.py"), client);
+    const { code, output, stdout } = await run(command, args);
+    assert.equal(code, 0, output);
+    return JSON.parse(stdout);
+  };
+  const checks = {
+    "every public name stays, and no type gains a required member": async () => {
+      const [released, today] = [await requiredIn(client), await requiredIn()];
+      assert.ok("Client" in released);
+      for (const [name, members] of Object.entries(released)) {
+        const added = today[name]?.filter((member) => !members.includes(member));
+        assert.deepEqual({ name, added }, { name, added: [] });
+      }
+    },
+  };
+  return { upgraded: pythonCommand(driver), unchanged: pythonCommand(driver, client), checks };
+}
+
+async function goPrograms(folder: string): Promise<Programs> {
+  const [module, scratch] = [join(folder, "clients/go"), temporaryDirectory()];
+  const driver = readdirSync(join(module, "internal/driver")).map((file) => join(module, "internal/driver", file));
+  // Go builds a list of files with the module of its working directory.
+  await go("build", ["-o", join(scratch, "upgraded"), ...driver]);
+  await go("build", ["-o", join(scratch, "unchanged"), ...driver], { cwd: module });
+  const checks = {
+    "a test double of each interface compiles": async () => {
+      const doubles = goDoubles(module);
+      assert.match(doubles.join(""), /var _ LockServiceClient/);
+      for (const source of doubles) {
+        writeFileSync(join(scratch, "doubles.go"), source);
+        await go("build", [join(scratch, "doubles.go")]);
+      }
+    },
+  };
+  return { upgraded: [join(scratch, "upgraded")], unchanged: [join(scratch, "unchanged")], checks };
+}
+
+/** The driver stays as the release has compiled it, like a library of a user that is not built again. */
+async function javaPrograms(_: string, release: Release): Promise<Programs> {
+  const built = await buildReleasedJava(release);
+  const driverWith = (modules: string) => {
+    const classes = [join(modules, "client/target/classes"), join(built, "client/target/test-classes")];
+    const classpath = [...classes, dependenciesOf(join(javaFolder, "client"))].join(delimiter);
+    return ["java", ...quickStart, "-Xlog:disable", "-cp", classpath, "lockmgr.driver.Driver"];
+  };
+  const types = await javaTypes(built);
+  const signaturesOf = (all: readonly JavaType[]) =>
+    all.flatMap(({ name, members }) => [
+      name,
+      ...members.map((member) => `${name}: ${member.replace(/ (abstract|default) /, " ")}`),
+    ]);
+  const checks = {
+    "every public type, method and constructor stays": async () => {
+      const today = new Set(signaturesOf(await javaTypes(javaFolder)));
+      assert.deepEqual(
+        signaturesOf(types).filter((signature) => !today.has(signature)),
+        [],
+      );
+    },
+    "its driver and a test double of each interface compile": async () => {
+      const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types).join("")];
+      assert.match(doubles, /implements lockmgr\.LockClient /);
+      writeFileSync(join(scratch, "Doubles.java"), doubles);
+      const driver = join(built, "client/src/test/java/lockmgr/driver");
+      const files = readdirSync(driver).map((file) => join(driver, file));
+      await javac(springClasspath(), scratch, [join(scratch, "Doubles.java"), ...files]);
+    },
+    "its application with ShedLock and the Spring registry works with its own artifacts and with today's": (
+      endpoint: string,
+    ) => runReleasedApplication(release, built, endpoint),
+  };
+  return { upgraded: driverWith(javaFolder), unchanged: driverWith(built), checks };
+}
