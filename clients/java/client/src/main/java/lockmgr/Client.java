@@ -216,6 +216,11 @@ final class Client implements LockClient, RawCalls {
   }
 
   @Override
+  public long nanoTime() {
+    return Clock.now() * 1_000_000;
+  }
+
+  @Override
   public CompletableFuture<Response> call(
       ClientMessage message, Cluster cluster, Duration timeout, Runnable onQueued) {
     var query = new Query(keeper, message.toBuilder());

@@ -14,6 +14,14 @@ public interface RawCalls {
   Duration requestTimeout();
 
   /**
+   * Returns the clock of deadlines, for differences only. That of a connected client has steps of a
+   * millisecond, and also counts the time in which the machine is suspended.
+   */
+  default long nanoTime() {
+    return System.nanoTime();
+  }
+
+  /**
    * Sends the same message to any node until it has a final response, or the timeout is over. The
    * future fails with a {@code LockException}: {@code NOT_FOUND} if the lease has ended or the
    * service is another cluster, and {@code UNKNOWN_OUTCOME} if a change may have been made.
