@@ -67,6 +67,26 @@ class RenewLeaseRequest(_message.Message):
     def __init__(self, lease_id: _Optional[int] = ...) -> None: ...
 
 class RenewLeaseResponse(_message.Message):
+    __slots__ = ("ttl_ms", "usable_ms", "term")
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    USABLE_MS_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    ttl_ms: int
+    usable_ms: int
+    term: int
+    def __init__(self, ttl_ms: _Optional[int] = ..., usable_ms: _Optional[int] = ..., term: _Optional[int] = ...) -> None: ...
+
+class SetLeaseTtlRequest(_message.Message):
+    __slots__ = ("lease_id", "ttl_ms", "request_id")
+    LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    lease_id: int
+    ttl_ms: int
+    request_id: str
+    def __init__(self, lease_id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class SetLeaseTtlResponse(_message.Message):
     __slots__ = ("ttl_ms", "usable_ms")
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     USABLE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -261,20 +281,22 @@ class CheckResponse(_message.Message):
     def __init__(self, lock: _Optional[_Union[_types_pb2.Lock, _Mapping]] = ...) -> None: ...
 
 class ListLocksRequest(_message.Message):
-    __slots__ = ("prefix", "owner", "lease_id", "min_age_ms", "page_size", "page_token")
+    __slots__ = ("prefix", "owner", "lease_id", "min_age_ms", "page_size", "page_token", "without_other_holders")
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     MIN_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_OTHER_HOLDERS_FIELD_NUMBER: _ClassVar[int]
     prefix: str
     owner: str
     lease_id: int
     min_age_ms: int
     page_size: int
     page_token: str
-    def __init__(self, prefix: _Optional[str] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., min_age_ms: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    without_other_holders: bool
+    def __init__(self, prefix: _Optional[str] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., min_age_ms: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., without_other_holders: bool = ...) -> None: ...
 
 class ListLocksResponse(_message.Message):
     __slots__ = ("locks", "next_page_token")
@@ -473,7 +495,7 @@ class SessionRequest(_message.Message):
     def __init__(self, messages: _Optional[_Iterable[_Union[ClientMessage, _Mapping]]] = ...) -> None: ...
 
 class ClientMessage(_message.Message):
-    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "traceparent")
+    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "list_lease_waiters", "set_lease_ttl", "traceparent")
     ID_FIELD_NUMBER: _ClassVar[int]
     HELLO_FIELD_NUMBER: _ClassVar[int]
     RENEW_FIELD_NUMBER: _ClassVar[int]
@@ -495,6 +517,8 @@ class ClientMessage(_message.Message):
     PING_FIELD_NUMBER: _ClassVar[int]
     PONG_FIELD_NUMBER: _ClassVar[int]
     OPEN_LEASE_FIELD_NUMBER: _ClassVar[int]
+    LIST_LEASE_WAITERS_FIELD_NUMBER: _ClassVar[int]
+    SET_LEASE_TTL_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     id: int
     hello: Hello
@@ -517,8 +541,10 @@ class ClientMessage(_message.Message):
     ping: Ping
     pong: Pong
     open_lease: OpenLeaseRequest
+    list_lease_waiters: ListLeaseWaitersRequest
+    set_lease_ttl: SetLeaseTtlRequest
     traceparent: str
-    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., list_lease_waiters: _Optional[_Union[ListLeaseWaitersRequest, _Mapping]] = ..., set_lease_ttl: _Optional[_Union[SetLeaseTtlRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("lease_id", "open", "after_revision", "cluster_uid", "without_lease")
@@ -541,7 +567,7 @@ class SessionResponse(_message.Message):
     def __init__(self, messages: _Optional[_Iterable[_Union[ServerMessage, _Mapping]]] = ...) -> None: ...
 
 class ServerMessage(_message.Message):
-    __slots__ = ("id", "welcome", "renewed", "queued", "acquired", "released", "cancelled", "verified", "checked", "locks", "waiters", "leases", "events", "proclaimed", "yield_asked", "forced", "wait_graph", "revoked", "ping", "pong", "error", "lease_opened")
+    __slots__ = ("id", "welcome", "renewed", "queued", "acquired", "released", "cancelled", "verified", "checked", "locks", "waiters", "leases", "events", "proclaimed", "yield_asked", "forced", "wait_graph", "revoked", "ping", "pong", "error", "lease_opened", "lease_waiters", "lease_ttl_set")
     ID_FIELD_NUMBER: _ClassVar[int]
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     RENEWED_FIELD_NUMBER: _ClassVar[int]
@@ -564,6 +590,8 @@ class ServerMessage(_message.Message):
     PONG_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     LEASE_OPENED_FIELD_NUMBER: _ClassVar[int]
+    LEASE_WAITERS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_TTL_SET_FIELD_NUMBER: _ClassVar[int]
     id: int
     welcome: Welcome
     renewed: RenewLeaseResponse
@@ -586,19 +614,23 @@ class ServerMessage(_message.Message):
     pong: Pong
     error: CallError
     lease_opened: OpenLeaseResponse
-    def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ...) -> None: ...
+    lease_waiters: ListLeaseWaitersResponse
+    lease_ttl_set: SetLeaseTtlResponse
+    def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., lease_waiters: _Optional[_Union[ListLeaseWaitersResponse, _Mapping]] = ..., lease_ttl_set: _Optional[_Union[SetLeaseTtlResponse, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("lease", "node_id", "revision", "cluster_uid")
+    __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_UID_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
     lease: OpenLeaseResponse
     node_id: str
     revision: int
     cluster_uid: str
-    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ...) -> None: ...
+    term: int
+    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., term: _Optional[int] = ...) -> None: ...
 
 class Queued(_message.Message):
     __slots__ = ("position", "obstacle")
