@@ -94,7 +94,8 @@ function compareWith(released: typeof current): void {
       };
       for (const lease of [1, 2, 3, 4]) compare(writeCommand(state, openLease(ownerOf(lease))), principals[lease + 1]);
       for (const [index, step] of [...history, ...older].entries()) {
-        compare(entryOf(state, step), principals[step.other % principals.length]);
+        // The gateway rejects an operation of level 4 while a node of these releases is a member.
+        if (step.act !== "setTtl") compare(entryOf(state, step), principals[step.other % principals.length]);
         const next = older[index % older.length] as Step;
         compare(olderWrite(state, next), principals[(next.one + index) % principals.length]);
       }
