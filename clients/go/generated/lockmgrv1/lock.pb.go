@@ -382,7 +382,9 @@ type RenewLeaseResponse struct {
 	// How long the lease lasts without another renewal, in milliseconds.
 	TtlMs int64 `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// As Grant.usable_ms, counted from before this renewal was sent.
-	UsableMs      int64 `protobuf:"varint,2,opt,name=usable_ms,json=usableMs,proto3" json:"usable_ms,omitempty"`
+	UsableMs int64 `protobuf:"varint,2,opt,name=usable_ms,json=usableMs,proto3" json:"usable_ms,omitempty"`
+	// Only on a session: the term of Raft, as in Welcome.
+	Term          *uint64 `protobuf:"varint,3,opt,name=term,proto3,oneof" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,132 @@ func (x *RenewLeaseResponse) GetUsableMs() int64 {
 	return 0
 }
 
+func (x *RenewLeaseResponse) GetTerm() uint64 {
+	if x != nil && x.Term != nil {
+		return *x.Term
+	}
+	return 0
+}
+
+// Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent.
+type SetLeaseTtlRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lease.
+	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// As in OpenLeaseRequest.
+	TtlMs int64 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// See LockService. Repeat a request until it has a response before you send the next, which it could overtake.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLeaseTtlRequest) Reset() {
+	*x = SetLeaseTtlRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLeaseTtlRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLeaseTtlRequest) ProtoMessage() {}
+
+func (x *SetLeaseTtlRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLeaseTtlRequest.ProtoReflect.Descriptor instead.
+func (*SetLeaseTtlRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SetLeaseTtlRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *SetLeaseTtlRequest) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *SetLeaseTtlRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// A lease whose ttl has been changed.
+type SetLeaseTtlResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long the lease lasts without a renewal, in milliseconds.
+	TtlMs int64 `protobuf:"varint,1,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// As Grant.usable_ms, counted from before the first attempt of this request was sent.
+	UsableMs      int64 `protobuf:"varint,2,opt,name=usable_ms,json=usableMs,proto3" json:"usable_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetLeaseTtlResponse) Reset() {
+	*x = SetLeaseTtlResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetLeaseTtlResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetLeaseTtlResponse) ProtoMessage() {}
+
+func (x *SetLeaseTtlResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetLeaseTtlResponse.ProtoReflect.Descriptor instead.
+func (*SetLeaseTtlResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetLeaseTtlResponse) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *SetLeaseTtlResponse) GetUsableMs() int64 {
+	if x != nil {
+		return x.UsableMs
+	}
+	return 0
+}
+
 // Ends a lease.
 type RevokeLeaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -444,7 +572,7 @@ type RevokeLeaseRequest struct {
 
 func (x *RevokeLeaseRequest) Reset() {
 	*x = RevokeLeaseRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[4]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +584,7 @@ func (x *RevokeLeaseRequest) String() string {
 func (*RevokeLeaseRequest) ProtoMessage() {}
 
 func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[4]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +597,7 @@ func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{4}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RevokeLeaseRequest) GetLeaseId() uint64 {
@@ -497,7 +625,7 @@ type RevokeLeaseResponse struct {
 
 func (x *RevokeLeaseResponse) Reset() {
 	*x = RevokeLeaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[5]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +637,7 @@ func (x *RevokeLeaseResponse) String() string {
 func (*RevokeLeaseResponse) ProtoMessage() {}
 
 func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[5]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +650,7 @@ func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{5}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevokeLeaseResponse) GetLocks() uint32 {
@@ -553,7 +681,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[6]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +693,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[6]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +706,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{6}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListLeasesRequest) GetOwner() string {
@@ -636,7 +764,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[7]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +776,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[7]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +789,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{7}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -722,7 +850,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[8]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +862,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[8]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +875,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{8}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AcquireRequest) GetDemands() []*Demand {
@@ -883,7 +1011,7 @@ type Enclosing struct {
 
 func (x *Enclosing) Reset() {
 	*x = Enclosing{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[9]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +1023,7 @@ func (x *Enclosing) String() string {
 func (*Enclosing) ProtoMessage() {}
 
 func (x *Enclosing) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[9]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1036,7 @@ func (x *Enclosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosing.ProtoReflect.Descriptor instead.
 func (*Enclosing) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{9}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Enclosing) GetParties() []*PartyId {
@@ -931,7 +1059,7 @@ type PartyId struct {
 
 func (x *PartyId) Reset() {
 	*x = PartyId{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[10]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1071,7 @@ func (x *PartyId) String() string {
 func (*PartyId) ProtoMessage() {}
 
 func (x *PartyId) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[10]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1084,7 @@ func (x *PartyId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartyId.ProtoReflect.Descriptor instead.
 func (*PartyId) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{10}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PartyId) GetLeaseId() uint64 {
@@ -992,7 +1120,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[11]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1132,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[11]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1145,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{11}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AcquireResponse) GetResult() isAcquireResponse_Result {
@@ -1122,7 +1250,7 @@ type WaitEnded struct {
 
 func (x *WaitEnded) Reset() {
 	*x = WaitEnded{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[12]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1262,7 @@ func (x *WaitEnded) String() string {
 func (*WaitEnded) ProtoMessage() {}
 
 func (x *WaitEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[12]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1275,7 @@ func (x *WaitEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitEnded.ProtoReflect.Descriptor instead.
 func (*WaitEnded) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{12}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WaitEnded) GetReason() WaitEnd {
@@ -1168,7 +1296,7 @@ type Deadlock struct {
 
 func (x *Deadlock) Reset() {
 	*x = Deadlock{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[13]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1308,7 @@ func (x *Deadlock) String() string {
 func (*Deadlock) ProtoMessage() {}
 
 func (x *Deadlock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[13]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1321,7 @@ func (x *Deadlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deadlock.ProtoReflect.Descriptor instead.
 func (*Deadlock) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{13}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Deadlock) GetCycle() []*Wait {
@@ -1216,7 +1344,7 @@ type GrantEnded struct {
 
 func (x *GrantEnded) Reset() {
 	*x = GrantEnded{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[14]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1356,7 @@ func (x *GrantEnded) String() string {
 func (*GrantEnded) ProtoMessage() {}
 
 func (x *GrantEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[14]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1369,7 @@ func (x *GrantEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantEnded.ProtoReflect.Descriptor instead.
 func (*GrantEnded) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{14}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GrantEnded) GetToken() uint64 {
@@ -1276,7 +1404,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[15]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1416,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[15]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1429,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{15}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseRequest) GetLeaseId() uint64 {
@@ -1345,7 +1473,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[16]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1485,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[16]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1498,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{16}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseResponse) GetHow() Ending {
@@ -1410,7 +1538,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[17]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1550,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[17]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1563,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{17}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CancelRequest) GetRequestId() string {
@@ -1531,7 +1659,7 @@ type CancelResponse struct {
 
 func (x *CancelResponse) Reset() {
 	*x = CancelResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1671,7 @@ func (x *CancelResponse) String() string {
 func (*CancelResponse) ProtoMessage() {}
 
 func (x *CancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1684,7 @@ func (x *CancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelResponse.ProtoReflect.Descriptor instead.
 func (*CancelResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{18}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CancelResponse) GetToken() uint64 {
@@ -1579,7 +1707,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1719,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1732,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VerifyRequest) GetLock() string {
@@ -1634,7 +1762,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1774,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1787,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VerifyResponse) GetCurrent() bool {
@@ -1687,7 +1815,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1827,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1840,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckRequest) GetLock() string {
@@ -1733,7 +1861,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1873,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1886,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckResponse) GetLock() *Lock {
@@ -1782,14 +1910,16 @@ type ListLocksRequest struct {
 	// The page size, 1 to 1000; 0 means 100.
 	PageSize uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous page; empty for the first page.
-	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later.
+	WithoutOtherHolders *bool `protobuf:"varint,7,opt,name=without_other_holders,json=withoutOtherHolders,proto3,oneof" json:"without_other_holders,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1931,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1944,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListLocksRequest) GetPrefix() string {
@@ -1859,6 +1989,13 @@ func (x *ListLocksRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListLocksRequest) GetWithoutOtherHolders() bool {
+	if x != nil && x.WithoutOtherHolders != nil {
+		return *x.WithoutOtherHolders
+	}
+	return false
+}
+
 // A page of locks.
 type ListLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1872,7 +2009,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1884,7 +2021,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1897,7 +2034,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListLocksResponse) GetLocks() []*Lock {
@@ -1929,7 +2066,7 @@ type ListWaitersRequest struct {
 
 func (x *ListWaitersRequest) Reset() {
 	*x = ListWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2078,7 @@ func (x *ListWaitersRequest) String() string {
 func (*ListWaitersRequest) ProtoMessage() {}
 
 func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2091,7 @@ func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListWaitersRequest) GetLock() string {
@@ -1993,7 +2130,7 @@ type ListWaitersResponse struct {
 
 func (x *ListWaitersResponse) Reset() {
 	*x = ListWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2142,7 @@ func (x *ListWaitersResponse) String() string {
 func (*ListWaitersResponse) ProtoMessage() {}
 
 func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2155,7 @@ func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListWaitersResponse) GetWaiters() []*Waiter {
@@ -2067,7 +2204,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2216,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2229,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *WatchRequest) GetWhat() isWatchRequest_What {
@@ -2190,7 +2327,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2339,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2352,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -2251,7 +2388,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2400,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2413,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ProclaimRequest) GetLock() string {
@@ -2323,7 +2460,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2472,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2485,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
 }
 
 // Asks the holders to release a lock.
@@ -2372,7 +2509,7 @@ type AskYieldRequest struct {
 
 func (x *AskYieldRequest) Reset() {
 	*x = AskYieldRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2521,7 @@ func (x *AskYieldRequest) String() string {
 func (*AskYieldRequest) ProtoMessage() {}
 
 func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2534,7 @@ func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldRequest.ProtoReflect.Descriptor instead.
 func (*AskYieldRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AskYieldRequest) GetLock() string {
@@ -2453,7 +2590,7 @@ type AskYieldResponse struct {
 
 func (x *AskYieldResponse) Reset() {
 	*x = AskYieldResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2602,7 @@ func (x *AskYieldResponse) String() string {
 func (*AskYieldResponse) ProtoMessage() {}
 
 func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2615,7 @@ func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldResponse.ProtoReflect.Descriptor instead.
 func (*AskYieldResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AskYieldResponse) GetTokens() []uint64 {
@@ -2505,7 +2642,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2654,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2667,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ForceReleaseRequest) GetLock() string {
@@ -2572,7 +2709,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2721,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2734,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForceReleaseResponse) GetTokens() []uint64 {
@@ -2623,7 +2760,7 @@ type GetWaitGraphRequest struct {
 
 func (x *GetWaitGraphRequest) Reset() {
 	*x = GetWaitGraphRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2772,7 @@ func (x *GetWaitGraphRequest) String() string {
 func (*GetWaitGraphRequest) ProtoMessage() {}
 
 func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2785,7 @@ func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetWaitGraphRequest) GetLimit() uint32 {
@@ -2687,7 +2824,7 @@ type GetWaitGraphResponse struct {
 
 func (x *GetWaitGraphResponse) Reset() {
 	*x = GetWaitGraphResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2699,7 +2836,7 @@ func (x *GetWaitGraphResponse) String() string {
 func (*GetWaitGraphResponse) ProtoMessage() {}
 
 func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2712,7 +2849,7 @@ func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetWaitGraphResponse) GetWaits() []*Wait {
@@ -2752,7 +2889,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2901,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2914,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListQueuesRequest) GetPrefix() string {
@@ -2816,7 +2953,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2965,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2978,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*Queue {
@@ -2880,7 +3017,7 @@ type ListLeaseWaitersRequest struct {
 
 func (x *ListLeaseWaitersRequest) Reset() {
 	*x = ListLeaseWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3029,7 @@ func (x *ListLeaseWaitersRequest) String() string {
 func (*ListLeaseWaitersRequest) ProtoMessage() {}
 
 func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3042,7 @@ func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListLeaseWaitersRequest) GetLeaseId() uint64 {
@@ -2944,7 +3081,7 @@ type ListLeaseWaitersResponse struct {
 
 func (x *ListLeaseWaitersResponse) Reset() {
 	*x = ListLeaseWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3093,7 @@ func (x *ListLeaseWaitersResponse) String() string {
 func (*ListLeaseWaitersResponse) ProtoMessage() {}
 
 func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3106,7 @@ func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListLeaseWaitersResponse) GetWaiters() []*Waiter {
@@ -3002,7 +3139,7 @@ type ListDeadlocksRequest struct {
 
 func (x *ListDeadlocksRequest) Reset() {
 	*x = ListDeadlocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3151,7 @@ func (x *ListDeadlocksRequest) String() string {
 func (*ListDeadlocksRequest) ProtoMessage() {}
 
 func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3164,7 @@ func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
 }
 
 // The last requests that were rejected because of a deadlock.
@@ -3041,7 +3178,7 @@ type ListDeadlocksResponse struct {
 
 func (x *ListDeadlocksResponse) Reset() {
 	*x = ListDeadlocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3190,7 @@ func (x *ListDeadlocksResponse) String() string {
 func (*ListDeadlocksResponse) ProtoMessage() {}
 
 func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3203,7 @@ func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListDeadlocksResponse) GetEvents() []*Event {
@@ -3085,7 +3222,7 @@ type BackUpRequest struct {
 
 func (x *BackUpRequest) Reset() {
 	*x = BackUpRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3234,7 @@ func (x *BackUpRequest) String() string {
 func (*BackUpRequest) ProtoMessage() {}
 
 func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3247,7 @@ func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpRequest.ProtoReflect.Descriptor instead.
 func (*BackUpRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
 }
 
 // The next bytes of the backup.
@@ -3124,7 +3261,7 @@ type BackUpResponse struct {
 
 func (x *BackUpResponse) Reset() {
 	*x = BackUpResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3273,7 @@ func (x *BackUpResponse) String() string {
 func (*BackUpResponse) ProtoMessage() {}
 
 func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3286,7 @@ func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpResponse.ProtoReflect.Descriptor instead.
 func (*BackUpResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BackUpResponse) GetContent() []byte {
@@ -3179,7 +3316,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3328,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3341,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SessionRequest) GetMessages() []*ClientMessage {
@@ -3243,6 +3380,8 @@ type ClientMessage struct {
 	//	*ClientMessage_Ping
 	//	*ClientMessage_Pong
 	//	*ClientMessage_OpenLease
+	//	*ClientMessage_ListLeaseWaiters
+	//	*ClientMessage_SetLeaseTtl
 	Message isClientMessage_Message `protobuf_oneof:"message"`
 	// The W3C `traceparent` of the caller's span. A node that exports spans continues this trace.
 	Traceparent   *string `protobuf:"bytes,40,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
@@ -3252,7 +3391,7 @@ type ClientMessage struct {
 
 func (x *ClientMessage) Reset() {
 	*x = ClientMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3403,7 @@ func (x *ClientMessage) String() string {
 func (*ClientMessage) ProtoMessage() {}
 
 func (x *ClientMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3416,7 @@ func (x *ClientMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMessage.ProtoReflect.Descriptor instead.
 func (*ClientMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ClientMessage) GetId() uint64 {
@@ -3474,6 +3613,24 @@ func (x *ClientMessage) GetOpenLease() *OpenLeaseRequest {
 	return nil
 }
 
+func (x *ClientMessage) GetListLeaseWaiters() *ListLeaseWaitersRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_ListLeaseWaiters); ok {
+			return x.ListLeaseWaiters
+		}
+	}
+	return nil
+}
+
+func (x *ClientMessage) GetSetLeaseTtl() *SetLeaseTtlRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_SetLeaseTtl); ok {
+			return x.SetLeaseTtl
+		}
+	}
+	return nil
+}
+
 func (x *ClientMessage) GetTraceparent() string {
 	if x != nil && x.Traceparent != nil {
 		return *x.Traceparent
@@ -3586,6 +3743,16 @@ type ClientMessage_OpenLease struct {
 	OpenLease *OpenLeaseRequest `protobuf:"bytes,21,opt,name=open_lease,json=openLease,proto3,oneof"`
 }
 
+type ClientMessage_ListLeaseWaiters struct {
+	// Lists the waiting requests of a lease.
+	ListLeaseWaiters *ListLeaseWaitersRequest `protobuf:"bytes,22,opt,name=list_lease_waiters,json=listLeaseWaiters,proto3,oneof"`
+}
+
+type ClientMessage_SetLeaseTtl struct {
+	// Changes the ttl of a lease.
+	SetLeaseTtl *SetLeaseTtlRequest `protobuf:"bytes,23,opt,name=set_lease_ttl,json=setLeaseTtl,proto3,oneof"`
+}
+
 func (*ClientMessage_Hello) isClientMessage_Message() {}
 
 func (*ClientMessage_Renew) isClientMessage_Message() {}
@@ -3626,6 +3793,10 @@ func (*ClientMessage_Pong) isClientMessage_Message() {}
 
 func (*ClientMessage_OpenLease) isClientMessage_Message() {}
 
+func (*ClientMessage_ListLeaseWaiters) isClientMessage_Message() {}
+
+func (*ClientMessage_SetLeaseTtl) isClientMessage_Message() {}
+
 // Begins a session: opens a lease, or resumes one. Until the stream ends, some events of that lease arrive with the id
 // of this message: the end of its grants (RELEASED, EXPIRED, REVOKED, FORCED), and requests to yield (YIELD_ASKED).
 // RELEASED is a loss unless the client has released the grant itself. An empty page has the current revision.
@@ -3649,7 +3820,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3832,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3845,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Hello) GetLeaseId() uint64 {
@@ -3723,7 +3894,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3906,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3919,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SessionResponse) GetMessages() []*ServerMessage {
@@ -3788,6 +3959,8 @@ type ServerMessage struct {
 	//	*ServerMessage_Pong
 	//	*ServerMessage_Error
 	//	*ServerMessage_LeaseOpened
+	//	*ServerMessage_LeaseWaiters
+	//	*ServerMessage_LeaseTtlSet
 	Message       isServerMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3795,7 +3968,7 @@ type ServerMessage struct {
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +3980,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +3993,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ServerMessage) GetId() uint64 {
@@ -4026,6 +4199,24 @@ func (x *ServerMessage) GetLeaseOpened() *OpenLeaseResponse {
 	return nil
 }
 
+func (x *ServerMessage) GetLeaseWaiters() *ListLeaseWaitersResponse {
+	if x != nil {
+		if x, ok := x.Message.(*ServerMessage_LeaseWaiters); ok {
+			return x.LeaseWaiters
+		}
+	}
+	return nil
+}
+
+func (x *ServerMessage) GetLeaseTtlSet() *SetLeaseTtlResponse {
+	if x != nil {
+		if x, ok := x.Message.(*ServerMessage_LeaseTtlSet); ok {
+			return x.LeaseTtlSet
+		}
+	}
+	return nil
+}
+
 type isServerMessage_Message interface {
 	isServerMessage_Message()
 }
@@ -4135,6 +4326,16 @@ type ServerMessage_LeaseOpened struct {
 	LeaseOpened *OpenLeaseResponse `protobuf:"bytes,22,opt,name=lease_opened,json=leaseOpened,proto3,oneof"`
 }
 
+type ServerMessage_LeaseWaiters struct {
+	// A page of the waiting requests of a lease.
+	LeaseWaiters *ListLeaseWaitersResponse `protobuf:"bytes,23,opt,name=lease_waiters,json=leaseWaiters,proto3,oneof"`
+}
+
+type ServerMessage_LeaseTtlSet struct {
+	// The ttl of the lease has been changed.
+	LeaseTtlSet *SetLeaseTtlResponse `protobuf:"bytes,24,opt,name=lease_ttl_set,json=leaseTtlSet,proto3,oneof"`
+}
+
 func (*ServerMessage_Welcome) isServerMessage_Message() {}
 
 func (*ServerMessage_Renewed) isServerMessage_Message() {}
@@ -4177,6 +4378,10 @@ func (*ServerMessage_Error) isServerMessage_Message() {}
 
 func (*ServerMessage_LeaseOpened) isServerMessage_Message() {}
 
+func (*ServerMessage_LeaseWaiters) isServerMessage_Message() {}
+
+func (*ServerMessage_LeaseTtlSet) isServerMessage_Message() {}
+
 // A session has begun.
 type Welcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4188,14 +4393,18 @@ type Welcome struct {
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Identifies the cluster, if the hello has this field. When it changes, all earlier leases are lost, and the client
 	// must not send their ids, tokens or revisions again. A cluster that is restored from a backup is another one.
-	ClusterUid    *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
+	ClusterUid *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
+	// The term of Raft at this node. A new leader may have returned from an old copy of its data, so a live lease does not
+	// prove its grants. After a welcome, and when a renewal names another term, compare the grants and waiting requests of
+	// the lease with your own. Absent before 0.2.0.
+	Term          *uint64 `protobuf:"varint,5,opt,name=term,proto3,oneof" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4207,7 +4416,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4220,7 +4429,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Welcome) GetLease() *OpenLeaseResponse {
@@ -4251,6 +4460,13 @@ func (x *Welcome) GetClusterUid() string {
 	return ""
 }
 
+func (x *Welcome) GetTerm() uint64 {
+	if x != nil && x.Term != nil {
+		return *x.Term
+	}
+	return 0
+}
+
 // The state of a waiting request.
 type Queued struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4264,7 +4480,7 @@ type Queued struct {
 
 func (x *Queued) Reset() {
 	*x = Queued{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4276,7 +4492,7 @@ func (x *Queued) String() string {
 func (*Queued) ProtoMessage() {}
 
 func (x *Queued) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4289,7 +4505,7 @@ func (x *Queued) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queued.ProtoReflect.Descriptor instead.
 func (*Queued) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Queued) GetPosition() uint32 {
@@ -4321,7 +4537,7 @@ type CallError struct {
 
 func (x *CallError) Reset() {
 	*x = CallError{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4549,7 @@ func (x *CallError) String() string {
 func (*CallError) ProtoMessage() {}
 
 func (x *CallError) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4562,7 @@ func (x *CallError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallError.ProtoReflect.Descriptor instead.
 func (*CallError) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CallError) GetCode() uint32 {
@@ -4379,7 +4595,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4391,7 +4607,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4404,7 +4620,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{55}
 }
 
 // The response to a Ping.
@@ -4416,7 +4632,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4644,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4657,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{56}
 }
 
 var File_lockmgr_v1_lock_proto protoreflect.FileDescriptor
@@ -4461,8 +4677,18 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x03 \x01(\x03R\busableMs\".\n" +
 	"\x11RenewLeaseRequest\x12\x19\n" +
-	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"H\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"j\n" +
 	"\x12RenewLeaseResponse\x12\x15\n" +
+	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\x1b\n" +
+	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\x12\x17\n" +
+	"\x04term\x18\x03 \x01(\x04H\x00R\x04term\x88\x01\x01B\a\n" +
+	"\x05_term\"e\n" +
+	"\x12SetLeaseTtlRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x15\n" +
+	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"I\n" +
+	"\x13SetLeaseTtlResponse\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\"N\n" +
 	"\x12RevokeLeaseRequest\x12\x19\n" +
@@ -4559,7 +4785,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\fCheckRequest\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\"5\n" +
 	"\rCheckResponse\x12$\n" +
-	"\x04lock\x18\x01 \x01(\v2\x10.lockmgr.v1.LockR\x04lock\"\xb5\x01\n" +
+	"\x04lock\x18\x01 \x01(\v2\x10.lockmgr.v1.LockR\x04lock\"\x88\x02\n" +
 	"\x10ListLocksRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x19\n" +
@@ -4568,7 +4794,9 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"min_age_ms\x18\x04 \x01(\x03R\bminAgeMs\x12\x1b\n" +
 	"\tpage_size\x18\x05 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tR\tpageToken\"c\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\x127\n" +
+	"\x15without_other_holders\x18\a \x01(\bH\x00R\x13withoutOtherHolders\x88\x01\x01B\x18\n" +
+	"\x16_without_other_holders\"c\n" +
 	"\x11ListLocksResponse\x12&\n" +
 	"\x05locks\x18\x01 \x03(\v2\x10.lockmgr.v1.LockR\x05locks\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"d\n" +
@@ -4656,7 +4884,8 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x0eBackUpResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"G\n" +
 	"\x0eSessionRequest\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xbd\t\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xd8\n" +
+	"\n" +
 	"\rClientMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05hello\x18\x02 \x01(\v2\x11.lockmgr.v1.HelloH\x00R\x05hello\x125\n" +
@@ -4682,7 +4911,9 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x04ping\x18\x13 \x01(\v2\x10.lockmgr.v1.PingH\x00R\x04ping\x12&\n" +
 	"\x04pong\x18\x14 \x01(\v2\x10.lockmgr.v1.PongH\x00R\x04pong\x12=\n" +
 	"\n" +
-	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12%\n" +
+	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12S\n" +
+	"\x12list_lease_waiters\x18\x16 \x01(\v2#.lockmgr.v1.ListLeaseWaitersRequestH\x00R\x10listLeaseWaiters\x12D\n" +
+	"\rset_lease_ttl\x18\x17 \x01(\v2\x1e.lockmgr.v1.SetLeaseTtlRequestH\x00R\vsetLeaseTtl\x12%\n" +
 	"\vtraceparent\x18( \x01(\tH\x01R\vtraceparent\x88\x01\x01B\t\n" +
 	"\amessageB\x0e\n" +
 	"\f_traceparent\"\xed\x01\n" +
@@ -4696,7 +4927,8 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\f_cluster_uidB\x10\n" +
 	"\x0e_without_lease\"H\n" +
 	"\x0fSessionResponse\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ServerMessageR\bmessages\"\xcb\t\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ServerMessageR\bmessages\"\xdf\n" +
+	"\n" +
 	"\rServerMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12/\n" +
 	"\awelcome\x18\x02 \x01(\v2\x13.lockmgr.v1.WelcomeH\x00R\awelcome\x12:\n" +
@@ -4724,15 +4956,19 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x04ping\x18\x13 \x01(\v2\x10.lockmgr.v1.PingH\x00R\x04ping\x12&\n" +
 	"\x04pong\x18\x14 \x01(\v2\x10.lockmgr.v1.PongH\x00R\x04pong\x12-\n" +
 	"\x05error\x18\x15 \x01(\v2\x15.lockmgr.v1.CallErrorH\x00R\x05error\x12B\n" +
-	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpenedB\t\n" +
-	"\amessage\"\xa9\x01\n" +
+	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpened\x12K\n" +
+	"\rlease_waiters\x18\x17 \x01(\v2$.lockmgr.v1.ListLeaseWaitersResponseH\x00R\fleaseWaiters\x12E\n" +
+	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSetB\t\n" +
+	"\amessage\"\xcb\x01\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12$\n" +
 	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
-	"clusterUid\x88\x01\x01B\x0e\n" +
-	"\f_cluster_uid\"V\n" +
+	"clusterUid\x88\x01\x01\x12\x17\n" +
+	"\x04term\x18\x05 \x01(\x04H\x01R\x04term\x88\x01\x01B\x0e\n" +
+	"\f_cluster_uidB\a\n" +
+	"\x05_term\"V\n" +
 	"\x06Queued\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x120\n" +
 	"\bobstacle\x18\x02 \x01(\v2\x14.lockmgr.v1.ObstacleR\bobstacle\"Q\n" +
@@ -4757,11 +4993,12 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x17QUEUE_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12QUEUE_ORDER_LENGTH\x10\x01\x12\x1c\n" +
 	"\x18QUEUE_ORDER_WAITING_TIME\x10\x02\x12\x17\n" +
-	"\x13QUEUE_ORDER_STALLED\x10\x032\xa4\f\n" +
+	"\x13QUEUE_ORDER_STALLED\x10\x032\xf4\f\n" +
 	"\vLockService\x12H\n" +
 	"\tOpenLease\x12\x1c.lockmgr.v1.OpenLeaseRequest\x1a\x1d.lockmgr.v1.OpenLeaseResponse\x12K\n" +
 	"\n" +
 	"RenewLease\x12\x1d.lockmgr.v1.RenewLeaseRequest\x1a\x1e.lockmgr.v1.RenewLeaseResponse\x12N\n" +
+	"\vSetLeaseTtl\x12\x1e.lockmgr.v1.SetLeaseTtlRequest\x1a\x1f.lockmgr.v1.SetLeaseTtlResponse\x12N\n" +
 	"\vRevokeLease\x12\x1e.lockmgr.v1.RevokeLeaseRequest\x1a\x1f.lockmgr.v1.RevokeLeaseResponse\x12K\n" +
 	"\n" +
 	"ListLeases\x12\x1d.lockmgr.v1.ListLeasesRequest\x1a\x1e.lockmgr.v1.ListLeasesResponse\x12B\n" +
@@ -4800,7 +5037,7 @@ func file_lockmgr_v1_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lockmgr_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(LeaseOrder)(0),                  // 0: lockmgr.v1.LeaseOrder
 	(WaitEnd)(0),                     // 1: lockmgr.v1.WaitEnd
@@ -4809,186 +5046,194 @@ var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(*OpenLeaseResponse)(nil),        // 4: lockmgr.v1.OpenLeaseResponse
 	(*RenewLeaseRequest)(nil),        // 5: lockmgr.v1.RenewLeaseRequest
 	(*RenewLeaseResponse)(nil),       // 6: lockmgr.v1.RenewLeaseResponse
-	(*RevokeLeaseRequest)(nil),       // 7: lockmgr.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil),      // 8: lockmgr.v1.RevokeLeaseResponse
-	(*ListLeasesRequest)(nil),        // 9: lockmgr.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),       // 10: lockmgr.v1.ListLeasesResponse
-	(*AcquireRequest)(nil),           // 11: lockmgr.v1.AcquireRequest
-	(*Enclosing)(nil),                // 12: lockmgr.v1.Enclosing
-	(*PartyId)(nil),                  // 13: lockmgr.v1.PartyId
-	(*AcquireResponse)(nil),          // 14: lockmgr.v1.AcquireResponse
-	(*WaitEnded)(nil),                // 15: lockmgr.v1.WaitEnded
-	(*Deadlock)(nil),                 // 16: lockmgr.v1.Deadlock
-	(*GrantEnded)(nil),               // 17: lockmgr.v1.GrantEnded
-	(*ReleaseRequest)(nil),           // 18: lockmgr.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),          // 19: lockmgr.v1.ReleaseResponse
-	(*CancelRequest)(nil),            // 20: lockmgr.v1.CancelRequest
-	(*CancelResponse)(nil),           // 21: lockmgr.v1.CancelResponse
-	(*VerifyRequest)(nil),            // 22: lockmgr.v1.VerifyRequest
-	(*VerifyResponse)(nil),           // 23: lockmgr.v1.VerifyResponse
-	(*CheckRequest)(nil),             // 24: lockmgr.v1.CheckRequest
-	(*CheckResponse)(nil),            // 25: lockmgr.v1.CheckResponse
-	(*ListLocksRequest)(nil),         // 26: lockmgr.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),        // 27: lockmgr.v1.ListLocksResponse
-	(*ListWaitersRequest)(nil),       // 28: lockmgr.v1.ListWaitersRequest
-	(*ListWaitersResponse)(nil),      // 29: lockmgr.v1.ListWaitersResponse
-	(*WatchRequest)(nil),             // 30: lockmgr.v1.WatchRequest
-	(*WatchResponse)(nil),            // 31: lockmgr.v1.WatchResponse
-	(*ProclaimRequest)(nil),          // 32: lockmgr.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),         // 33: lockmgr.v1.ProclaimResponse
-	(*AskYieldRequest)(nil),          // 34: lockmgr.v1.AskYieldRequest
-	(*AskYieldResponse)(nil),         // 35: lockmgr.v1.AskYieldResponse
-	(*ForceReleaseRequest)(nil),      // 36: lockmgr.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),     // 37: lockmgr.v1.ForceReleaseResponse
-	(*GetWaitGraphRequest)(nil),      // 38: lockmgr.v1.GetWaitGraphRequest
-	(*GetWaitGraphResponse)(nil),     // 39: lockmgr.v1.GetWaitGraphResponse
-	(*ListQueuesRequest)(nil),        // 40: lockmgr.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),       // 41: lockmgr.v1.ListQueuesResponse
-	(*ListLeaseWaitersRequest)(nil),  // 42: lockmgr.v1.ListLeaseWaitersRequest
-	(*ListLeaseWaitersResponse)(nil), // 43: lockmgr.v1.ListLeaseWaitersResponse
-	(*ListDeadlocksRequest)(nil),     // 44: lockmgr.v1.ListDeadlocksRequest
-	(*ListDeadlocksResponse)(nil),    // 45: lockmgr.v1.ListDeadlocksResponse
-	(*BackUpRequest)(nil),            // 46: lockmgr.v1.BackUpRequest
-	(*BackUpResponse)(nil),           // 47: lockmgr.v1.BackUpResponse
-	(*SessionRequest)(nil),           // 48: lockmgr.v1.SessionRequest
-	(*ClientMessage)(nil),            // 49: lockmgr.v1.ClientMessage
-	(*Hello)(nil),                    // 50: lockmgr.v1.Hello
-	(*SessionResponse)(nil),          // 51: lockmgr.v1.SessionResponse
-	(*ServerMessage)(nil),            // 52: lockmgr.v1.ServerMessage
-	(*Welcome)(nil),                  // 53: lockmgr.v1.Welcome
-	(*Queued)(nil),                   // 54: lockmgr.v1.Queued
-	(*CallError)(nil),                // 55: lockmgr.v1.CallError
-	(*Ping)(nil),                     // 56: lockmgr.v1.Ping
-	(*Pong)(nil),                     // 57: lockmgr.v1.Pong
-	(*Lease)(nil),                    // 58: lockmgr.v1.Lease
-	(*Demand)(nil),                   // 59: lockmgr.v1.Demand
-	(*Grant)(nil),                    // 60: lockmgr.v1.Grant
-	(*Obstacle)(nil),                 // 61: lockmgr.v1.Obstacle
-	(*Wait)(nil),                     // 62: lockmgr.v1.Wait
-	(Ending)(0),                      // 63: lockmgr.v1.Ending
-	(*Holder)(nil),                   // 64: lockmgr.v1.Holder
-	(*Lock)(nil),                     // 65: lockmgr.v1.Lock
-	(*Waiter)(nil),                   // 66: lockmgr.v1.Waiter
-	(*Event)(nil),                    // 67: lockmgr.v1.Event
-	(*Queue)(nil),                    // 68: lockmgr.v1.Queue
+	(*SetLeaseTtlRequest)(nil),       // 7: lockmgr.v1.SetLeaseTtlRequest
+	(*SetLeaseTtlResponse)(nil),      // 8: lockmgr.v1.SetLeaseTtlResponse
+	(*RevokeLeaseRequest)(nil),       // 9: lockmgr.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),      // 10: lockmgr.v1.RevokeLeaseResponse
+	(*ListLeasesRequest)(nil),        // 11: lockmgr.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),       // 12: lockmgr.v1.ListLeasesResponse
+	(*AcquireRequest)(nil),           // 13: lockmgr.v1.AcquireRequest
+	(*Enclosing)(nil),                // 14: lockmgr.v1.Enclosing
+	(*PartyId)(nil),                  // 15: lockmgr.v1.PartyId
+	(*AcquireResponse)(nil),          // 16: lockmgr.v1.AcquireResponse
+	(*WaitEnded)(nil),                // 17: lockmgr.v1.WaitEnded
+	(*Deadlock)(nil),                 // 18: lockmgr.v1.Deadlock
+	(*GrantEnded)(nil),               // 19: lockmgr.v1.GrantEnded
+	(*ReleaseRequest)(nil),           // 20: lockmgr.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),          // 21: lockmgr.v1.ReleaseResponse
+	(*CancelRequest)(nil),            // 22: lockmgr.v1.CancelRequest
+	(*CancelResponse)(nil),           // 23: lockmgr.v1.CancelResponse
+	(*VerifyRequest)(nil),            // 24: lockmgr.v1.VerifyRequest
+	(*VerifyResponse)(nil),           // 25: lockmgr.v1.VerifyResponse
+	(*CheckRequest)(nil),             // 26: lockmgr.v1.CheckRequest
+	(*CheckResponse)(nil),            // 27: lockmgr.v1.CheckResponse
+	(*ListLocksRequest)(nil),         // 28: lockmgr.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),        // 29: lockmgr.v1.ListLocksResponse
+	(*ListWaitersRequest)(nil),       // 30: lockmgr.v1.ListWaitersRequest
+	(*ListWaitersResponse)(nil),      // 31: lockmgr.v1.ListWaitersResponse
+	(*WatchRequest)(nil),             // 32: lockmgr.v1.WatchRequest
+	(*WatchResponse)(nil),            // 33: lockmgr.v1.WatchResponse
+	(*ProclaimRequest)(nil),          // 34: lockmgr.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),         // 35: lockmgr.v1.ProclaimResponse
+	(*AskYieldRequest)(nil),          // 36: lockmgr.v1.AskYieldRequest
+	(*AskYieldResponse)(nil),         // 37: lockmgr.v1.AskYieldResponse
+	(*ForceReleaseRequest)(nil),      // 38: lockmgr.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),     // 39: lockmgr.v1.ForceReleaseResponse
+	(*GetWaitGraphRequest)(nil),      // 40: lockmgr.v1.GetWaitGraphRequest
+	(*GetWaitGraphResponse)(nil),     // 41: lockmgr.v1.GetWaitGraphResponse
+	(*ListQueuesRequest)(nil),        // 42: lockmgr.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),       // 43: lockmgr.v1.ListQueuesResponse
+	(*ListLeaseWaitersRequest)(nil),  // 44: lockmgr.v1.ListLeaseWaitersRequest
+	(*ListLeaseWaitersResponse)(nil), // 45: lockmgr.v1.ListLeaseWaitersResponse
+	(*ListDeadlocksRequest)(nil),     // 46: lockmgr.v1.ListDeadlocksRequest
+	(*ListDeadlocksResponse)(nil),    // 47: lockmgr.v1.ListDeadlocksResponse
+	(*BackUpRequest)(nil),            // 48: lockmgr.v1.BackUpRequest
+	(*BackUpResponse)(nil),           // 49: lockmgr.v1.BackUpResponse
+	(*SessionRequest)(nil),           // 50: lockmgr.v1.SessionRequest
+	(*ClientMessage)(nil),            // 51: lockmgr.v1.ClientMessage
+	(*Hello)(nil),                    // 52: lockmgr.v1.Hello
+	(*SessionResponse)(nil),          // 53: lockmgr.v1.SessionResponse
+	(*ServerMessage)(nil),            // 54: lockmgr.v1.ServerMessage
+	(*Welcome)(nil),                  // 55: lockmgr.v1.Welcome
+	(*Queued)(nil),                   // 56: lockmgr.v1.Queued
+	(*CallError)(nil),                // 57: lockmgr.v1.CallError
+	(*Ping)(nil),                     // 58: lockmgr.v1.Ping
+	(*Pong)(nil),                     // 59: lockmgr.v1.Pong
+	(*Lease)(nil),                    // 60: lockmgr.v1.Lease
+	(*Demand)(nil),                   // 61: lockmgr.v1.Demand
+	(*Grant)(nil),                    // 62: lockmgr.v1.Grant
+	(*Obstacle)(nil),                 // 63: lockmgr.v1.Obstacle
+	(*Wait)(nil),                     // 64: lockmgr.v1.Wait
+	(Ending)(0),                      // 65: lockmgr.v1.Ending
+	(*Holder)(nil),                   // 66: lockmgr.v1.Holder
+	(*Lock)(nil),                     // 67: lockmgr.v1.Lock
+	(*Waiter)(nil),                   // 68: lockmgr.v1.Waiter
+	(*Event)(nil),                    // 69: lockmgr.v1.Event
+	(*Queue)(nil),                    // 70: lockmgr.v1.Queue
 }
 var file_lockmgr_v1_lock_proto_depIdxs = []int32{
 	0,  // 0: lockmgr.v1.ListLeasesRequest.order:type_name -> lockmgr.v1.LeaseOrder
-	58, // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
-	59, // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
-	12, // 3: lockmgr.v1.AcquireRequest.within:type_name -> lockmgr.v1.Enclosing
-	13, // 4: lockmgr.v1.Enclosing.parties:type_name -> lockmgr.v1.PartyId
-	60, // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
-	61, // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
-	15, // 7: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
-	16, // 8: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
-	17, // 9: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
+	60, // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
+	61, // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
+	14, // 3: lockmgr.v1.AcquireRequest.within:type_name -> lockmgr.v1.Enclosing
+	15, // 4: lockmgr.v1.Enclosing.parties:type_name -> lockmgr.v1.PartyId
+	62, // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
+	63, // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
+	17, // 7: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
+	18, // 8: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
+	19, // 9: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
 	1,  // 10: lockmgr.v1.WaitEnded.reason:type_name -> lockmgr.v1.WaitEnd
-	62, // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
-	63, // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
-	63, // 13: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
-	64, // 14: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
-	65, // 15: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
-	65, // 16: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
-	66, // 17: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	67, // 18: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
-	62, // 19: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
+	64, // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
+	65, // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
+	65, // 13: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
+	66, // 14: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
+	67, // 15: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
+	67, // 16: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
+	68, // 17: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	69, // 18: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
+	64, // 19: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
 	2,  // 20: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
-	68, // 21: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
-	66, // 22: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	67, // 23: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
-	49, // 24: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
-	50, // 25: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
+	70, // 21: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
+	68, // 22: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	69, // 23: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
+	51, // 24: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
+	52, // 25: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
 	5,  // 26: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
-	11, // 27: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
-	18, // 28: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
-	20, // 29: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
-	22, // 30: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
-	24, // 31: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
-	26, // 32: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
-	28, // 33: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
-	9,  // 34: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
-	30, // 35: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
-	32, // 36: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
-	34, // 37: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
-	36, // 38: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
-	38, // 39: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
-	7,  // 40: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	56, // 41: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
-	57, // 42: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
+	13, // 27: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
+	20, // 28: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
+	22, // 29: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
+	24, // 30: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
+	26, // 31: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
+	28, // 32: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
+	30, // 33: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
+	11, // 34: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
+	32, // 35: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
+	34, // 36: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
+	36, // 37: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
+	38, // 38: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
+	40, // 39: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
+	9,  // 40: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	58, // 41: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
+	59, // 42: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
 	3,  // 43: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
-	3,  // 44: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
-	52, // 45: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
-	53, // 46: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
-	6,  // 47: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
-	54, // 48: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
-	14, // 49: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
-	19, // 50: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
-	21, // 51: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
-	23, // 52: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
-	25, // 53: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
-	27, // 54: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
-	29, // 55: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
-	10, // 56: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
-	31, // 57: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
-	33, // 58: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
-	35, // 59: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
-	37, // 60: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
-	39, // 61: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
-	8,  // 62: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
-	56, // 63: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
-	57, // 64: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
-	55, // 65: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
-	4,  // 66: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
-	4,  // 67: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
-	61, // 68: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
-	3,  // 69: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
-	5,  // 70: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	7,  // 71: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	9,  // 72: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	11, // 73: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	18, // 74: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	20, // 75: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	22, // 76: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	24, // 77: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	26, // 78: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	28, // 79: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	30, // 80: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	32, // 81: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	34, // 82: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	36, // 83: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	38, // 84: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	40, // 85: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
-	42, // 86: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
-	44, // 87: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
-	46, // 88: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	48, // 89: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	4,  // 90: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	6,  // 91: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	8,  // 92: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	10, // 93: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	14, // 94: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	19, // 95: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	21, // 96: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	23, // 97: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	25, // 98: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	27, // 99: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	29, // 100: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	31, // 101: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	33, // 102: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	35, // 103: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	37, // 104: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	39, // 105: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	41, // 106: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
-	43, // 107: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
-	45, // 108: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
-	47, // 109: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	51, // 110: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	90, // [90:111] is the sub-list for method output_type
-	69, // [69:90] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	44, // 44: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
+	7,  // 45: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
+	3,  // 46: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
+	54, // 47: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
+	55, // 48: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
+	6,  // 49: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
+	56, // 50: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
+	16, // 51: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
+	21, // 52: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
+	23, // 53: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
+	25, // 54: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
+	27, // 55: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
+	29, // 56: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
+	31, // 57: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
+	12, // 58: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
+	33, // 59: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
+	35, // 60: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
+	37, // 61: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
+	39, // 62: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
+	41, // 63: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
+	10, // 64: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
+	58, // 65: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
+	59, // 66: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
+	57, // 67: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
+	4,  // 68: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
+	45, // 69: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
+	8,  // 70: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
+	4,  // 71: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
+	63, // 72: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
+	3,  // 73: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
+	5,  // 74: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
+	7,  // 75: lockmgr.v1.LockService.SetLeaseTtl:input_type -> lockmgr.v1.SetLeaseTtlRequest
+	9,  // 76: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	11, // 77: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	13, // 78: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	20, // 79: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	22, // 80: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	24, // 81: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	26, // 82: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	28, // 83: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	30, // 84: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	32, // 85: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	34, // 86: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	36, // 87: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	38, // 88: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	40, // 89: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	42, // 90: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	44, // 91: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	46, // 92: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	48, // 93: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	50, // 94: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	4,  // 95: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	6,  // 96: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	8,  // 97: lockmgr.v1.LockService.SetLeaseTtl:output_type -> lockmgr.v1.SetLeaseTtlResponse
+	10, // 98: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	12, // 99: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	16, // 100: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	21, // 101: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	23, // 102: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	25, // 103: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	27, // 104: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	29, // 105: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	31, // 106: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	33, // 107: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	35, // 108: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	37, // 109: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	39, // 110: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	41, // 111: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	43, // 112: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	45, // 113: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	47, // 114: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	49, // 115: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	53, // 116: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	95, // [95:117] is the sub-list for method output_type
+	73, // [73:95] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_lock_proto_init() }
@@ -4997,33 +5242,35 @@ func file_lockmgr_v1_lock_proto_init() {
 		return
 	}
 	file_lockmgr_v1_types_proto_init()
-	file_lockmgr_v1_lock_proto_msgTypes[6].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[8].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[3].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[8].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[10].OneofWrappers = []any{
 		(*AcquireRequest_LeaseId)(nil),
 		(*AcquireRequest_TtlMs)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[11].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[13].OneofWrappers = []any{
 		(*AcquireResponse_Granted)(nil),
 		(*AcquireResponse_Held)(nil),
 		(*AcquireResponse_WaitEnded)(nil),
 		(*AcquireResponse_Deadlock)(nil),
 		(*AcquireResponse_GrantEnded)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[16].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[17].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[18].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[19].OneofWrappers = []any{
 		(*CancelRequest_LeaseId)(nil),
 		(*CancelRequest_Owner)(nil),
 		(*CancelRequest_Listed)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[20].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[27].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[22].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[25].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[29].OneofWrappers = []any{
 		(*WatchRequest_Prefix)(nil),
 		(*WatchRequest_Lock)(nil),
 		(*WatchRequest_LeaseId)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[35].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[36].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[46].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[37].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[38].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[48].OneofWrappers = []any{
 		(*ClientMessage_Hello)(nil),
 		(*ClientMessage_Renew)(nil),
 		(*ClientMessage_Acquire)(nil),
@@ -5044,9 +5291,11 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_Ping)(nil),
 		(*ClientMessage_Pong)(nil),
 		(*ClientMessage_OpenLease)(nil),
+		(*ClientMessage_ListLeaseWaiters)(nil),
+		(*ClientMessage_SetLeaseTtl)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[47].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[49].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[49].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[51].OneofWrappers = []any{
 		(*ServerMessage_Welcome)(nil),
 		(*ServerMessage_Renewed)(nil),
 		(*ServerMessage_Queued)(nil),
@@ -5068,15 +5317,17 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ServerMessage_Pong)(nil),
 		(*ServerMessage_Error)(nil),
 		(*ServerMessage_LeaseOpened)(nil),
+		(*ServerMessage_LeaseWaiters)(nil),
+		(*ServerMessage_LeaseTtlSet)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[50].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockmgr_v1_lock_proto_rawDesc), len(file_lockmgr_v1_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   55,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
