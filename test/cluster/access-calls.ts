@@ -12,6 +12,7 @@ import { type NativeRoute, nativeRoutes } from "../../src/transport/api/http/rou
 import { LockServiceService as StatelessService } from "../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { ClusterServiceService } from "../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService } from "../../src/transport/generated/lockmgr/v1/election.ts";
+import { LeaseServiceService } from "../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as LeasedService } from "../../src/transport/generated/lowkey/v1/lock.ts";
 import type { ClientPayload, SessionClient } from "../transport/api/v1/session-client.ts";
@@ -43,7 +44,7 @@ const member = ({ env, regionPort }: Site) => ({ node_id: env.NODE_ID, address: 
 const native: readonly (readonly [call: string, need: Need, request: Row["request"]])[] = [
   ["LockService/OpenLease", "some", () => ({ owner, ttl_ms: 5_000 })],
   ["LockService/RenewLease", "some", () => ({ lease_id })],
-  ["LockService/SetLeaseTtl", "some", () => ({ lease_id, ttl_ms: 300_000 })],
+  ["LeaseService/SetLeaseTtl", "some", () => ({ lease_id, ttl_ms: 300_000 })],
   ["LockService/RevokeLease", "some", () => ({ lease_id })],
   ["LockService/ListLeases", "some", () => ({})],
   ["LockService/Acquire", "hold", (lock) => ({ demands: [{ lock }], owner, ttl_ms: 5_000 })],
@@ -148,7 +149,14 @@ function decisionOf({ row }: Request, code: number | undefined, reason: unknown)
 
 type Definition = MethodDefinition<never, unknown>;
 const definitions = new Map<string, Definition>(
-  [LockServiceService, ElectionServiceService, ClusterServiceService, StatelessService, LeasedService]
+  [
+    LockServiceService,
+    LeaseServiceService,
+    ElectionServiceService,
+    ClusterServiceService,
+    StatelessService,
+    LeasedService,
+  ]
     .flatMap((service): Definition[] => Object.values(service))
     .map((definition) => [definition.path.slice(1), definition]),
 );

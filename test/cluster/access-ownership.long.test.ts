@@ -75,7 +75,7 @@ test("other clients cannot use a lease, a grant or a waiting request", async ({
   const [lock, lock_name, owner_id] = ["held", "held", owner];
   const attempts: readonly (readonly [call: string, request: object, reason: string])[] = [
     [`${native}/RenewLease`, { lease_id }, "lease-unknown"],
-    [`${native}/SetLeaseTtl`, { lease_id, ttl_ms: 1_000 }, "lease-unknown"],
+    ["lockmgr.v1.LeaseService/SetLeaseTtl", { lease_id, ttl_ms: 1_000 }, "lease-unknown"],
     [`${native}/RevokeLease`, { lease_id }, "forbidden"],
     [`${native}/Acquire`, { lease_id, owner, demands: [{ lock: "free" }] }, "lease-unknown"],
     [`${native}/Release`, { lease_id, token }, "lease-unknown"],

@@ -29,13 +29,6 @@ export interface paths {
      */
     post: operations["renewLease"];
   };
-  "/v1/leases/{lease_id}:setTtl": {
-    /**
-     * Gives a lease another ttl, and starts it again
-     * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
-     */
-    post: operations["setLeaseTtl"];
-  };
   "/v1/leases/{lease_id}": {
     /**
      * Ends a lease, releases its locks and removes its requests from their queues
@@ -161,6 +154,13 @@ export interface paths {
      * @description Returns a backup of all locks and leases, for `lockmgr snapshot restore`. It contains everything that was acknowledged before the call.
      */
     get: operations["backUp"];
+  };
+  "/v1/leases/{lease_id}:setTtl": {
+    /**
+     * Gives a lease another ttl, and starts it again
+     * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+     */
+    post: operations["setLeaseTtl"];
   };
   "/v1/elections/{name}:campaign": {
     /**
@@ -1851,54 +1851,6 @@ export interface operations {
     };
   };
   /**
-   * Gives a lease another ttl, and starts it again
-   * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
-   */
-  setLeaseTtl: {
-    parameters: {
-      path: {
-        /**
-         * @description The lease.
-         * @example 7
-         */
-        lease_id: number | string;
-      };
-    };
-    readonly requestBody: {
-      readonly content: {
-        /**
-         * @example {
-         *   "ttl_ms": 10000
-         * }
-         */
-        readonly "application/json": components["schemas"]["SetLeaseTtlRequest"];
-      };
-    };
-    responses: {
-      /** @description A lease whose ttl has been changed. */
-      200: {
-        content: {
-          readonly "application/json": components["schemas"]["SetLeaseTtlResponse"];
-        };
-      };
-      400: components["responses"]["400"];
-      401: components["responses"]["401"];
-      403: components["responses"]["403"];
-      404: components["responses"]["404"];
-      405: components["responses"]["405"];
-      408: components["responses"]["408"];
-      409: components["responses"]["409"];
-      413: components["responses"]["413"];
-      414: components["responses"]["414"];
-      415: components["responses"]["415"];
-      429: components["responses"]["429"];
-      431: components["responses"]["431"];
-      500: components["responses"]["500"];
-      503: components["responses"]["503"];
-      507: components["responses"]["507"];
-    };
-  };
-  /**
    * Ends a lease, releases its locks and removes its requests from their queues
    * @description Ends a lease, releases its locks and removes its requests from their queues.
    */
@@ -2733,6 +2685,54 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Gives a lease another ttl, and starts it again
+   * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   */
+  setLeaseTtl: {
+    parameters: {
+      path: {
+        /**
+         * @description The lease.
+         * @example 7
+         */
+        lease_id: number | string;
+      };
+    };
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "ttl_ms": 10000
+         * }
+         */
+        readonly "application/json": components["schemas"]["SetLeaseTtlRequest"];
+      };
+    };
+    responses: {
+      /** @description A lease whose ttl has been changed. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["SetLeaseTtlResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];

@@ -30,7 +30,7 @@ import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, shared, stopping } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";
 import { OpenStreams } from "./stream.ts";
-import { addNativeServices, clusterService, electionService, nativeService } from "./v1/services.ts";
+import { addNativeServices, clusterService, electionService, leaseService, nativeService } from "./v1/services.ts";
 
 /**
  * When the node stops: how long open calls may take to complete, and then how long their responses may take to be sent.
@@ -45,7 +45,7 @@ const accessChanged: Failure = {
 /** How often transfers, and the credentials of open streams, are checked for their deadlines. */
 const sweepMs = 1_000;
 
-const serviceNames = [statelessService, leasedService, nativeService, electionService, clusterService];
+const serviceNames = [statelessService, leasedService, nativeService, leaseService, electionService, clusterService];
 const listed = [...serviceNames, "grpc.health.v1.Health"];
 
 /** `open` is replaced in tests. */

@@ -15,6 +15,7 @@ import { newMetrics } from "../../../src/transport/api/metrics.ts";
 import { newReadiness } from "../../../src/transport/api/readiness.ts";
 import { ClusterServiceService } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService } from "../../../src/transport/generated/lockmgr/v1/election.ts";
+import { LeaseServiceService } from "../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { suite } from "../../suite.ts";
 import { requestJson } from "./http/builders.ts";
@@ -103,7 +104,7 @@ test("the document and the server have the same routes", ({ document }) => {
 });
 
 test("the document has every path in the .proto files, and every call except the session", ({ document }) => {
-  const named = ["lock", "election", "cluster"]
+  const named = ["lock", "lease", "election", "cluster"]
     .map((name) => readFileSync(protoFile(`lockmgr/v1/${name}.proto`), "utf8"))
     .flatMap((text) => [...text.matchAll(/\b(GET|POST|DELETE) (\/v1\/[^\s?,(]+?)(?=[\s?,(]|\.\s)/g)])
     .map(([, verb, path]) => `${verb} ${path}`);
@@ -113,7 +114,7 @@ test("the document has every path in the .proto files, and every call except the
     );
   const native = operations(document).filter(({ path }) => isNative(path));
   assert.equal(native.map(({ verb, path }) => `${verb} ${path}`).sort(), named.sort());
-  const services = [LockServiceService, ElectionServiceService, ClusterServiceService];
+  const services = [LockServiceService, LeaseServiceService, ElectionServiceService, ClusterServiceService];
   const calls = services.flatMap((service) => Object.keys(service));
   const ids = native.map(({ operation }) => operation.operationId).filter((id) => id !== "acquireSeveral");
   assert.equal(ids.sort(), calls.filter((name) => name !== "session").sort());

@@ -4993,12 +4993,11 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x17QUEUE_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12QUEUE_ORDER_LENGTH\x10\x01\x12\x1c\n" +
 	"\x18QUEUE_ORDER_WAITING_TIME\x10\x02\x12\x17\n" +
-	"\x13QUEUE_ORDER_STALLED\x10\x032\xf4\f\n" +
+	"\x13QUEUE_ORDER_STALLED\x10\x032\xa4\f\n" +
 	"\vLockService\x12H\n" +
 	"\tOpenLease\x12\x1c.lockmgr.v1.OpenLeaseRequest\x1a\x1d.lockmgr.v1.OpenLeaseResponse\x12K\n" +
 	"\n" +
 	"RenewLease\x12\x1d.lockmgr.v1.RenewLeaseRequest\x1a\x1e.lockmgr.v1.RenewLeaseResponse\x12N\n" +
-	"\vSetLeaseTtl\x12\x1e.lockmgr.v1.SetLeaseTtlRequest\x1a\x1f.lockmgr.v1.SetLeaseTtlResponse\x12N\n" +
 	"\vRevokeLease\x12\x1e.lockmgr.v1.RevokeLeaseRequest\x1a\x1f.lockmgr.v1.RevokeLeaseResponse\x12K\n" +
 	"\n" +
 	"ListLeases\x12\x1d.lockmgr.v1.ListLeasesRequest\x1a\x1e.lockmgr.v1.ListLeasesResponse\x12B\n" +
@@ -5187,50 +5186,48 @@ var file_lockmgr_v1_lock_proto_depIdxs = []int32{
 	63, // 72: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
 	3,  // 73: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
 	5,  // 74: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	7,  // 75: lockmgr.v1.LockService.SetLeaseTtl:input_type -> lockmgr.v1.SetLeaseTtlRequest
-	9,  // 76: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	11, // 77: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	13, // 78: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	20, // 79: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	22, // 80: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	24, // 81: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	26, // 82: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	28, // 83: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	30, // 84: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	32, // 85: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	34, // 86: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	36, // 87: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	38, // 88: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	40, // 89: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	42, // 90: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
-	44, // 91: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
-	46, // 92: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
-	48, // 93: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	50, // 94: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	4,  // 95: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	6,  // 96: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	8,  // 97: lockmgr.v1.LockService.SetLeaseTtl:output_type -> lockmgr.v1.SetLeaseTtlResponse
-	10, // 98: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	12, // 99: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	16, // 100: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	21, // 101: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	23, // 102: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	25, // 103: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	27, // 104: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	29, // 105: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	31, // 106: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	33, // 107: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	35, // 108: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	37, // 109: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	39, // 110: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	41, // 111: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	43, // 112: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
-	45, // 113: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
-	47, // 114: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
-	49, // 115: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	53, // 116: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	95, // [95:117] is the sub-list for method output_type
-	73, // [73:95] is the sub-list for method input_type
+	9,  // 75: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	11, // 76: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	13, // 77: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	20, // 78: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	22, // 79: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	24, // 80: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	26, // 81: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	28, // 82: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	30, // 83: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	32, // 84: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	34, // 85: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	36, // 86: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	38, // 87: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	40, // 88: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	42, // 89: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	44, // 90: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	46, // 91: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	48, // 92: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	50, // 93: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	4,  // 94: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	6,  // 95: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	10, // 96: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	12, // 97: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	16, // 98: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	21, // 99: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	23, // 100: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	25, // 101: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	27, // 102: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	29, // 103: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	31, // 104: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	33, // 105: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	35, // 106: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	37, // 107: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	39, // 108: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	41, // 109: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	43, // 110: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	45, // 111: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	47, // 112: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	49, // 113: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	53, // 114: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	94, // [94:115] is the sub-list for method output_type
+	73, // [73:94] is the sub-list for method input_type
 	73, // [73:73] is the sub-list for extension type_name
 	73, // [73:73] is the sub-list for extension extendee
 	0,  // [0:73] is the sub-list for field type_name

@@ -37,6 +37,7 @@ import { id as idKind, type Kind, peerAddress } from "../../../config/kinds.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
 import * as electionProto from "../../generated/lockmgr/v1/election.ts";
+import { LeaseServiceService as leases } from "../../generated/lockmgr/v1/lease.ts";
 import * as lockProto from "../../generated/lockmgr/v1/lock.ts";
 import { type Demand, Mode } from "../../generated/lockmgr/v1/types.ts";
 import type { Caller } from "../../security/access.ts";
@@ -473,7 +474,7 @@ const rows = {
     response: (outcome, _, { settings }) =>
       outcome.type === "leaseRenewed" ? messages.toTtl(outcome.ttl, settings) : null,
   }),
-  setLeaseTtl: row(locks.setLeaseTtl, {
+  setLeaseTtl: row(leases.setLeaseTtl, {
     routes: ["POST /v1/leases/{lease_id}:setTtl"],
     limits: (settings) => ({ leaseId: id, ttlMs: leaseTtl(settings), requestId }),
     toOperation: ({ leaseId, ttlMs }) => ({ type: "setLeaseTtl", lease: leaseNamed(leaseId), ttl: spanOf(ttlMs) }),
@@ -688,7 +689,7 @@ const rows = {
   }),
 };
 
-const definitions = { ...locks, ...elections, ...cluster };
+const definitions = { ...locks, ...leases, ...elections, ...cluster };
 
 /** Also the methods that are no operation, and have a file of their own. A method without a row does not compile. */
 const surfaces: Readonly<Record<keyof typeof definitions, Surface<FieldLimits>>> = {

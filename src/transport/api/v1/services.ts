@@ -6,6 +6,7 @@ import { holdLevel } from "../../../actors/members.ts";
 import { levelMetadata } from "../../../storage/backup/format.ts";
 import { ClusterServiceService } from "../../generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService, ObserveRequest } from "../../generated/lockmgr/v1/election.ts";
+import { LeaseServiceService } from "../../generated/lockmgr/v1/lease.ts";
 import { BackUpRequest, LockServiceService, SessionRequest, WatchRequest } from "../../generated/lockmgr/v1/lock.ts";
 import { nativeError, type Services } from "../grpc/call.ts";
 import { addUnary, bidiStream, serverStream, strictly } from "../grpc/services.ts";
@@ -25,6 +26,7 @@ import { leaders, locks, serveWatch, type WatchKind } from "./watch.ts";
 
 export const nativeService = "lockmgr.v1.LockService";
 export const electionService = "lockmgr.v1.ElectionService";
+export const leaseService = "lockmgr.v1.LeaseService";
 export const clusterService = "lockmgr.v1.ClusterService";
 
 interface Context {
@@ -95,6 +97,7 @@ export function addNativeServices(services: Services, options: Context): void {
 
   const methods: Readonly<Record<string, unknown>> = {
     ...LockServiceService,
+    ...LeaseServiceService,
     ...ElectionServiceService,
     ...ClusterServiceService,
   };

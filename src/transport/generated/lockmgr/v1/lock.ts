@@ -5203,19 +5203,6 @@ export const LockServiceService = {
     responseSerialize: (value: RenewLeaseResponse): Buffer => Buffer.from(RenewLeaseResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RenewLeaseResponse => RenewLeaseResponse.decode(value),
   },
-  /**
-   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
-   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
-   */
-  setLeaseTtl: {
-    path: "/lockmgr.v1.LockService/SetLeaseTtl" as const,
-    requestStream: false as const,
-    responseStream: false as const,
-    requestSerialize: (value: SetLeaseTtlRequest): Buffer => Buffer.from(SetLeaseTtlRequest.encode(value).finish()),
-    requestDeserialize: (value: Buffer): SetLeaseTtlRequest => SetLeaseTtlRequest.decode(value),
-    responseSerialize: (value: SetLeaseTtlResponse): Buffer => Buffer.from(SetLeaseTtlResponse.encode(value).finish()),
-    responseDeserialize: (value: Buffer): SetLeaseTtlResponse => SetLeaseTtlResponse.decode(value),
-  },
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease: {
     path: "/lockmgr.v1.LockService/RevokeLease" as const,
@@ -5439,11 +5426,6 @@ export interface LockServiceServer extends UntypedServiceImplementation {
   openLease: handleUnaryCall<OpenLeaseRequest, OpenLeaseResponse>;
   /** POST /v1/leases/{lease_id}:renew. Starts the lease's ttl again. */
   renewLease: handleUnaryCall<RenewLeaseRequest, RenewLeaseResponse>;
-  /**
-   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
-   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
-   */
-  setLeaseTtl: handleUnaryCall<SetLeaseTtlRequest, SetLeaseTtlResponse>;
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease: handleUnaryCall<RevokeLeaseRequest, RevokeLeaseResponse>;
   /** GET /v1/leases. Lists the active leases, by id or by their number of locks. */
@@ -5537,25 +5519,6 @@ export interface LockServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RenewLeaseResponse) => void,
-  ): ClientUnaryCall;
-  /**
-   * POST /v1/leases/{lease_id}:setTtl. Gives a lease another ttl, and starts it again. Unlike a renewal, it is written
-   * to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
-   */
-  setLeaseTtl(
-    request: SetLeaseTtlRequest,
-    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
-  ): ClientUnaryCall;
-  setLeaseTtl(
-    request: SetLeaseTtlRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
-  ): ClientUnaryCall;
-  setLeaseTtl(
-    request: SetLeaseTtlRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: SetLeaseTtlResponse) => void,
   ): ClientUnaryCall;
   /** DELETE /v1/leases/{lease_id}. Ends a lease, releases its locks and removes its requests from their queues. */
   revokeLease(
