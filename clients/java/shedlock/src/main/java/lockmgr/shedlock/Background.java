@@ -1,74 +1,60 @@
 package lockmgr.shedlock;
 
 import java.lang.System.Logger.Level;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
-import lockmgr.LockException;
 
-/** Runs the work that no job waits for, on daemon threads that end when they are idle. */
+/** Runs the work that no job waits for, on daemon threads that no error ends. */
 final class Background {
   static final System.Logger LOG = System.getLogger(LockmgrLockProvider.class.getName());
-
-  private static final ExecutorService THREADS =
-      Executors.newCachedThreadPool(
-          task -> {
-            var thread = new Thread(task, "lockmgr-shedlock");
-            thread.setDaemon(true);
-            return thread;
-          });
+  private static final long PAUSE_NANOS = 100_000_000;
 
   private Background() {}
 
-  static Future<?> run(Runnable task) {
-    return THREADS.submit(
-        () -> {
-          try {
-            task.run();
-          } catch (RuntimeException e) {
-            LOG.log(Level.WARNING, e.toString(), e);
-          }
-        });
+  static Thread start(Runnable task) {
+    var thread = new Thread(task, "lockmgr-shedlock");
+    thread.setDaemon(true);
+    thread.start();
+    return thread;
   }
 
-  /**
-   * Runs a step that may be repeated. If the service is away, it continues in the background until
-   * that ends.
-   */
-  static void insist(String what, Runnable step) {
-    if (!attempt(what, step, Level.WARNING)) {
-      retry(what, step);
+  /** Repeats the task until it returns, whatever it throws. */
+  static void persist(Runnable task) {
+    for (boolean isFirst = true; ; isFirst = false) {
+      try {
+        task.run();
+        return;
+      } catch (Throwable failure) {
+        if (isFirst) {
+          report(failure);
+        }
+        LockSupport.parkNanos(PAUSE_NANOS);
+      }
     }
   }
 
-  /** Is {@link #insist} without a first attempt on this thread. */
-  static void retry(String what, Runnable step) {
-    run(
+  /** Calls a listener on a new thread, or on this one if none can be started. */
+  static void callBack(Runnable listener) {
+    Runnable guarded =
         () -> {
-          while (!attempt(what, step, Level.DEBUG)) {
-            LockSupport.parkNanos(TimeUnit.SECONDS.toNanos(1));
+          try {
+            listener.run();
+          } catch (Throwable failure) {
+            report(failure);
           }
-        });
+        };
+    try {
+      start(guarded);
+    } catch (Throwable noThread) {
+      guarded.run();
+    }
   }
 
-  /** Returns false if another attempt can help. */
-  private static boolean attempt(String what, Runnable step, Level levelOfOutage) {
+  /** Never throws. */
+  private static void report(Throwable failure) {
     try {
-      step.run();
-      return true;
-    } catch (LockException e) {
-      boolean isOutage =
-          switch (e.code()) {
-            case UNREACHABLE, NO_QUORUM, UNKNOWN_OUTCOME, OVERLOADED, UNAUTHENTICATED -> true;
-            default -> false;
-          };
-      String next = isOutage ? "retrying" : "it ends at lockAtMostFor";
-      LOG.log(
-          isOutage ? levelOfOutage : Level.WARNING,
-          "cannot " + what + ": " + e.getMessage() + "; " + next);
-      return !isOutage;
+      LOG.log(Level.WARNING, failure.toString(), failure);
+    } catch (Throwable ofLogger) {
+      // Without memory or a working logger, nothing can be reported.
     }
   }
 }

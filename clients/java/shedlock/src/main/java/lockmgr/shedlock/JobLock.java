@@ -1,6 +1,10 @@
 package lockmgr.shedlock;
 
-import java.util.concurrent.CompletableFuture;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
 
@@ -9,14 +13,19 @@ import lockmgr.LockRequest;
  * they are correct directly after a pause of the process. A lock that is lost stays lost.
  */
 public final class JobLock {
+  /** Timers stand still while the machine is suspended, so a wait reads the clock this often. */
+  private static final long RESUME_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
+  private final LongSupplier clock;
   private final String name;
   private final long token;
-  private final CompletableFuture<Void> lost = new CompletableFuture<>();
+  private final Queue<Runnable> listeners = new ConcurrentLinkedQueue<>();
   private long deadline;
   private String loss;
   private boolean isUnlocked;
 
-  JobLock(String name, long token, long deadline) {
+  JobLock(LongSupplier clock, String name, long token, long deadline) {
+    this.clock = clock;
     this.name = name;
     this.token = token;
     this.deadline = deadline;
@@ -52,7 +61,14 @@ public final class JobLock {
    * is lost already.
    */
   public void onLost(Runnable listener) {
-    lost.thenRun(() -> Background.run(listener));
+    Objects.requireNonNull(listener, "the listener must not be null");
+    synchronized (this) {
+      if (loss() == null) {
+        listeners.add(listener);
+        return;
+      }
+    }
+    Background.callBack(listener);
   }
 
   /** Returns the name in quotes. */
@@ -61,9 +77,28 @@ public final class JobLock {
     return LockRequest.of(name).toString();
   }
 
+  /**
+   * Waits for the end, and tells the listeners of a loss. It makes no call, and may be repeated.
+   */
+  void watch() {
+    synchronized (this) {
+      while (isHeld()) {
+        try {
+          TimeUnit.NANOSECONDS.timedWait(this, Math.min(nanosLeft(), RESUME_CHECK_NANOS));
+        } catch (InterruptedException ignored) {
+          // Only the end of the job may end this thread.
+        }
+      }
+    }
+    while (loss() != null && !listeners.isEmpty()) {
+      Background.callBack(listeners.peek());
+      listeners.remove();
+    }
+  }
+
   /** Returns why the lock was lost, or null. */
   synchronized String loss() {
-    if (System.nanoTime() - deadline >= 0) {
+    if (loss == null && !isUnlocked && nanosLeft() <= 0) {
       lose("lockAtMostFor is over, or its extension could not be renewed");
     }
     return loss;
@@ -72,27 +107,27 @@ public final class JobLock {
   synchronized void lose(String reason) {
     if (loss == null && !isUnlocked) {
       loss = reason;
-      lost.complete(null);
+      notifyAll();
     }
   }
 
   synchronized long nanosLeft() {
-    return deadline - System.nanoTime();
+    return deadline - clock.getAsLong();
   }
 
   /** Sets the deadline, unless the old one has passed. */
-  synchronized boolean holdUntil(long newDeadline) {
-    if (!isHeld()) {
-      return false;
+  synchronized void holdUntil(long newDeadline) {
+    if (isHeld()) {
+      deadline = newDeadline;
+      notifyAll();
     }
-    deadline = newDeadline;
-    return true;
   }
 
   /** Ends the job, and returns why its lock was lost, or null. */
   synchronized String unlock() {
     String reason = loss();
     isUnlocked = true;
+    notifyAll();
     return reason;
   }
 

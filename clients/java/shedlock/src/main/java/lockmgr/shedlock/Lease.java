@@ -16,32 +16,40 @@ import lockmgr.v1.Lock.ReleaseRequest;
 import lockmgr.v1.Lock.RenewLeaseRequest;
 import lockmgr.v1.Lock.RevokeLeaseRequest;
 import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.SetLeaseTtlRequest;
 import lockmgr.v1.Lock.VerifyRequest;
 import lockmgr.v1.Types.Demand;
 import lockmgr.v1.Types.Mode;
 
 /**
  * A lease for one request for one lock. Unlike the lease of a client, it is renewed only on
- * request, and outlives the client. All times are those of {@link System#nanoTime}. Calls ignore an
- * interrupt, and leave it set.
+ * request, and outlives the client. All times are those of {@link RawCalls#nanoTime}. Calls ignore
+ * an interrupt, and leave it set.
  */
 final class Lease {
-  /**
-   * The default limit of the service for a ttl, and its fixed limit for a wait and a minimum hold.
-   */
+  /** The default limit of the service for a ttl, and its fixed limit for a minimum hold. */
   static final Duration LONGEST = Duration.ofHours(24);
 
   private static final long TTL_MS_MIN = 1000;
-  private static final int PRIORITY_MAX = 9;
   private static final String ACQUIRE_ID = "acquire";
+
+  /** A ttl, which has begun when its request was sent, or later. */
+  private record Period(long sentAt, long ttlMs, long usableMs) {
+    long after(long ms) {
+      return sentAt + TimeUnit.MILLISECONDS.toNanos(ms);
+    }
+  }
 
   private final RawCalls calls;
   private final Cluster cluster;
   private final String name;
   private final long id;
-  final long ttlNanos;
-  private final long usableNanos;
-  private long renewedAt;
+  private volatile Period confirmed;
+
+  /** A new ttl whose request has no response, and can take effect at any time; or null. */
+  private volatile Period proposed;
+
+  private int proposals;
 
   /** Opens a lease that lasts this long, as far as the service allows such a ttl. */
   Lease(RawCalls calls, String owner, String name, long nanos) {
@@ -50,37 +58,54 @@ final class Lease {
     var request =
         OpenLeaseRequest.newBuilder()
             .setOwner(owner)
-            .setTtlMs(Math.max(TTL_MS_MIN, millis(Math.min(nanos, LONGEST.toNanos()))))
+            .setTtlMs(ttlMsFor(nanos))
             .setRequestId(UUID.randomUUID().toString());
-    renewedAt = System.nanoTime();
+    long sentAt = calls.nanoTime();
     var message = ClientMessage.newBuilder().setOpenLease(request).build();
     var reply = await(calls.call(message, null, calls.requestTimeout(), null));
     var opened = reply.message().getLeaseOpened();
     cluster = reply.cluster();
     id = opened.getLeaseId();
-    ttlNanos = TimeUnit.MILLISECONDS.toNanos(opened.getTtlMs());
-    usableNanos = TimeUnit.MILLISECONDS.toNanos(opened.getUsableMs());
+    confirmed = new Period(sentAt, opened.getTtlMs(), opened.getUsableMs());
   }
 
-  /** When the latest acknowledged renewal, or the opening, was sent. */
+  long ttlNanos() {
+    return TimeUnit.MILLISECONDS.toNanos(confirmed.ttlMs);
+  }
+
+  /** When the latest acknowledged request that has started the ttl was sent. */
   long renewedAt() {
-    return renewedAt;
+    return confirmed.sentAt;
   }
 
   /** Until when a job may rely on the lease. */
   long usableUntil() {
-    return renewedAt + usableNanos;
+    long until = confirmed.after(confirmed.usableMs);
+    boolean mayShrink = proposed != null && proposed.ttlMs < confirmed.ttlMs;
+    return mayShrink ? earlier(until, proposed.after(proposed.usableMs)) : until;
   }
 
-  /** The earliest time at which the service lets the lease expire. */
+  /** When the ttl that the service has confirmed is over. */
   long lastsUntil() {
-    return renewedAt + ttlNanos;
+    return confirmed.after(confirmed.ttlMs);
+  }
+
+  /** Is {@link #lastsUntil}, unless a proposed ttl ends later. Any thread may call it. */
+  long mayLastUntil() {
+    Period other = proposed;
+    return other == null ? lastsUntil() : later(lastsUntil(), other.after(other.ttlMs));
   }
 
   /** Returns the fencing token, or 0 if the lock is not available. */
   long tryAcquire(Duration holdAtLeast, String metadata) {
-    var request = request().setHoldAtLeastMs(millis(holdAtLeast.toNanos())).setMetadata(metadata);
-    var result = await(call(ClientMessage.newBuilder().setAcquire(request), null)).getAcquired();
+    var request =
+        AcquireRequest.newBuilder()
+            .setLeaseId(id)
+            .setRequestId(ACQUIRE_ID)
+            .addDemands(Demand.newBuilder().setLock(name).setMode(Mode.MODE_EXCLUSIVE))
+            .setHoldAtLeastMs(millis(holdAtLeast.toNanos()))
+            .setMetadata(metadata);
+    var result = await(call(ClientMessage.newBuilder().setAcquire(request))).getAcquired();
     if (result.hasHeld()) {
       return 0;
     }
@@ -90,68 +115,105 @@ final class Lease {
     return result.getGranted().getToken();
   }
 
-  /**
-   * Leaves a request in the queue, so that this lease gets the lock in the moment in which the
-   * holder's ends.
-   */
-  void enqueue() {
-    var request = request().setWaitMs(LONGEST.toMillis()).setPriority(PRIORITY_MAX);
-    var queued = new CompletableFuture<Boolean>();
-    var ended = call(ClientMessage.newBuilder().setAcquire(request), () -> queued.complete(true));
-    var granted = ended.thenApply(response -> response.getAcquired().hasGranted());
-    if (!await(queued.applyToEither(granted, isReserved -> isReserved))) {
-      throw new LockException(
-          LockException.Code.ABORTED, "the request that reserves the lock has left the queue");
-    }
-  }
-
   /** Returns false if the lease has ended. */
   boolean renew() {
-    long sentAt = System.nanoTime();
-    var response =
-        unlessEnded(
-            ClientMessage.newBuilder().setRenew(RenewLeaseRequest.newBuilder().setLeaseId(id)));
+    long sentAt = calls.nanoTime();
+    var request = RenewLeaseRequest.newBuilder().setLeaseId(id);
+    var response = unlessEnded(call(ClientMessage.newBuilder().setRenew(request)));
     if (response.hasRenewed()) {
-      renewedAt = sentAt;
+      var renewed = response.getRenewed();
+      confirmed = new Period(sentAt, renewed.getTtlMs(), renewed.getUsableMs());
     }
     return response.hasRenewed();
   }
 
+  /**
+   * Prepares a ttl for this span, and returns false if the lease has it already. There must be no
+   * other proposal, because one request could overtake the other.
+   */
+  boolean propose(long nanos) {
+    long ttlMs = ttlMsFor(nanos);
+    if (ttlMs != confirmed.ttlMs) {
+      proposals++;
+      proposed = new Period(calls.nanoTime(), ttlMs, ttlMs * confirmed.usableMs / confirmed.ttlMs);
+    }
+    return hasProposal();
+  }
+
+  boolean hasProposal() {
+    return proposed != null;
+  }
+
+  /** Every attempt has the same request id. */
+  CompletableFuture<ServerMessage> sendProposal() {
+    var request =
+        SetLeaseTtlRequest.newBuilder()
+            .setLeaseId(id)
+            .setTtlMs(proposed.ttlMs)
+            .setRequestId("ttl-" + proposals);
+    return call(ClientMessage.newBuilder().setSetLeaseTtl(request));
+  }
+
+  /**
+   * Waits for the response to the proposal, and returns false if the lease has ended. The proposal
+   * stays after an error that says nothing about earlier attempts.
+   */
+  boolean conclude(CompletableFuture<ServerMessage> attempt) {
+    try {
+      var response = unlessEnded(attempt);
+      if (response.hasLeaseTtlSet()) {
+        var set = response.getLeaseTtlSet();
+        confirmed = new Period(proposed.sentAt, set.getTtlMs(), set.getUsableMs());
+      }
+      proposed = null;
+      return response.hasLeaseTtlSet();
+    } catch (LockException e) {
+      if (e.code() == LockException.Code.UNSUPPORTED || e.code() == LockException.Code.INVALID) {
+        proposed = null;
+      }
+      throw e;
+    }
+  }
+
+  /** A service that has returned to an old copy of its data may lack the grant, or a new ttl. */
   boolean holds(long token) {
     var request = VerifyRequest.newBuilder().setLock(name).setToken(token);
-    return unlessEnded(ClientMessage.newBuilder().setVerify(request)).getVerified().getCurrent();
+    var verified = unlessEnded(call(ClientMessage.newBuilder().setVerify(request))).getVerified();
+    var holder = verified.getHolder();
+    return verified.getCurrent()
+        && holder.getLeaseId() == id
+        && (hasProposal() || holder.getTtlMs() == confirmed.ttlMs || renew());
   }
 
   void release(long token) {
     var request =
         ReleaseRequest.newBuilder().setLeaseId(id).setToken(token).setRequestId("release");
-    unlessEnded(ClientMessage.newBuilder().setRelease(request));
+    unlessEnded(call(ClientMessage.newBuilder().setRelease(request)));
   }
 
-  /** Ends the request and the lease. Unlike a release, this also ends the minimum hold. */
-  void undo() {
-    unlessEnded(
-        ClientMessage.newBuilder()
-            .setCancel(CancelRequest.newBuilder().setLeaseId(id).setRequestId(ACQUIRE_ID)));
-    revoke();
+  /** Undoes the request. Unlike a release, this also ends the minimum hold. */
+  void cancel() {
+    var request = CancelRequest.newBuilder().setLeaseId(id).setRequestId(ACQUIRE_ID);
+    unlessEnded(call(ClientMessage.newBuilder().setCancel(request)));
   }
 
   void revoke() {
     var request = RevokeLeaseRequest.newBuilder().setLeaseId(id).setRequestId("revoke");
-    unlessEnded(ClientMessage.newBuilder().setRevokeLease(request));
+    unlessEnded(call(ClientMessage.newBuilder().setRevokeLease(request)));
   }
 
-  private AcquireRequest.Builder request() {
-    return AcquireRequest.newBuilder()
-        .setLeaseId(id)
-        .setRequestId(ACQUIRE_ID)
-        .addDemands(Demand.newBuilder().setLock(name).setMode(Mode.MODE_EXCLUSIVE));
+  static long earlier(long time, long other) {
+    return time - other < 0 ? time : other;
+  }
+
+  static long later(long time, long other) {
+    return time - other < 0 ? other : time;
   }
 
   /** The response is empty if the lease or its grant no longer exists. */
-  private ServerMessage unlessEnded(ClientMessage.Builder message) {
+  private static ServerMessage unlessEnded(CompletableFuture<ServerMessage> call) {
     try {
-      return await(call(message, null));
+      return await(call);
     } catch (LockException e) {
       return switch (e.code()) {
         case NOT_FOUND, NOT_HELD, STALE_TOKEN, LOST -> ServerMessage.getDefaultInstance();
@@ -160,9 +222,9 @@ final class Lease {
     }
   }
 
-  private CompletableFuture<ServerMessage> call(ClientMessage.Builder message, Runnable onQueued) {
+  private CompletableFuture<ServerMessage> call(ClientMessage.Builder message) {
     return calls
-        .call(message.build(), cluster, calls.requestTimeout(), onQueued)
+        .call(message.build(), cluster, calls.requestTimeout(), null)
         .thenApply(RawCalls.Response::message);
   }
 
@@ -172,6 +234,10 @@ final class Lease {
     } catch (CompletionException e) {
       throw e.getCause() instanceof LockException cause ? cause : e;
     }
+  }
+
+  private static long ttlMsFor(long nanos) {
+    return Math.max(TTL_MS_MIN, millis(Math.min(nanos, LONGEST.toNanos())));
   }
 
   private static long millis(long nanos) {

@@ -4,9 +4,11 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
@@ -33,13 +35,16 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
   /** The locks that a thread has taken, the innermost last. */
   private static final ThreadLocal<Deque<JobLock>> JOBS = ThreadLocal.withInitial(ArrayDeque::new);
 
+  private static final Duration CLOSE_WAIT = Duration.ofSeconds(5);
+
   private final LockClient client;
   private final RawCalls calls;
   private final boolean ownsClient;
-  private final AtomicBoolean isClosed = new AtomicBoolean();
 
-  /** One for each job, and one until the provider is closed. */
-  private final AtomicInteger users = new AtomicInteger(1);
+  /** The runs that may still need the client. It guards itself and {@link #isClosed}. */
+  private final Set<Tenure> tenures = new HashSet<>();
+
+  private boolean isClosed;
 
   /** Connects to the nodes, given as {@code "host:port,host:port"}, with a client of its own. */
   public LockmgrLockProvider(String endpoints) {
@@ -79,47 +84,62 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
   public Optional<SimpleLock> lock(LockConfiguration configuration) {
     String name = configuration.getName();
     check(configuration);
-    users.incrementAndGet();
-    Optional<Tenure> tenure = Optional.empty();
     try {
       // This checks the name.
       LockRequest.of(name);
-      if (isClosed.get()) {
-        throw new LockException(LockException.Code.CLOSED, "the lock provider is closed");
+      var tenure = new Tenure(calls, name);
+      synchronized (tenures) {
+        if (isClosed) {
+          throw new LockException(LockException.Code.CLOSED, "the lock provider is closed");
+        }
+        tenure.start(() -> leave(tenure));
+        tenures.add(tenure);
       }
-      tenure =
-          Tenure.begin(
-              nanos -> new Lease(calls, client.owner(), name, nanos),
-              new Tick(calls, configuration),
-              name,
-              configuration.getLockAtMostFor(),
-              configuration.getLockAtLeastFor());
+      if (!tenure.acquire(client.owner(), configuration)) {
+        return Optional.empty();
+      }
+      runningJobs().addLast(tenure.job());
+      return Optional.of(new Handle(tenure));
     } catch (LockException e) {
       throw failure("cannot acquire the lock \"" + name + "\"", e);
-    } finally {
-      if (tenure.isEmpty()) {
-        leave();
-      }
     }
-    tenure.ifPresent(begun -> runningJobs().addLast(begun.job));
-    return tenure.map(Handle::new);
   }
 
   /**
-   * Rejects new jobs. Running jobs keep their locks, and the provider's own client ends after the
-   * last.
+   * Rejects new jobs, and waits up to 5 seconds for running jobs and their releases. It then names
+   * each lock that it leaves behind in a warning. Jobs that still run keep their locks, and the
+   * provider's own client ends after the last.
    */
   @Override
   public void close() {
-    if (!isClosed.getAndSet(true)) {
-      leave();
-    }
+    close(CLOSE_WAIT);
   }
 
-  private void leave() {
-    if (users.decrementAndGet() == 0 && ownsClient) {
+  void close(Duration wait) {
+    List<Tenure> open;
+    synchronized (tenures) {
+      if (isClosed) {
+        return;
+      }
+      isClosed = true;
+      open = List.copyOf(tenures);
+    }
+    if (open.isEmpty() && ownsClient) {
       client.close();
     }
+    long deadline = System.nanoTime() + wait.toNanos();
+    open.forEach(tenure -> tenure.awaitEnd(deadline));
+    open.forEach(tenure -> tenure.warnIfHeld("the provider is closed before its release"));
+  }
+
+  private void leave(Tenure tenure) {
+    synchronized (tenures) {
+      tenures.remove(tenure);
+      if (!ownsClient || !isClosed || !tenures.isEmpty()) {
+        return;
+      }
+    }
+    client.close();
   }
 
   /** Another thread may have unlocked a job. */
@@ -164,20 +184,20 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
         if (runningJobs().isEmpty()) {
           JOBS.remove();
         }
-        leave();
       }
     }
 
     @Override
     public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
-      check(new LockConfiguration(Instant.now(), tenure.job.name(), lockAtMostFor, lockAtLeastFor));
+      check(
+          new LockConfiguration(Instant.now(), tenure.job().name(), lockAtMostFor, lockAtLeastFor));
       invalidate();
       boolean isExtended = false;
       try {
         isExtended = tenure.extend(lockAtMostFor, lockAtLeastFor);
         return isExtended ? Optional.of(new Handle(tenure)) : Optional.empty();
       } catch (LockException e) {
-        var failure = failure("cannot extend the lock " + tenure.job, e);
+        var failure = failure("cannot extend the lock " + tenure.job(), e);
         // KeepAliveLockProvider drops the exception, and extends no more.
         Background.LOG.log(System.Logger.Level.WARNING, failure.getMessage());
         throw failure;
@@ -189,7 +209,7 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
     private void invalidate() {
       if (!isValid.getAndSet(false)) {
         throw new IllegalStateException(
-            "the lock " + tenure.job + " has already been unlocked or extended");
+            "the lock " + tenure.job() + " has already been unlocked or extended");
       }
     }
   }

@@ -1,261 +1,346 @@
 package lockmgr.shedlock;
 
+import static lockmgr.shedlock.Lease.earlier;
+import static lockmgr.shedlock.Lease.later;
+
 import java.lang.System.Logger.Level;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.LongFunction;
 import lockmgr.LockException;
+import lockmgr.internal.Leftovers;
+import lockmgr.internal.RawCalls;
+import net.javacrumbs.shedlock.core.LockConfiguration;
 
 /**
- * Keeps the lock of one run of a job, from the grant to the unlock or the end of lockAtMostFor.
+ * Keeps the lock of one run of a job, from the request until the service needs no further call.
  *
- * <p>The grant has a lease of its own, whose ttl is lockAtMostFor. So the service keeps and ends
- * the lock at the right time, whatever happens to this process. A ttl cannot change. If an
- * extension reaches beyond it, the lease is renewed for the sake of the token, and a
- * <em>reservation</em> keeps other hosts out in case the renewals stop: a second lease that lasts
- * as long as the extension, and waits in the queue of the lock.
+ * <p>The grant has a lease of its own, whose ttl is lockAtMostFor, and an extension changes that
+ * ttl. So the service keeps and ends the lock at the right time, whatever happens to this process.
+ * The lease is renewed only towards an end that no ttl reaches: one that is more than a day away,
+ * or any later one while the nodes are too old to change a ttl.
  */
 final class Tenure {
   private static final long CHECK_NANOS = TimeUnit.SECONDS.toNanos(1);
+  private static final long PAUSE_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(50);
 
   /** Longer spans would overflow the arithmetic on nanoseconds. */
   private static final Duration FOREVER = Duration.ofDays(36_500);
 
-  final JobLock job;
-  private final LongFunction<Lease> openLease;
-  private final Lease lease;
-  private final long minimumHoldUntil;
+  private final RawCalls calls;
+  private final String name;
   private final Semaphore wakeUp = new Semaphore(0);
+  private Thread upkeep;
 
-  /** Held during calls to the service. It guards the leases and the fields below. */
+  /** Held during calls to the service. The fields below change only under it. */
   private final ReentrantLock calling = new ReentrantLock();
 
-  /** Each of these may be in the queue. */
-  private final List<Lease> reservations = new ArrayList<>();
+  private volatile Lease lease;
+  private volatile boolean mayHold;
 
-  private long reservedUntil;
-  private long atLeastUntil;
+  /** Both are null unless the job runs. */
+  private volatile JobLock job;
+
+  private volatile Thread watcher;
+
+  private volatile long minimumHoldUntil;
+  private volatile long atLeastUntil;
   private volatile long atMostUntil;
-  private boolean hasEnded;
 
-  private Tenure(
-      LongFunction<Lease> openLease,
-      Lease lease,
-      String name,
-      long token,
-      Duration most,
-      Duration least) {
-    this.openLease = openLease;
-    this.lease = lease;
-    reservedUntil = lease.renewedAt();
-    atMostUntil = lease.renewedAt() + nanos(most);
-    atLeastUntil = lease.renewedAt() + nanos(least);
-    minimumHoldUntil = atLeastUntil;
-    job = new JobLock(name, token, earlier(atMostUntil, lease.usableUntil()));
+  /** Whether the last attempt to change the ttl has met nodes that are too old. */
+  private boolean isTtlFixed;
+
+  private volatile boolean hasEnded;
+
+  Tenure(RawCalls calls, String name) {
+    this.calls = calls;
+    this.name = name;
   }
 
-  /** Returns nothing if another run has the lock, or has had it for this tick. */
-  static Optional<Tenure> begin(
-      LongFunction<Lease> openLease, Tick tick, String name, Duration most, Duration least) {
-    Lease lease = openLease.apply(nanos(most));
+  /** Starts the thread that will clean up, so it exists before anything is acquired. */
+  void start(Runnable onEnd) {
+    upkeep =
+        Background.start(
+            () -> {
+              wakeUp.acquireUninterruptibly();
+              Background.persist(this::keepUntilEnd);
+              Background.persist(onEnd);
+            });
+  }
+
+  JobLock job() {
+    return job;
+  }
+
+  /** Returns false if another run has the lock, or has had it for this tick. */
+  boolean acquire(String owner, LockConfiguration configuration) {
+    calling.lock();
     try {
+      long most = nanos(configuration.getLockAtMostFor());
+      Duration least = configuration.getLockAtLeastFor();
+      var tick = new Tick(calls, configuration);
+      lease = new Lease(calls, owner, name, most);
+      minimumHoldUntil = lease.renewedAt();
+      mayHold = true;
       long token = lease.tryAcquire(least, tick.metadata());
-      if (token == 0) {
-        Background.insist("end an unused lease", lease::revoke);
-        return Optional.empty();
-      }
-      if (tick.hasRunBefore(token)) {
-        Background.insist("undo a request for a lock", lease::undo);
-        return Optional.empty();
+      mayHold = token != 0;
+      if (token == 0 || tick.hasRunBefore(token)) {
+        attempt(Level.WARNING);
+        return false;
       }
       // An election must not use up the time of the job.
-      boolean wasSlow =
-          System.nanoTime() - lease.renewedAt() > Math.min(lease.ttlNanos, nanos(most)) / 10;
-      if (wasSlow && !lease.renew() || System.nanoTime() - lease.usableUntil() >= 0) {
+      boolean wasSlow = now() - lease.renewedAt() > Math.min(lease.ttlNanos(), most) / 10;
+      if (wasSlow && !lease.renew() || now() - lease.usableUntil() >= 0) {
         throw new LockException(
             LockException.Code.LOST, "lockAtMostFor was over before the grant arrived");
       }
-      var tenure = new Tenure(openLease, lease, name, token, most, least);
-      Background.run(tenure::watch);
-      return Optional.of(tenure);
-    } catch (RuntimeException e) {
-      // The lock may have been granted, and no job will use it.
-      Background.retry("undo a request for a lock", lease::undo);
-      throw e;
+      atMostUntil = lease.renewedAt() + most;
+      atLeastUntil = lease.renewedAt() + nanos(least);
+      minimumHoldUntil = atLeastUntil;
+      var granted = new JobLock(calls::nanoTime, name, token, deadline());
+      watcher = Background.start(() -> Background.persist(granted::watch));
+      job = granted;
+      return true;
+    } finally {
+      calling.unlock();
+      // One permit starts the upkeep, and the other lets it undo a request at once.
+      wakeUp.release(job == null ? 2 : 1);
     }
   }
 
   /** Counts both spans from now. Returns false if the lock is lost. */
   boolean extend(Duration most, Duration least) {
+    if (!job.isHeld()) {
+      return false;
+    }
     calling.lock();
+    long before = atMostUntil;
     try {
+      verify();
       if (!job.isHeld()) {
         return false;
       }
-      long now = System.nanoTime();
-      // A renewal that is not needed would keep the lock of a dead process for too long.
-      if (now + nanos(most) - lease.usableUntil() > 0) {
+      long now = now();
+      // Such an extension has succeeded even if its time is over before the response arrives.
+      boolean isShorter = nanos(most) <= job.nanosLeft();
+      atMostUntil = now + nanos(most);
+      if (!setTtl(nanos(most)) && atMostUntil - lease.usableUntil() > 0) {
         renew();
-        now = lease.renewedAt();
       }
-      long until = now + nanos(most);
-      reserveIfNeeded(until);
-      verify();
-      synchronized (job) {
-        if (!job.holdUntil(earlier(until, lease.usableUntil()))) {
-          return false;
-        }
-        atMostUntil = until;
+      if (!job.isHeld() && !isShorter) {
+        return false;
       }
       atLeastUntil = now + nanos(least);
-      wakeUp.release();
       return true;
+    } catch (RuntimeException | Error e) {
+      atMostUntil = earlier(before, atMostUntil);
+      job.holdUntil(deadline());
+      throw e;
     } finally {
       calling.unlock();
+      wakeUp.release();
     }
   }
 
-  /** Never throws, because that would hide the result of the job. */
+  /** A failure of the service is not thrown, because that would hide the result of the job. */
   void unlock() {
-    String loss = job.unlock();
-    if (loss != null) {
-      Background.LOG.log(
-          Level.WARNING, "the lock " + job + " was lost before its job ended: " + loss);
+    try {
+      String loss = job.unlock();
+      if (loss != null) {
+        Background.LOG.log(
+            Level.WARNING, "the lock " + job + " was lost before its job ended: " + loss);
+      }
+      attempt(Level.WARNING);
+    } finally {
+      wakeUp.release();
     }
-    wakeUp.release();
-    Background.insist("release the lock " + job, this::end);
   }
 
-  /** Makes no call while the job has the lock, so an outage cannot delay the news of a loss. */
-  private void watch() {
-    Future<?> upkeep = CompletableFuture.completedFuture(null);
-    long periodNanos = Math.min(CHECK_NANOS, lease.ttlNanos / 6);
-    while (!job.isUnlocked()) {
-      // An extension moves atMostUntil only while the lock is held, so a lost lock has its final
-      // value.
-      boolean isHeld = job.isHeld();
-      long left = isHeld ? job.nanosLeft() : atMostUntil - System.nanoTime();
-      if (!isHeld && left <= 0) {
-        Background.insist("release the lock " + job, this::end);
-        return;
+  /** Waits for the threads, until a time of {@link System#nanoTime} or an interrupt. */
+  void awaitEnd(long deadline) {
+    try {
+      TimeUnit.NANOSECONDS.timedJoin(upkeep, deadline - System.nanoTime());
+      if (watcher != null) {
+        TimeUnit.NANOSECONDS.timedJoin(watcher, deadline - System.nanoTime());
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  void warnIfHeld(String reason) {
+    if (mayHold && !hasEnded) {
+      long rest = later(lease.mayLastUntil(), minimumHoldUntil) - now();
+      Leftovers.warn(Background.LOG, name, Duration.ofNanos(rest), reason);
+    }
+  }
+
+  private void keepUntilEnd() {
+    while (!hasEnded) {
+      long pause = 0;
+      if (job != null) {
+        pause = Math.min(Math.min(CHECK_NANOS, lease.ttlNanos() / 6), keepUntil() - now());
       }
       try {
-        wakeUp.tryAcquire(Math.min(left, periodNanos), TimeUnit.NANOSECONDS);
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        return;
+        wakeUp.tryAcquire(pause > 0 ? pause : CHECK_NANOS, TimeUnit.NANOSECONDS);
+      } catch (InterruptedException ignored) {
+        // Only the end of the lock may end this thread.
       }
-      if (upkeep.isDone() && job.isHeld()) {
-        upkeep = Background.run(this::keep);
-      }
+      attempt(Level.DEBUG);
     }
   }
 
-  private void keep() {
+  /** Does what is due. After a failure, the next attempt repeats it if that can help. */
+  private void attempt(Level levelOfFailure) {
     calling.lock();
     try {
-      if (!job.isHeld()) {
-        return;
-      }
-      long now = System.nanoTime();
-      // The last renewal lets the lease end together with lockAtMostFor.
-      long due = earlier(lease.renewedAt() + lease.ttlNanos / 3, atMostUntil - lease.ttlNanos);
-      if (atMostUntil - lease.lastsUntil() > 0 && now - due >= 0) {
-        renew();
-        job.holdUntil(earlier(atMostUntil, lease.usableUntil()));
-      }
-      reserveIfNeeded(atMostUntil);
-      verify();
+      hasEnded = hasEnded || step();
     } catch (LockException e) {
-      Background.LOG.log(Level.DEBUG, "cannot check the lock " + job + ": " + e.getMessage());
+      boolean mayPass =
+          switch (e.code()) {
+            case UNREACHABLE, NO_QUORUM, UNKNOWN_OUTCOME -> true;
+            case OVERLOADED, QUOTA_EXCEEDED, UNAUTHENTICATED -> true;
+            default -> job != null && job.isHeld();
+          };
+      if (mayPass) {
+        String text = "a call for the lock \"%s\" has failed, and is repeated: %s";
+        Background.LOG.log(levelOfFailure, text.formatted(name, e.getMessage()));
+      } else {
+        warnIfHeld("it cannot be released: " + e.getMessage());
+        hasEnded = true;
+      }
     } finally {
       calling.unlock();
+    }
+  }
+
+  /** Returns true if the service needs no further call. */
+  private boolean step() {
+    if (job != null && keepUntil() - now() > 0) {
+      // The last renewal lets the lease end together with the lock.
+      long ttl = lease.ttlNanos();
+      if (needsRenewals() && now() - earlier(lease.renewedAt() + ttl / 3, keepUntil() - ttl) >= 0) {
+        renew();
+      }
+      verify();
+      settleTtl();
+      // The minimum hold of a grant cannot change, so the grant stays for the rest of a longer one.
+      long rest = keepUntil() - now();
+      return job.isUnlocked() && rest > 0 && !isTtlFixed && setTtl(rest);
+    }
+    if (job != null) {
+      lease.release(job.token());
+    } else if (mayHold) {
+      lease.cancel();
+    }
+    mayHold = false;
+    if (lease != null) {
+      lease.revoke();
+    }
+    return true;
+  }
+
+  /** Until when the grant must stay. */
+  private long keepUntil() {
+    if (!job.isUnlocked()) {
+      return atMostUntil;
+    }
+    return atLeastUntil - minimumHoldUntil > 0 ? atLeastUntil : lease.renewedAt();
+  }
+
+  private boolean needsRenewals() {
+    return keepUntil() - lease.lastsUntil() > 0;
+  }
+
+  private long deadline() {
+    return earlier(atMostUntil, lease.usableUntil());
+  }
+
+  /** Lets the lease last this long from now. Returns false if the nodes are too old for that. */
+  private boolean setTtl(long nanos) {
+    settleTtl();
+    if (!lease.propose(nanos)) {
+      renew();
+      return true;
+    }
+    job.holdUntil(deadline());
+    settleTtl();
+    return !isTtlFixed;
+  }
+
+  /** Gets the response for the proposed ttl, if there is one. */
+  private void settleTtl() {
+    if (!lease.hasProposal()) {
+      return;
+    }
+    var response = lease.sendProposal();
+    // A refusal can take seconds, in which the lease must not end.
+    while (needsRenewals() && !isDone(response, (lease.usableUntil() - now()) / 2)) {
+      renew();
+    }
+    try {
+      afterCall(lease.conclude(response));
+      isTtlFixed = false;
+    } catch (LockException e) {
+      if (e.code() != LockException.Code.UNSUPPORTED) {
+        throw e;
+      }
+      isTtlFixed = true;
+      job.holdUntil(deadline());
+      Background.LOG.log(
+          Level.WARNING,
+          "the service does not know the new end of the lock "
+              + job
+              + " until all nodes run 0.2.0 or later, so only this process keeps and ends it");
     }
   }
 
   private void renew() {
-    if (!lease.renew()) {
-      takenAway();
-    }
+    afterCall(lease.renew());
   }
 
   private void verify() {
-    if (job.isHeld() && !lease.holds(job.token())) {
-      takenAway();
-    }
+    afterCall(lease.holds(job.token()));
   }
 
-  /** A lease cannot expire before the job's deadline, so an operator wants the lock to be free. */
-  private void takenAway() {
+  private void afterCall(boolean isKept) {
+    if (isKept) {
+      job.holdUntil(deadline());
+      return;
+    }
+    // If the deadline has passed, that is the reason.
     if (job.isHeld()) {
-      job.lose("it was released by force, or its lease was revoked");
-      atLeastUntil = minimumHoldUntil;
-      atMostUntil = System.nanoTime();
-      wakeUp.release();
+      job.lose("the service no longer has it: it was released by force, revoked or forgotten");
     }
+    atLeastUntil = minimumHoldUntil;
+    atMostUntil = now();
   }
 
-  /**
-   * No lease is longer than a day. So a longer time is reserved in steps, always at least half a
-   * day ahead.
-   */
-  private void reserveIfNeeded(long until) {
-    long needed = earlier(until, System.nanoTime() + Lease.LONGEST.toNanos() / 2);
-    if (job.isHeld() && needed - lease.lastsUntil() > 0 && needed - reservedUntil > 0) {
-      reserve(until);
-    }
+  private long now() {
+    return calls.nanoTime();
   }
 
-  /** Replaces all reservations with one. */
-  private void reserve(long until) {
-    Lease reservation = openLease.apply(until - System.nanoTime());
-    reservations.add(reservation);
-    reservation.enqueue();
-    reservedUntil = reservation.lastsUntil();
-    revokeReservations(1);
-  }
-
-  private void revokeReservations(int kept) {
-    while (reservations.size() > kept) {
-      reservations.get(0).revoke();
-      reservations.remove(0);
-    }
-  }
-
-  /** May be repeated after a failure. */
-  private void end() {
-    calling.lock();
+  /** Ignores an interrupt, and leaves it set. */
+  private static boolean isDone(Future<?> call, long withinNanos) {
+    boolean wasInterrupted = Thread.interrupted();
     try {
-      if (hasEnded) {
-        return;
-      }
-      // The minimum hold of a grant cannot change either, so a reservation stays for the rest of a
-      // longer one.
-      if (atLeastUntil - minimumHoldUntil > 0 && atLeastUntil - System.nanoTime() > 0) {
-        reserve(atLeastUntil);
-      } else {
-        revokeReservations(0);
-      }
-      lease.release(job.token());
-      lease.revoke();
-      hasEnded = true;
-    } finally {
-      calling.unlock();
+      call.get(Math.max(withinNanos, PAUSE_NANOS_MIN), TimeUnit.NANOSECONDS);
+    } catch (InterruptedException e) {
+      wasInterrupted = true;
+    } catch (ExecutionException | TimeoutException ignored) {
+      // The caller reads the outcome.
     }
+    if (wasInterrupted) {
+      Thread.currentThread().interrupt();
+    }
+    return call.isDone();
   }
 
   private static long nanos(Duration span) {
     return (span.compareTo(FOREVER) > 0 ? FOREVER : span).toNanos();
-  }
-
-  private static long earlier(long time, long other) {
-    return time - other < 0 ? time : other;
   }
 }

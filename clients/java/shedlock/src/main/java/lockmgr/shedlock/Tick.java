@@ -21,13 +21,14 @@ final class Tick {
   private static final String LABEL = "lockAtLeastUntil=";
   private static final int EVENTS_READ = 100;
 
-  private final long askedAt = System.nanoTime();
+  private final long askedAt;
   private final RawCalls calls;
   private final LockConfiguration configuration;
   private final Duration least;
 
   Tick(RawCalls calls, LockConfiguration configuration) {
     this.calls = calls;
+    askedAt = calls.nanoTime();
     this.configuration = configuration;
     least = configuration.getLockAtLeastFor();
   }
@@ -40,7 +41,7 @@ final class Tick {
   /** Whether a grant before this one has run the tick. Ignores an interrupt, and leaves it set. */
   boolean hasRunBefore(long token) {
     // The other half of the minimum hold is for clocks that differ.
-    if (least.isZero() || System.nanoTime() - askedAt <= least.toNanos() / 2) {
+    if (least.isZero() || (calls.nanoTime() - askedAt) / 1_000_000 < least.toMillis() / 2) {
       return false;
     }
     var request = WatchRequest.newBuilder().setLock(configuration.getName()).setRecent(EVENTS_READ);

@@ -54,7 +54,7 @@ final class Cable implements AutoCloseable {
   }
 
   private static void untilClosed(Transfer transfer) {
-    Background.run(
+    Background.start(
         () -> {
           try {
             transfer.run();

@@ -20,19 +20,28 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.logging.Logger;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
 import lockmgr.LockInfo;
+import lockmgr.internal.RawCalls;
+import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ForceReleaseRequest;
+import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.VerifyResponse;
 import lockmgr.v1.LockServiceGrpc;
+import lockmgr.v1.Types.Holder;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockAssert;
 import net.javacrumbs.shedlock.core.LockConfiguration;
@@ -42,6 +51,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -58,7 +68,15 @@ class LockmgrLockProviderTest {
   private static LockClient client;
   private static LockmgrLockProvider provider;
 
+  private final Logger logger = Logger.getLogger(LockmgrLockProvider.class.getName());
+  private final Queue<String> warnings = new ConcurrentLinkedQueue<>();
   private String name = newName();
+
+  @BeforeEach
+  void collectWarnings() {
+    logger.setFilter(
+        record -> !record.getMessage().contains(name) || warnings.add(record.getMessage()));
+  }
 
   @BeforeAll
   static void connect() {
@@ -208,7 +226,7 @@ class LockmgrLockProviderTest {
   void aJobThatEndsAfterTheProviderIsClosedUnlocks() throws Exception {
     var owning = new LockmgrLockProvider(ENDPOINT);
     var lock = lock(owning, ofHours(5), ZERO).orElseThrow();
-    owning.close();
+    owning.close(ZERO);
     owning.close();
     assertTrue(isTaken());
     assertThrows(
@@ -236,16 +254,152 @@ class LockmgrLockProviderTest {
   }
 
   @Test
-  void anExtensionKeepsOthersOutWhenTheHostIsGone() throws Exception {
-    SimpleLock lock;
-    try (var other = newClient()) {
-      lock = extended(new LockmgrLockProvider(other), ofSeconds(1), ofHours(1), ZERO);
+  void theServiceKnowsTheEndOfEachExtension() {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
+    long token = LockmgrLockProvider.currentLock().token();
+    for (var most : List.of(ofMinutes(10), ofHours(7), ofHours(7), ofMinutes(10))) {
+      lock = lock.extend(most, ZERO).orElseThrow();
+      assertEquals(List.of(token, most), List.of(holder().token(), holder().ttl()));
     }
+    assertEquals(3, tap.sent(ClientMessage::hasSetLeaseTtl).size(), "the same ttl is renewed");
+    assertEquals(1, tap.sent(ClientMessage::hasRenew).size());
+    lock.unlock();
+  }
+
+  @Test
+  void aShorterTtlCountsWhenItIsSentAndIsRepeatedBeforeTheNext() {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
     var job = LockmgrLockProvider.currentLock();
-    until(() -> !client.verify(name, job.token()).current());
-    assertFalse(job.isHeld());
-    assertTrue(isTaken());
-    assertTrue(holder().ttl().compareTo(ofMinutes(55)) > 0);
+    var leftWhenSent = new CompletableFuture<Long>();
+    tap.answer =
+        message -> {
+          if (!message.hasSetLeaseTtl()) {
+            return null;
+          }
+          leftWhenSent.complete(job.nanosLeft());
+          return Tap.failure(Code.UNKNOWN_OUTCOME);
+        };
+    for (var most : List.of(ofMinutes(10), ofHours(2))) {
+      assertThrows(
+          net.javacrumbs.shedlock.support.LockException.class, () -> lock.extend(most, ZERO));
+    }
+    assertTrue(leftWhenSent.join() < ofMinutes(10).toNanos());
+    assertTrue(job.nanosLeft() < ofMinutes(10).toNanos());
+    assertEquals(1, Set.copyOf(tap.sent(ClientMessage::hasSetLeaseTtl)).size());
+
+    tap.answer = message -> null;
+    var extended = lock.extend(ofHours(2), ZERO).orElseThrow();
+    assertEquals(ofHours(2), holder().ttl());
+    extended.unlock();
+  }
+
+  @Test
+  void renewalsKeepAnExtensionWhileTheNodesAreTooOld() throws Exception {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(1), ZERO).orElseThrow();
+    var job = LockmgrLockProvider.currentLock();
+    // The refusal is so slow that the lease would end before it.
+    tap.pass(Duration.ofNanos(job.nanosLeft()).minusMillis(100));
+    var refusal = new CompletableFuture<RawCalls.Response>();
+    tap.answer =
+        message -> {
+          if (message.hasRenew()) {
+            refusal.completeExceptionally(new LockException(Code.UNSUPPORTED, "not upgraded"));
+          }
+          return message.hasSetLeaseTtl() ? refusal : null;
+        };
+    var extended = lock.extend(ofHours(5), ofHours(2)).orElseThrow();
+    assertEquals(1, warningsWith("the service does not know the new end"));
+    for (int step = 0; step < 2; step++) {
+      tap.pass(ofMinutes(40));
+      until(() -> job.nanosLeft() > ofMinutes(50).toNanos());
+    }
+    assertTrue(job.isHeld());
+    extended.unlock();
+    assertEquals(job.token(), holder().token());
+    tap.pass(ofMinutes(41));
+    until(() -> !isTaken());
+  }
+
+  @Test
+  void closingWaitsForAJobAndItsRepeatedRelease() throws Exception {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
+    var isTakenAfterClosing = new CompletableFuture<Boolean>();
+    var closing =
+        Background.start(
+            () -> {
+              tap.provider.close(ofHours(1));
+              isTakenAfterClosing.complete(isTaken());
+            });
+    until(() -> !closing.isAlive() || closing.getState() == Thread.State.TIMED_WAITING);
+    tap.answer =
+        message ->
+            message.hasRelease() && tap.sent(ClientMessage::hasRelease).size() == 1
+                ? Tap.failure(Code.UNREACHABLE)
+                : null;
+    lock.unlock();
+    assertFalse(isTakenAfterClosing.get());
+    assertEquals(0, warningsWith("may stay held"));
+  }
+
+  @Test
+  void closingNamesTheLocksThatItLeavesBehind() {
+    var closed = new LockmgrLockProvider(client);
+    var lock = lock(closed, ofHours(5), ZERO).orElseThrow();
+    assertEquals(Optional.empty(), lock(closed, ofHours(5), ZERO));
+    closed.close(ofMillis(10));
+    assertEquals(1, warningsWith("may stay held until"));
+    var until = Instant.parse(warnings.peek().replaceAll(".* until (\\S+): .*", "$1"));
+    assertTrue(Duration.between(until, Instant.now().plus(ofHours(5))).abs().toMinutes() < 5);
+    lock.unlock();
+  }
+
+  @Test
+  void errorsEndNeitherTheUpkeepNorTheNoticeOfALossAfterASuspension() throws Exception {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofDays(10), ZERO).orElseThrow();
+    var job = LockmgrLockProvider.currentLock();
+    var told = new CountDownLatch(1);
+    job.onLost(
+        () -> {
+          throw new AssertionError("a broken listener");
+        });
+    job.onLost(told::countDown);
+    tap.isClockBroken = true;
+    until(() -> tap.failedThreads.size() == 2);
+    tap.isClockBroken = false;
+    tap.pass(ofHours(9));
+    until(() -> job.nanosLeft() > ofHours(20).toNanos());
+
+    var silence = new CompletableFuture<RawCalls.Response>();
+    tap.answer = message -> silence;
+    tap.pass(ofHours(24));
+    told.await();
+    tap.answer = message -> null;
+    silence.completeExceptionally(new LockException(Code.UNREACHABLE, "no response"));
+    lock.unlock();
+    assertFalse(isTaken());
+  }
+
+  @Test
+  void aJobLearnsThatTheServiceHasForgottenItsGrant() throws Exception {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
+    var told = new CountDownLatch(1);
+    LockmgrLockProvider.currentLock().onLost(told::countDown);
+    // As after an old copy: the lease lives, and its token belongs to another lease.
+    var verified =
+        VerifyResponse.newBuilder()
+            .setCurrent(true)
+            .setHolder(Holder.newBuilder().setLeaseId(holder().leaseId() + 1));
+    var response =
+        new RawCalls.Response(ServerMessage.newBuilder().setVerified(verified).build(), null);
+    tap.answer =
+        message -> message.hasVerify() ? CompletableFuture.completedFuture(response) : null;
+    told.await();
     lock.unlock();
   }
 
@@ -322,7 +476,8 @@ class LockmgrLockProviderTest {
     var job = LockmgrLockProvider.currentLock();
     long start = System.nanoTime();
     long leftBefore = job.nanosLeft();
-    Thread.sleep(50);
+    // The clock of the client has steps of a millisecond.
+    Thread.sleep(55);
     extension.join().run();
 
     assertTrue(job.nanosLeft() + System.nanoTime() - start >= leftBefore + ofMillis(50).toNanos());
@@ -405,6 +560,10 @@ class LockmgrLockProviderTest {
     var lock = lock(provider, ofHours(1), ZERO);
     lock.ifPresent(SimpleLock::unlock);
     return lock.isEmpty();
+  }
+
+  private long warningsWith(String text) {
+    return warnings.stream().filter(line -> line.contains(text)).count();
   }
 
   private LockInfo.Holder holder() {

@@ -1,0 +1,38 @@
+package lockmgr.internal;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeFormatterBuilder;
+import lockmgr.LockRequest;
+
+/** Names the locks that are left behind, also while the JVM shuts down. */
+public final class Leftovers {
+  private static final DateTimeFormatter TIME =
+      new DateTimeFormatterBuilder().appendInstant(3).toFormatter();
+
+  private Leftovers() {}
+
+  /** Warns that a lock may stay held for this long, and why. */
+  public static void warn(System.Logger log, String name, Duration rest, String reason) {
+    String line =
+        "the lock %s may stay held until %s: %s"
+            .formatted(LockRequest.of(name), TIME.format(Instant.now().plus(rest)), reason);
+    if (isShuttingDown()) {
+      // A shutdown hook of java.util.logging removes all handlers, also the bridge of Spring Boot.
+      System.err.println("WARNING lockmgr: " + line);
+    } else {
+      log.log(Level.WARNING, line);
+    }
+  }
+
+  private static boolean isShuttingDown() {
+    try {
+      Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
+      return false;
+    } catch (IllegalStateException inProgress) {
+      return true;
+    }
+  }
+}
