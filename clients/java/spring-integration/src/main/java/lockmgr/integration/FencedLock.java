@@ -6,8 +6,10 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import lockmgr.HeldLock;
+import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
@@ -22,7 +24,7 @@ import lockmgr.LossReason;
  */
 public final class FencedLock implements Lock {
   private static final long WAIT_NANOS_MAX = TimeUnit.HOURS.toNanos(24);
-  private static final long DEADLOCK_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+  private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
   private final Holds holds;
   private final String name;
@@ -36,12 +38,22 @@ public final class FencedLock implements Lock {
 
   /**
    * Waits without limit, also through an outage. An interrupt stays set. Throws {@code DEADLOCK}
-   * instead of hanging.
+   * instead of hanging in a cycle of waits without limit.
    */
   @Override
   public void lock() {
-    if (!holds.reenter(name)) {
-      holds.enter(name, holds.client().acquireUninterruptibly(requestOfThread()));
+    if (holds.reenter(name)) {
+      return;
+    }
+    try (var ticket = holds.admission.join(name)) {
+      ticket.awaitUninterruptibly();
+      while (!waitWithoutLimit(LockClient::acquireUninterruptibly)) {
+        boolean wasInterrupted = Thread.interrupted();
+        LockSupport.parkNanos(PAUSE_NANOS);
+        if (wasInterrupted) {
+          Thread.currentThread().interrupt();
+        }
+      }
     }
   }
 
@@ -49,8 +61,14 @@ public final class FencedLock implements Lock {
   @Override
   public void lockInterruptibly() throws InterruptedException {
     throwIfInterrupted();
-    if (!holds.reenter(name)) {
-      holds.enter(name, holds.client().acquire(requestOfThread()));
+    if (holds.reenter(name)) {
+      return;
+    }
+    try (var ticket = holds.admission.join(name)) {
+      ticket.await(Long.MAX_VALUE);
+      while (!waitWithoutLimit(LockClient::acquire)) {
+        TimeUnit.NANOSECONDS.sleep(PAUSE_NANOS);
+      }
     }
   }
 
@@ -59,8 +77,8 @@ public final class FencedLock implements Lock {
     if (holds.reenter(name)) {
       return true;
     }
-    Optional<HeldLock> grant = holds.client().tryAcquire(requestOfThread());
-    grant.ifPresent(held -> holds.enter(name, held));
+    Optional<HeldLock> grant = holds.client().tryAcquire(request.task(ThreadTasks.name(0)));
+    grant.ifPresent(held -> holds.enter(name, held, 0));
     return grant.isPresent();
   }
 
@@ -75,22 +93,28 @@ public final class FencedLock implements Lock {
       return true;
     }
     long start = System.nanoTime();
-    for (long left = waitNanos; left > 0; left = waitNanos - (System.nanoTime() - start)) {
-      try {
-        var wait = Duration.ofNanos(Math.min(left, WAIT_NANOS_MAX));
-        holds.enter(name, holds.client().acquire(requestOfThread().waitAtMost(wait)));
-        return true;
-      } catch (LockException e) {
-        if (e.code() == LockException.Code.DEADLOCK) {
-          // Programs use a timeout to get out of a deadlock, and the other thread may give up
-          // first.
-          TimeUnit.NANOSECONDS.sleep(Math.min(left, DEADLOCK_PAUSE_NANOS));
-        } else if (e.code() != LockException.Code.WAIT_TIMEOUT) {
-          throw e;
+    int task = ThreadTasks.unused();
+    var inTask = request.task(ThreadTasks.name(task));
+    boolean isKnownAsHeld = false;
+    try (var ticket = holds.admission.join(name)) {
+      ticket.await(waitNanos);
+      for (long left; (left = waitNanos - (System.nanoTime() - start)) > 0; ) {
+        try {
+          var wait = Duration.ofNanos(Math.min(left, WAIT_NANOS_MAX));
+          holds.enter(name, holds.client().acquire(inTask.waitAtMost(wait)), task);
+          return true;
+        } catch (LockException e) {
+          switch (e.code()) {
+            case WAIT_TIMEOUT -> {}
+            case DEADLOCK, OVERLOADED -> TimeUnit.NANOSECONDS.sleep(Math.min(left, PAUSE_NANOS));
+            default -> throw e;
+          }
+          isKnownAsHeld = e.code() != LockException.Code.OVERLOADED;
         }
       }
     }
-    return false;
+    // Only the service may say that the lock is held. A check needs no place among the requests.
+    return !isKnownAsHeld && holds.client().check(name).holders().isEmpty() && tryLock();
   }
 
   /**
@@ -148,10 +172,22 @@ public final class FencedLock implements Lock {
     return "FencedLock " + request;
   }
 
-  /** Each thread is a task, so the service finds deadlocks between threads and processes. */
-  @SuppressWarnings("deprecation") // threadId() needs Java 19.
-  private LockRequest requestOfThread() {
-    return request.task("thread-" + Thread.currentThread().getId());
+  private interface Wait<E extends Exception> {
+    HeldLock acquire(LockClient client, LockRequest request) throws E;
+  }
+
+  /** Returns false if the client or the service has no room for the request now. */
+  private <E extends Exception> boolean waitWithoutLimit(Wait<E> wait) throws E {
+    var client = holds.client();
+    try {
+      holds.enter(name, wait.acquire(client, ThreadTasks.inAll(request, client)), 0);
+      return true;
+    } catch (LockException e) {
+      if (e.code() == LockException.Code.OVERLOADED) {
+        return false;
+      }
+      throw e;
+    }
   }
 
   private static void throwIfInterrupted() throws InterruptedException {

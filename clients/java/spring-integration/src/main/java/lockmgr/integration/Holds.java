@@ -1,36 +1,47 @@
 package lockmgr.integration;
 
+import java.time.Duration;
 import java.util.ConcurrentModificationException;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
+import lockmgr.internal.Leftovers;
 
 /**
  * The grants of one registry, and how often their threads have entered them. It keeps nothing of a
  * lock that is not held, and excludes no thread: the service does that.
  */
 final class Holds {
+  private static final System.Logger LOG = System.getLogger(LockmgrLockRegistry.class.getName());
+
   private record Key(Thread thread, String name) {
     Key(String name) {
       this(Thread.currentThread(), name);
     }
   }
 
-  /** Only the thread of its key uses a hold. */
+  /** Only the thread of its key changes a hold. */
   private static final class Hold {
     final HeldLock grant;
+    final int task;
     long count = 1;
 
-    Hold(HeldLock grant) {
+    /** The end of the lease when the release began, by {@link System#nanoTime}; or null. */
+    volatile Long releasedBy;
+
+    Hold(HeldLock grant, int task) {
       this.grant = grant;
+      this.task = task;
     }
   }
 
+  final Admission admission = new Admission();
   private final LockClient client;
   private final boolean ownsClient;
   private final Map<Key, Hold> holds = new HashMap<>();
@@ -50,10 +61,11 @@ final class Holds {
   }
 
   /** Records a new grant of this thread. */
-  void enter(String name, HeldLock grant) {
+  void enter(String name, HeldLock grant, int task) {
     synchronized (this) {
       if (!isClosed) {
-        holds.put(new Key(name), new Hold(grant));
+        holds.put(new Key(name), new Hold(grant, task));
+        ThreadTasks.addGrant(task);
         return;
       }
     }
@@ -80,9 +92,12 @@ final class Holds {
       throwIfLost(name, hold.grant.lossReason());
       return;
     }
+    hold.releasedBy = System.nanoTime() + hold.grant.remaining().toNanos();
     Optional<LossReason> loss = hold.grant.release();
+    ThreadTasks.removeGrant(hold.task);
     synchronized (this) {
       holds.remove(new Key(name));
+      notifyAll();
     }
     closeClientIfUnused();
     throwIfLost(name, loss);
@@ -97,11 +112,43 @@ final class Holds {
     return hold != null && hold.grant.isHeld();
   }
 
-  void close() {
+  /** Waits for the holds of other threads, until the time is over or an interrupt. */
+  void close(Duration wait) {
+    long deadline = System.nanoTime() + wait.toNanos();
+    Map<Key, Hold> left;
     synchronized (this) {
+      if (isClosed) {
+        return;
+      }
       isClosed = true;
+      try {
+        while (deadline - System.nanoTime() > 0
+            && holds.keySet().stream().anyMatch(key -> key.thread != Thread.currentThread())) {
+          TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      }
+      left = Map.copyOf(holds);
     }
+    left.forEach(Holds::warnOf);
     closeClientIfUnused();
+  }
+
+  private static void warnOf(Key key, Hold hold) {
+    Duration rest = hold.grant.remaining();
+    String reason = "the thread \"" + key.thread.getName() + "\" holds and renews it";
+    if (hold.releasedBy != null) {
+      rest = Duration.ofNanos(hold.releasedBy - System.nanoTime());
+      reason = "its release is not confirmed";
+    }
+    if (rest.compareTo(Duration.ZERO) > 0) {
+      Leftovers.warn(
+          LOG,
+          key.name,
+          rest,
+          "the registry is closed while " + reason + "; a lock-delay may follow");
+    }
   }
 
   /** Closing the client would release the locks of threads that still work. */

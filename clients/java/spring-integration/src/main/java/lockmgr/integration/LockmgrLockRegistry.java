@@ -24,6 +24,8 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
   /** Four heartbeats of a LockRegistryLeaderInitiator, which learns of a loss only at the next. */
   private static final Duration LOCK_DELAY = Duration.ofSeconds(2);
 
+  private static final Duration CLOSE_WAIT = Duration.ofSeconds(5);
+
   private final String prefix;
   private final Duration lockDelay;
   private final Holds holds;
@@ -100,11 +102,16 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
   public void expireUnusedOlderThan(long age) {}
 
   /**
-   * Rejects new holders. Threads keep the locks that they hold, and the registry's own client ends
-   * after the last.
+   * Rejects new holders, and waits up to 5 seconds until other threads have unlocked. It then names
+   * each lock that it leaves behind in a warning. Threads keep the locks that they hold, and the
+   * registry's own client ends after the last.
    */
   @Override
   public void close() {
-    holds.close();
+    close(CLOSE_WAIT);
+  }
+
+  void close(Duration wait) {
+    holds.close(wait);
   }
 }

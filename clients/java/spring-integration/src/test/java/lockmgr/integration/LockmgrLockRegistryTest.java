@@ -13,6 +13,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import java.lang.ref.WeakReference;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.ConcurrentModificationException;
 import java.util.List;
@@ -20,12 +22,15 @@ import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
+import java.util.logging.Logger;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LossReason;
@@ -54,12 +59,15 @@ class LockmgrLockRegistryTest {
 
   @BeforeAll
   static void connect() {
-    client =
-        LockClient.builder(ENDPOINT)
-            .ttl(ofMinutes(5))
-            .connectTimeout(ofMinutes(2))
-            .requestTimeout(ofMinutes(2))
-            .connect();
+    client = newClient();
+  }
+
+  private static LockClient newClient() {
+    return LockClient.builder(ENDPOINT)
+        .ttl(ofMinutes(5))
+        .connectTimeout(ofMinutes(2))
+        .requestTimeout(ofMinutes(2))
+        .connect();
   }
 
   @AfterAll
@@ -240,6 +248,161 @@ class LockmgrLockRegistryTest {
     assertFalse(lock.tryLock(100, TimeUnit.MILLISECONDS));
     second.unlock();
     other.get();
+  }
+
+  @Test
+  void aPartnerThatWillGiveUpIsNoDeadlock() throws Exception {
+    List<Callable<Object>> waits =
+        List.of(
+            () -> {
+              lock.lock();
+              lock.unlock();
+              return null;
+            },
+            () -> registry.executeLocked(key, () -> null));
+    try (var otherClient = newClient()) {
+      for (var wait : waits) {
+        var mayWait = new CountDownLatch(1);
+        var waiter =
+            new Worker<>(
+                () ->
+                    registry.executeLocked(
+                        key + "/second",
+                        () -> {
+                          mayWait.await();
+                          return wait.call();
+                        }));
+        until(() -> !client.check(PREFIX + key + "/second").holders().isEmpty());
+        var outer = new LockmgrLockRegistry(otherClient, PREFIX);
+        var inner = new LockmgrLockRegistry(otherClient, PREFIX).obtain(key + "/second");
+        var partner =
+            new Worker<>(() -> outer.executeLocked(key, () -> inner.tryLock(1, TimeUnit.HOURS)));
+        until(() -> client.check(PREFIX + key + "/second").queueLength() == 1);
+        mayWait.countDown();
+        until(() -> waiter.isDone() || client.check(PREFIX + key).queueLength() == 1);
+        partner.thread.interrupt();
+        waiter.get();
+      }
+    }
+  }
+
+  @Test
+  void aLockThatWasTakenWithALimitCountsInADeadlock() throws Exception {
+    var outer = registry.obtain(key + "/outer");
+    var inner = registry.obtain(key + "/inner");
+    outer.lock();
+    assertTrue(inner.tryLock(1, TimeUnit.HOURS));
+    var other =
+        new Worker<>(
+            () ->
+                registry.executeLocked(key, () -> registry.executeLocked(key + "/inner", () -> 1)));
+    until(() -> client.check(PREFIX + key + "/inner").queueLength() == 1);
+    assertEquals(LockException.Code.DEADLOCK, assertThrows(LockException.class, lock::lock).code());
+    outer.unlock();
+    assertEquals(
+        LockException.Code.DEADLOCK,
+        assertThrows(LockException.class, lock::lockInterruptibly).code());
+    inner.unlock();
+    other.get();
+  }
+
+  @Test
+  void threadsBeyondThePlacesOfAKeyWaitInTheProcess() throws Exception {
+    lock.lock();
+    var workers = new ArrayList<Worker<Integer>>();
+    while (workers.size() < 100) {
+      workers.add(new Worker<>(() -> registry.executeLocked(key, () -> 1)));
+    }
+    untilWaiting(100);
+    var beyond = new Worker<>(() -> registry.executeLocked(key, () -> lock.token()));
+    until(() -> beyond.thread.getState().name().endsWith("WAITING"));
+    assertFalse(new Worker<>(() -> lock.tryLock(50, TimeUnit.MILLISECONDS)).get());
+    assertEquals(1, new Worker<>(() -> registry.executeLocked(key + "/cold", () -> 1)).get());
+    assertEquals(100, client.check(PREFIX + key).queueLength());
+
+    // A thread that holds a lock reaches the service, which finds its deadlock.
+    var holder =
+        new Worker<>(
+            () ->
+                registry.executeLocked(key + "/cold", () -> registry.executeLocked(key, () -> 1)));
+    untilWaiting(101);
+    var cold = registry.obtain(key + "/cold");
+    assertEquals(LockException.Code.DEADLOCK, assertThrows(LockException.class, cold::lock).code());
+
+    workers.add(holder);
+    workers.forEach(worker -> worker.thread.interrupt());
+    untilWaiting(1);
+    long token = lock.token();
+    lock.unlock();
+    assertTrue(beyond.get() > token);
+  }
+
+  @Test
+  void aThreadWaitsWhileTheClientHasTooManyRequests() throws Exception {
+    var refusals = new AtomicInteger();
+    var full =
+        (LockClient)
+            Proxy.newProxyInstance(
+                getClass().getClassLoader(),
+                new Class<?>[] {LockClient.class},
+                (proxy, method, arguments) -> {
+                  if (method.getName().matches("acquire.*|tryAcquire")
+                      && refusals.getAndDecrement() > 0) {
+                    throw new LockException(LockException.Code.OVERLOADED, "too many");
+                  }
+                  try {
+                    return method.invoke(client, arguments);
+                  } catch (InvocationTargetException e) {
+                    throw e.getCause();
+                  }
+                });
+    var crowded = new LockmgrLockRegistry(full, PREFIX).obtain(key);
+    refusals.set(1);
+    Thread.currentThread().interrupt();
+    crowded.lock();
+    assertTrue(Thread.interrupted());
+    crowded.unlock();
+    refusals.set(1);
+    crowded.lockInterruptibly();
+    crowded.unlock();
+    refusals.set(1);
+    assertTrue(crowded.tryLock(1, TimeUnit.HOURS));
+    crowded.unlock();
+    refusals.set(Integer.MAX_VALUE);
+    assertThrows(LockException.class, () -> crowded.tryLock(1, TimeUnit.MILLISECONDS));
+  }
+
+  @Test
+  void closingWaitsForTheReleaseOfAnotherThread() throws Exception {
+    lock.lock();
+    var closing =
+        new Worker<>(
+            () -> {
+              registry.close(ofMinutes(60));
+              return client.check(PREFIX + key).holders();
+            });
+    until(() -> closing.isDone() || closing.thread.getState() == Thread.State.TIMED_WAITING);
+    lock.unlock();
+    assertEquals(List.of(), closing.get());
+  }
+
+  @Test
+  void closingNamesTheLocksThatItLeavesBehind() throws Exception {
+    var lines = new LinkedBlockingQueue<String>();
+    var logger = Logger.getLogger(LockmgrLockRegistry.class.getName());
+    logger.setFilter(record -> !lines.add(record.getMessage()));
+    lock.lock();
+    new Worker<>(
+            () -> {
+              registry.close(ofMillis(10));
+              return null;
+            })
+        .get();
+    logger.setFilter(null);
+    assertEquals(1, lines.size());
+    assertTrue(lines.peek().contains(PREFIX + key + "\" may stay held until 2"), lines::peek);
+    assertTrue(lock.isHeldByCurrentThread());
+    lock.unlock();
   }
 
   @Test

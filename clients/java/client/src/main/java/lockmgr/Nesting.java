@@ -1,0 +1,22 @@
+package lockmgr;
+
+import java.util.List;
+import lockmgr.v1.Lock.Enclosing;
+import lockmgr.v1.Lock.PartyId;
+
+/**
+ * For the adapters of this project, like {@code lockmgr.internal}. Programs must not use it.
+ *
+ * @hidden
+ */
+public final class Nesting {
+  private Nesting() {}
+
+  /** Returns a request that these 1 to 64 tasks of the lease wait for, too. */
+  public static LockRequest within(LockRequest request, long leaseId, List<String> tasks) {
+    var enclosing = Enclosing.newBuilder();
+    tasks.forEach(
+        task -> enclosing.addParties(PartyId.newBuilder().setLeaseId(leaseId).setContext(task)));
+    return request.with(request.message.toBuilder().setWithin(enclosing));
+  }
+}
