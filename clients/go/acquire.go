@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
 
 	pb "lockmgr/generated/lockmgrv1"
@@ -18,6 +19,8 @@ const (
 	waitMargin = 250 * time.Millisecond
 	// How long an aborted request waits for the service to confirm its cancellation.
 	abortTimeout = 500 * time.Millisecond
+	// The most tasks that the service accepts around a request.
+	enclosingMax = 64
 )
 
 // WithLock waits for the lock, calls use, and releases the lock when use returns or panics. The context of use ends
@@ -56,13 +59,12 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Opti
 
 // acquire returns a lock whose context is derived from parent.
 func (c *Client) acquire(ctx, parent context.Context, names []string, options []Option) (*Lock, error) {
-	task := rand.Text()
-	if outer, isNested := ctx.Value(lockKey{}).(*Lock); isNested && !outer.isReleased.Load() {
-		task = outer.request.task
-	}
-	r, err := newRequest(names, task, options)
+	r, err := newRequest(names, options)
 	if err != nil {
 		return nil, err
+	}
+	if r.task == "" {
+		r.chooseTask(ctx)
 	}
 	r.traceparent = traceparent(ctx)
 	c.acquiring.RLock()
@@ -80,7 +82,7 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 		defer time.AfterFunc(r.wait+waitMargin, func() {
 			// The service ends the wait itself. While there is a session, its response may be on the way.
 			if s := c.state.Load().session; s != nil {
-				sleep(s.ctx, c.config.responseTimeout())
+				sleep(s.ctx, c.responseTimeout)
 			}
 			cancel(ErrWaitTimeout)
 		}).Stop()
@@ -102,6 +104,22 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 	}
 }
 
+// chooseTask makes the request a task of its own, nested in the locks that ctx is derived from. So parallel requests
+// under one lock can wait for each other, and the service still sees a cycle through that lock.
+func (r *request) chooseTask(ctx context.Context) {
+	r.task = rand.Text()
+	outer, isNested := ctx.Value(lockKey{}).(*Lock)
+	if !isNested || outer.isReleased.Load() {
+		return
+	}
+	r.enclosing = slices.DeleteFunc(slices.Concat([]*Lock{outer}, outer.request.enclosing), func(lock *Lock) bool {
+		return lock.isReleased.Load()
+	})
+	if len(r.enclosing) > enclosingMax {
+		r.task, r.enclosing = outer.request.task, r.enclosing[1:]
+	}
+}
+
 // acquireUnderLease returns errLeaseEnded if the current lease is lost before the program has the lock.
 func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lock, *Error) {
 	givesUp := c.whenRejected(r.isTry())
@@ -109,19 +127,21 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	if err != nil {
 		return nil, err
 	}
-	l, id, gaps := s.lease, rand.Text(), 0
-	l.ifValid(func() { gaps = l.gaps })
+	l, id := s.lease, rand.Text()
+	gaps := l.addRequest(id, r)
 	leased, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 
-	response, err := c.call(leased, l.cluster, r.message(l.id, id), givesUp)
+	response, err := c.call(leased, l.cluster, r.message(l, id), givesUp)
 	if grant := response.GetAcquired().GetGranted(); grant != nil {
 		if lock := c.newLock(parent, r, l, grant.Token, gaps); lock != nil {
+			l.removeRequest(id)
 			return lock, nil
 		}
 	} else if err == nil {
 		if err = r.refusal(response.GetAcquired()); err != errLeaseEnded {
+			l.removeRequest(id)
 			return nil, err
 		}
 	}
@@ -134,7 +154,7 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 		return nil, errLeaseEnded
 	case err == errStillQueued && context.Cause(ctx) == ErrWaitTimeout:
 		// Only a response shows that the cause was the lock, and not an outage.
-		if c.cancel(l, id, c.config.responseTimeout()) {
+		if c.cancel(l, id, c.responseTimeout) {
 			return nil, r.timeoutError()
 		}
 	default:
@@ -149,6 +169,9 @@ func (c *Client) cancel(l *lease, requestID string, timeout time.Duration) bool 
 	c.cancels.Go(func() {
 		cancel := &pb.CancelRequest{RequestId: requestID, Under: &pb.CancelRequest_LeaseId{LeaseId: l.id}}
 		_, err := c.deliver(l, &pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
+		if err == nil || c.ctx.Err() == nil { // Close warns of the requests that remain.
+			l.removeRequest(requestID)
+		}
 		confirmed <- err == nil
 	})
 	if s == nil {

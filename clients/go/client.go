@@ -14,6 +14,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,8 +48,12 @@ type Client struct {
 	requests   chan struct{}  // A semaphore for requestsMax.
 	background chan struct{}  // A semaphore for backgroundMax.
 	origins    origins
+	goroutines goroutines
+	logCalls   atomic.Int64
 
-	closeTimeout time.Duration
+	responseTimeout time.Duration // How long a node may take before the client gives it up.
+	closeTimeout    time.Duration // How long Close waits for the service.
+	exitTimeout     time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
 }
 
 // Connect opens a lease with one of the endpoints, which are given as "host:port,host:port". List all nodes.
@@ -54,26 +62,37 @@ func Connect(ctx context.Context, endpoints string, config Config) (*Client, err
 	if err := config.complete(); err != nil {
 		return nil, err
 	}
-	nodes, err := config.parseEndpoints(endpoints)
+	return newClient(config).start(ctx, endpoints)
+}
+
+func newClient(config Config) *Client {
+	return &Client{
+		config: config, responseTimeout: min(max(config.TTL/6, 400*time.Millisecond), 3*time.Second),
+		closeTimeout: min(config.RequestTimeout, 3*time.Second), exitTimeout: time.Second,
+	}
+}
+
+func (c *Client) start(ctx context.Context, endpoints string) (*Client, error) {
+	nodes, err := c.config.parseEndpoints(endpoints)
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{config: config, closeTimeout: min(config.RequestTimeout, 3*time.Second)}
 	c.requests, c.background = make(chan struct{}, requestsMax), make(chan struct{}, backgroundMax)
 	c.ctx, c.stop = context.WithCancelCause(context.Background())
 	c.open, c.beginClose = context.WithCancel(c.ctx)
 	c.state.Store(&state{outage: errNoResponse, replaced: make(chan struct{})})
-	go (&keeper{Client: c}).run(nodes)
+	c.goroutines.start(func() { (&keeper{Client: c}).run(nodes) })
 
-	limited, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, defaultTimeout))
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(c.config.ConnectTimeout, defaultTimeout))
 	defer cancel()
 	_, err = c.await(limited, func(s *state) bool {
-		return s.isRefused && (config.ConnectTimeout == 0 || s.outage.Code != ErrUnreachable)
+		return s.isRefused && (c.config.ConnectTimeout == 0 || s.outage.Code != ErrUnreachable)
 	})
 	if err == nil {
 		return c, nil
 	}
 	c.stop(errClosed)
+	c.goroutines.wait(c.exitTimeout)
 	if ctx.Err() != nil {
 		return nil, newError(ErrAborted, "stopped connecting (%s): %w", err.Message, ctx.Err())
 	}
@@ -84,20 +103,22 @@ func Connect(ctx context.Context, endpoints string, config Config) (*Client, err
 func (c *Client) LeaseID() uint64 { return c.state.Load().lease.id }
 
 // Close ends all waits, watches and contexts of locks, releases the locks, and ends the lease. It does not wait for the
-// functions that use the locks. If the service does not respond within a few seconds, Close returns an error, and the
-// locks expire with the lease. Later calls return nil.
+// functions that use the locks. If the service does not respond within a few seconds, Close returns an error, and logs
+// a warning for each lock that may stay held until the lease expires. Later calls return nil.
 func (c *Client) Close() (err error) {
 	c.closeOnce.Do(func() {
+		defer c.goroutines.wait(c.exitTimeout)
 		defer c.stop(errClosed)
+		c.beginClose()
 		timeout := time.AfterFunc(c.closeTimeout, func() { c.stop(errClosed) })
 		defer timeout.Stop()
-		c.beginClose()
 		c.acquiring.Lock()
 		l := c.state.Load().lease
 		c.acquiring.Unlock()
 		// Revoking the lease alone would start the lock delays.
 		var releases sync.WaitGroup
-		for _, lock := range l.held() {
+		locks, _ := l.known()
+		for _, lock := range locks {
 			lock.lose(Closed)
 			releases.Go(func() { lock.sendRelease() })
 		}
@@ -105,9 +126,38 @@ func (c *Client) Close() (err error) {
 		c.cancels.Wait() // After the revocation, a cancellation could no longer end a minimum hold.
 		if failure := c.revoke(l); failure != nil && failure != errLeaseEnded {
 			err = newError(ErrUnreachable, "the service has not confirmed the end of the lease, which will expire")
+			l.lose(Closed)
+			c.goroutines.start(func() { c.warnOfLeftovers(l, locks) })
 		}
 	})
 	return err
+}
+
+// warnOfLeftovers names the locks whose release is not confirmed, and those that a cancelled request may still get.
+func (c *Client) warnOfLeftovers(l *lease, locks map[uint64]*Lock) {
+	if l.check() == Revoked {
+		return
+	}
+	ends, deadline := map[string]time.Time{}, l.deadline // The deadline of a lost lease no longer changes.
+	note := func(r *request, granted time.Time) {
+		for _, name := range r.names {
+			candidates := []time.Time{ends[name], deadline.Add(r.lockDelay), granted.Add(r.holdAtLeast)}
+			ends[name] = slices.MaxFunc(candidates, time.Time.Compare)
+		}
+	}
+	for _, lock := range locks {
+		if !lock.hasEnded.Load() {
+			note(lock.request, lock.granted)
+		}
+	}
+	_, requests := l.known()
+	for _, r := range requests {
+		note(r, deadline)
+	}
+	for _, name := range slices.Sorted(maps.Keys(ends)) {
+		until := time.Now().Add(ends[name].Sub(now())).UTC().Format("2006-01-02T15:04:05.000Z")
+		c.logNow(slog.LevelWarn, fmt.Sprintf("lock %q may stay held until %s: its release is not confirmed", name, until))
+	}
 }
 
 // admit counts a call of the program until done is called. The context of the call also ends when Close begins.

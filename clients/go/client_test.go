@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"runtime/pprof"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +24,7 @@ func connect(t *testing.T) *Client {
 	if err != nil {
 		t.Fatalf("LOCKMGR_ENDPOINTS must name a node: %v", err)
 	}
-	c.closeTimeout = time.Hour
+	c.closeTimeout, c.exitTimeout = time.Hour, time.Hour
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -80,20 +81,20 @@ func TestContextReadsTheClock(t *testing.T) {
 func suspend(span time.Duration) { skipped.Add(int64(span)) }
 
 func TestSuspensionEndsLock(t *testing.T) {
-	lock, unread := hold(t, connect(t)), newLease(1, now().Add(time.Hour))
+	lock, unread := hold(t, connect(t)), newLease(t.Context(), 1, now().Add(time.Hour))
 	suspend(time.Hour)
 	want(t, context.Cause(lock.Context()), ErrLost)
 	<-unread.ctx.Done()
 }
 
 func TestLeaseEndsByItself(t *testing.T) {
-	l := newLease(1, now().Add(time.Hour))
+	l := newLease(t.Context(), 1, now().Add(time.Hour))
 	l.extend(now().Add(time.Millisecond))
 	<-l.ctx.Done()
 }
 
 func TestLateRenewalDoesNotReviveLease(t *testing.T) {
-	l := newLease(1, now().Add(time.Hour))
+	l := newLease(t.Context(), 1, now().Add(time.Hour))
 	expire(l)
 	l.extend(now().Add(time.Hour))
 	if l.check() != Expired || new(Client).newLock(t.Context(), &request{}, l, 1, 0) != nil {
@@ -134,6 +135,34 @@ func TestLossThatOvertakesItsGrantIsNoticed(t *testing.T) {
 		<-lock.Context().Done()
 		l.remove(lock)
 	}
+}
+
+func TestRequestToYieldThatOvertakesItsGrantIsNoticed(t *testing.T) {
+	c := connect(t)
+	l := newLease(t.Context(), 1, now().Add(time.Hour))
+	l.onGrantEvent(&pb.Event{Kind: pb.EventKind_EVENT_KIND_YIELD_ASKED, Token: 1, Lock: "a", Text: "why", SpanMs: 1000})
+	leadership := &Leadership{lock: c.newLock(t.Context(), &request{names: []string{"a"}}, l, 1, 0)}
+	<-leadership.YieldAsked()
+	if got := *leadership.YieldRequest(); got != (YieldRequest{"a", "why", time.Second}) {
+		t.Fatalf("got %v", got)
+	}
+	want(t, leadership.Context().Err(), nil)
+}
+
+func TestEnclosingLockIsRefusedAtEveryDepth(t *testing.T) {
+	c, ctx := connect(t), t.Context()
+	for depth := range enclosingMax + 3 {
+		lock, err := c.Acquire(ctx, t.Name()+strconv.Itoa(depth))
+		want(t, err, nil)
+		ctx = lock.Context()
+		for _, outer := range []int{0, depth} {
+			err = c.WithLock(ctx, t.Name()+strconv.Itoa(outer), nothing)
+			if want(t, err, ErrDeadlock); !strings.Contains(err.Error(), "its own Task") {
+				t.Fatalf("no remedy at depth %d: %v", depth, err)
+			}
+		}
+	}
+	want(t, c.WithLock(ctx, t.Name()+"0", nothing, Task("other"), Wait(time.Millisecond)), ErrWaitTimeout)
 }
 
 func TestFilesAreFoundAfterChangeOfDirectory(t *testing.T) {
@@ -213,6 +242,9 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 		go firstError(c.Watch(context.WithoutCancel(t.Context()), Name("idle"), OnBegun(func(uint64) { close(begun) })))
 		<-begun
 		c.Close()
+		if count := c.goroutines.count.Load(); count != 0 {
+			t.Errorf("Close has not waited for %d goroutines", count)
+		}
 	})
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		var profile strings.Builder
@@ -227,8 +259,8 @@ func TestCloseLeavesNoMinimumHoldOfUnseenGrant(t *testing.T) {
 	for range 20 {
 		c := connect(t)
 		s := c.state.Load()
-		r, _ := newRequest([]string{t.Name()}, "task", []Option{Try(), HoldAtLeast(time.Hour)})
-		response, _ := c.call(t.Context(), s.lease.cluster, r.message(s.lease.id, "id"), nil)
+		r, _ := newRequest([]string{t.Name()}, []Option{Try(), HoldAtLeast(time.Hour)})
+		response, _ := c.call(t.Context(), s.lease.cluster, r.message(s.lease, "id"), nil)
 		if response.GetAcquired().GetGranted() == nil {
 			t.Fatalf("not granted: %v", response)
 		}

@@ -76,11 +76,6 @@ func (c *Config) complete() *Error {
 		checkRange("RequestTimeout", c.RequestTimeout, time.Millisecond, spanMax))
 }
 
-// responseTimeout is how long a node may take before the client tries another one.
-func (c *Config) responseTimeout() time.Duration {
-	return min(max(c.TTL/6, 400*time.Millisecond), 3*time.Second)
-}
-
 var tokenPattern = regexp.MustCompile(`^[!-~]+$`)
 
 // readFile skips the byte order mark that editors on Windows write. Files that were joined have one in each part.
@@ -115,6 +110,7 @@ func (c *Config) transport(to endpoint) (credentials.TransportCredentials, *Erro
 		return insecure.NewCredentials(), nil
 	}
 	config := cmp.Or(c.TLS.Clone(), &tls.Config{})
+	catchPanics(config)
 	if c.CAFile != "" {
 		content, err := readFile(c.CAFile)
 		if err != nil {
@@ -135,4 +131,26 @@ func (c *Config) transport(to endpoint) (credentials.TransportCredentials, *Erro
 		config.Certificates = []tls.Certificate{pair}
 	}
 	return credentials.NewTLS(config), nil
+}
+
+// catchPanics lets a panic fail one handshake. In the goroutine of gRPC, it would end the process.
+func catchPanics(config *tls.Config) {
+	if get := config.GetClientCertificate; get != nil {
+		config.GetClientCertificate = func(info *tls.CertificateRequestInfo) (_ *tls.Certificate, err error) {
+			defer catch("TLS.GetClientCertificate", &err)
+			return get(info)
+		}
+	}
+	if verify := config.VerifyPeerCertificate; verify != nil {
+		config.VerifyPeerCertificate = func(raw [][]byte, chains [][]*x509.Certificate) (err error) {
+			defer catch("TLS.VerifyPeerCertificate", &err)
+			return verify(raw, chains)
+		}
+	}
+	if verify := config.VerifyConnection; verify != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) (err error) {
+			defer catch("TLS.VerifyConnection", &err)
+			return verify(state)
+		}
+	}
 }

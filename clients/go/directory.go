@@ -22,9 +22,10 @@ const (
 
 // A directory belongs to the goroutine of the keeper.
 type directory struct {
-	entries  []*entry // The first way to each endpoint.
-	results  chan lookup
-	attempts int
+	entries    []*entry // The first way to each endpoint.
+	results    chan lookup
+	attempts   int
+	goroutines *goroutines
 }
 
 // An entry is one way to an endpoint: through a proxy, or directly.
@@ -57,8 +58,8 @@ type target struct {
 	dialTimeouts int  // In a row.
 }
 
-func newDirectory(endpoints []endpoint) *directory {
-	d := &directory{results: make(chan lookup, len(endpoints))}
+func newDirectory(endpoints []endpoint, g *goroutines) *directory {
+	d := &directory{results: make(chan lookup, len(endpoints)), goroutines: g}
 	first := rand.N(len(endpoints))
 	for _, e := range slices.Concat(endpoints[first:], endpoints[:first]) {
 		d.entries = append(d.entries, &entry{endpoint: e})
@@ -99,14 +100,14 @@ func (d *directory) lookUp(ctx context.Context, e *entry) {
 		lookup{entry: e, ips: []string{host}}.apply()
 	} else if !e.isResolving {
 		e.isResolving = true
-		go func() {
+		d.goroutines.start(func() {
 			if e.proxy != nil {
 				slow := lookup{entry: e, err: e.slowLookupError(), isInterim: true}
 				defer time.AfterFunc(proxyLookupTimeout, func() { report(slow) }).Stop()
 			}
 			ips, err := e.resolve(ctx)
 			report(lookup{entry: e, ips: ips, err: err})
-		}()
+		})
 	}
 }
 
@@ -239,7 +240,10 @@ func (d *directory) next() *target {
 	return t
 }
 
-func (d *directory) forgetProblems() {
+// choose notes that a session has begun. When it ends, all other targets come first.
+func (d *directory) choose(chosen *target) {
+	d.attempts++
+	chosen.attempt = d.attempts
 	for _, t := range d.targets() {
 		t.problem, t.hasRefused = nil, false
 	}

@@ -168,7 +168,12 @@ func (r *request) refusal(response *pb.AcquireResponse) *Error {
 			waiter := wait.Waiter
 			cycle = append(cycle, fmt.Sprintf("%s (task %s) waits for %q", waiter.GetOwner(), waiter.GetContext(), wait.Lock))
 		}
-		return newError(ErrDeadlock, "waiting for %q would cause a deadlock: %s", r.names, strings.Join(cycle, ", "))
+		err := newError(ErrDeadlock, "waiting for %q would cause a deadlock: %s", r.names, strings.Join(cycle, ", "))
+		if len(cycle) == 1 && len(r.enclosing) > 0 {
+			err.Message += ". The request has the context of a lock that blocks it, and locks are not re-entrant. " +
+				"If the holder does not wait for this request, give the request its own Task"
+		}
+		return err
 	case *pb.AcquireResponse_GrantEnded:
 		if result.GrantEnded.How == pb.Ending_ENDING_EXPIRED {
 			return lostError(r.names, Expired)

@@ -5,7 +5,7 @@ package lockmgr
 
 import (
 	"context"
-	cryptorand "crypto/rand"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -24,11 +24,9 @@ type state struct {
 type keeper struct {
 	*Client
 	lease      *lease
-	openID     string    // The request for a new lease, which is retried under this id.
-	openSent   time.Time // Before its first attempt.
-	failures   int       // In a row.
-	clusterUID string    // Empty until a node has named its cluster.
-	cluster    int       // Counts how often the service was another cluster than before.
+	term       uint64 // Of Raft, as the latest welcome or renewal has named it.
+	clusterUID string // Empty until a node has named its cluster.
+	cluster    int    // Counts how often the service was another cluster than before.
 }
 
 func (k *keeper) publish(next state) {
@@ -37,100 +35,45 @@ func (k *keeper) publish(next state) {
 }
 
 func (k *keeper) run(endpoints []endpoint) {
-	d := newDirectory(endpoints)
+	d := newDirectory(endpoints, &k.goroutines)
 	d.refresh(k.ctx)
-	for k.ctx.Err() == nil {
-		to := d.next()
-		if to == nil {
-			k.publish(d.outage(nil))
-			d.awaitLookup(k.ctx)
-			continue
+	for pause := time.Duration(0); ; {
+		a := k.connect(d, pause)
+		if a == nil {
+			return
 		}
-		if d.attempts == 1 {
-			k.publish(d.outage(to.timeoutError()))
+		d.choose(a.to)
+		k.begin(a)
+		err := k.renew(a.session)
+		a.cancel(err)
+		if k.open.Err() == nil {
+			k.log(slog.LevelWarn, "disconnected", "endpoint", a.to.node.String(), "error", err)
 		}
-		s, err := k.connect(d, to)
-		if err == nil {
-			k.failures = 0
-			d.forgetProblems()
-			err = k.renew(s)
-			s.end(err)
-			if k.open.Err() == nil {
-				k.config.Logger.Warn("lockmgr: disconnected", "endpoint", to.node.String(), "error", err)
-			}
-		} else {
-			k.failures++
-			to.hasRefused = err.isRefusal()
-		}
-		if l := k.lease; l != nil {
-			l.ifValid(func() { l.expected = Unreachable })
-		}
-		to.problem = err
-		d.collect()
-		k.publish(d.outage(err))
-		if count := len(d.targets()); k.failures%count == 0 {
-			d.refresh(k.ctx)
-			sleep(k.ctx, min(backoff(k.failures/count), k.config.TTL/10))
-		}
+		pause = k.noteFailure(d, a.to, err, 0)
 	}
 }
 
-// connect makes one attempt to begin a session.
-func (k *keeper) connect(d *directory, to *target) (*session, *Error) {
-	s, err := k.openSession(to)
-	if err != nil && err.Code == ErrUnreachable {
-		return nil, d.fail(k.ctx, to, err)
-	} else if err != nil {
-		return nil, err
+// noteFailure publishes the outage. It returns the pause before the next attempt, which follows each round of failures.
+func (k *keeper) noteFailure(d *directory, to *target, err *Error, failures int) time.Duration {
+	if l := k.lease; l != nil {
+		l.ifValid(func() { l.expected = Unreachable })
 	}
-	err = k.begin(s, func() {
-		if cause := d.settle(k.ctx, to); cause != "" && to.proxy == nil {
-			k.config.Logger.Warn("lockmgr: connecting directly instead", "cause", cause)
-		} else if cause != "" {
-			k.config.Logger.Warn("lockmgr: connecting through "+to.proxy.String()+" instead", "cause", cause)
-		}
-	})
-	if err == errNoResponse && s.isConnected.Load() {
-		err = newError(ErrNoQuorum, "connected, but no session in time: the service may have no leader or no quorum")
-	} else if err == errNoResponse {
-		err = to.timeoutError()
+	to.problem = err
+	d.collect()
+	k.publish(d.outage(err))
+	count := len(d.targets())
+	if failures%count != 0 {
+		return 0
 	}
-	if err != nil && !s.isConnected.Load() {
-		s.end(err)
-		return nil, d.fail(k.ctx, to, err)
-	}
-	if err != nil {
-		s.end(err)
-		return nil, err
-	}
-	return s, nil
+	d.refresh(k.ctx)
+	return min(backoff(failures/count), k.config.TTL/10)
 }
 
-// begin resumes the lease or opens a new one, and publishes the session.
-func (k *keeper) begin(s *session, onConnected func()) *Error {
-	hello, sent := &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
-	if k.lease != nil && k.lease.check() == "" {
-		hello.LeaseId = k.lease.id
-	} else {
-		// The response to an old request would be a lease with little time left.
-		if k.openID == "" || sent.Sub(k.openSent) > k.config.TTL/3 {
-			k.openID, k.openSent = cryptorand.Text(), sent
-		}
-		sent = k.openSent
-		hello.Open = &pb.OpenLeaseRequest{
-			Owner: k.config.Owner, TtlMs: milliseconds(k.config.TTL), Metadata: k.config.Metadata.(string), RequestId: k.openID,
-		}
-	}
-	response, err := k.callOnce(s, &pb.ClientMessage{Message: &pb.ClientMessage_Hello{Hello: hello}})
-	if s.isConnected.Load() {
-		onConnected()
-	}
-	if err != nil {
-		return err
-	}
-	welcome := response.GetWelcome()
+// begin publishes the session, with the lease that it has resumed or opened.
+func (k *keeper) begin(a *attempt) {
+	welcome := a.welcome
 	if k.lease != nil {
-		k.config.Logger.Info("lockmgr: reconnected", "node", welcome.GetNodeId())
+		k.log(slog.LevelInfo, "reconnected", "node", welcome.GetNodeId())
 	}
 	// A node of release 9e4d005c does not name its cluster.
 	if uid := welcome.GetClusterUid(); uid != "" {
@@ -139,21 +82,18 @@ func (k *keeper) begin(s *session, onConnected func()) *Error {
 		}
 		k.clusterUID = uid
 	}
-	deadline := sent.Add(duration(welcome.GetLease().GetUsableMs()))
-	if hello.Open != nil {
-		k.lease, k.openID = newLease(welcome.GetLease().GetLeaseId(), deadline), ""
-		k.lease.cluster = k.cluster
-		k.origins.noteOwn(k.cluster, leaseID(k.lease.id))
+	deadline := a.sent.Add(duration(welcome.GetLease().GetUsableMs()))
+	if a.hello.Open != nil {
+		l := newLease(k.ctx, welcome.GetLease().GetLeaseId(), deadline)
+		k.lease, l.cluster = l, k.cluster
+		k.origins.noteOwn(k.cluster, leaseID(l.id))
+		k.goroutines.start(func() { k.keepComparing(l) })
 	} else {
 		k.lease.extend(deadline)
+		k.lease.doubt() // The events of this session only begin now.
 	}
-	// The events of this session begin now, so the service must confirm the grants from before it.
-	k.lease.ifValid(func() { k.lease.gaps++ })
-	for _, lock := range k.lease.held() {
-		go lock.verify()
-	}
-	k.publish(state{session: s})
-	return nil
+	k.term = welcome.GetTerm()
+	k.publish(state{session: a.session})
 }
 
 // renew returns when the session or the lease is no longer usable.
@@ -175,23 +115,27 @@ func (k *keeper) renew(s *session) *Error {
 			continue
 		}
 		due = sent.Add(interval)
-		response, err := k.callOnce(s, message)
+		response, err := k.callOnce(s, k.lease, message)
 		if err != nil {
 			return err
 		}
 		k.lease.extend(sent.Add(duration(response.GetRenewed().GetUsableMs())))
+		if term := response.GetRenewed().GetTerm(); term != k.term {
+			k.term = term
+			k.lease.doubt() // The new leader may have returned from an old copy of its data.
+		} else if k.lease.isUnsettled.Swap(false) {
+			k.lease.compareSoon()
+		}
 	}
 }
 
-func (k *keeper) callOnce(s *session, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
-	ctx, cancel := context.WithTimeout(k.ctx, k.config.responseTimeout())
+// callOnce gives the node one response timeout. The latest lease l is nil before the first session.
+func (c *Client) callOnce(s *session, l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.responseTimeout)
 	defer cancel()
 	response, err := s.call(ctx, message)
-	if err == errLeaseEnded {
-		k.openID = ""
-		if k.lease != nil {
-			k.lease.lose(Revoked)
-		}
+	if err == errLeaseEnded && l != nil {
+		l.lose(Revoked)
 	}
 	return response, err
 }
@@ -206,8 +150,8 @@ func (c *Client) onEvent(event *pb.Event) {
 		l.lose(Expired)
 	case pb.EventKind_EVENT_KIND_REVOKED:
 		l.lose(Revoked)
-	case pb.EventKind_EVENT_KIND_FORCED, pb.EventKind_EVENT_KIND_RELEASED:
-		l.endGrant(event.Token)
+	case pb.EventKind_EVENT_KIND_FORCED, pb.EventKind_EVENT_KIND_RELEASED, pb.EventKind_EVENT_KIND_YIELD_ASKED:
+		l.onGrantEvent(event)
 	}
 }
 

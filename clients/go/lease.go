@@ -5,36 +5,46 @@ package lockmgr
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	pb "lockmgr/generated/lockmgrv1"
 )
 
-// The most tokens in lease.ended.
-const endedMax = 10_000
+// The most tokens in lease.early.
+const earlyMax = 10_000
 
 type lease struct {
 	id      uint64
 	cluster int             // The number that the keeper has for the cluster of this lease.
-	ctx     context.Context // Ends when the lease is lost.
+	ctx     context.Context // Ends when the lease is lost, or the client has stopped.
 	cancel  context.CancelFunc
+
+	mustCompare chan struct{} // Has an item while a comparison with the service is due.
+	isUnsettled atomic.Bool   // The next renewal repeats the comparison.
 
 	mu       sync.Mutex
 	deadline time.Time
 	timer    *time.Timer
-	expected Reason           // The loss if the deadline passes now.
-	loss     Reason           // Empty while the lease is valid.
-	locks    map[uint64]*Lock // By token: the locks that the program has not released, lost or not.
-	gaps     int              // How often the loss of a grant that is still on its way may have been missed.
-	ended    map[uint64]bool  // By token: grants that ended while they were not in locks. They may be on their way.
+	expected Reason               // The loss if the deadline passes now.
+	loss     Reason               // Empty while the lease is valid.
+	locks    map[uint64]*Lock     // By token: the locks that the program has not released, lost or not.
+	requests map[string]*request  // By id: the requests that are open, or whose cancellation is.
+	gaps     int                  // How often the loss of a grant that is still on its way may have been missed.
+	early    map[uint64]*pb.Event // By token: the latest event of grants that were not in locks. They may be on their way.
 }
 
-func newLease(id uint64, deadline time.Time) *lease {
-	l := &lease{id: id, deadline: deadline, expected: Expired, locks: map[uint64]*Lock{}, ended: map[uint64]bool{}}
-	l.ctx, l.cancel = context.WithCancel(context.Background())
+func newLease(ctx context.Context, id uint64, deadline time.Time) *lease {
+	l := &lease{
+		id: id, deadline: deadline, expected: Expired, mustCompare: make(chan struct{}, 1),
+		locks: map[uint64]*Lock{}, requests: map[string]*request{}, early: map[uint64]*pb.Event{},
+	}
+	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.timer = time.AfterFunc(untilCheck(deadline), func() { l.ifValid(l.setTimer) })
+	context.AfterFunc(l.ctx, func() { l.lose(Closed) })
 	return l
 }
 
@@ -69,22 +79,49 @@ func (l *lease) extend(deadline time.Time) {
 
 func (l *lease) setTimer() { l.timer.Reset(untilCheck(l.deadline)) }
 
-// endGrant handles an event that says that the service has ended a grant. A lock ignores this after its own release.
-func (l *lease) endGrant(token uint64) {
+// doubt is called when the service may know other grants and requests of this lease than the client.
+func (l *lease) doubt() {
+	l.ifValid(func() { l.gaps++ })
+	l.compareSoon()
+}
+
+func (l *lease) compareSoon() {
+	select {
+	case l.mustCompare <- struct{}{}:
+	default:
+	}
+}
+
+// onGrantEvent handles the end of a grant, or a request to yield. Both can overtake the grant.
+func (l *lease) onGrantEvent(event *pb.Event) {
 	var lock *Lock
 	l.ifValid(func() {
-		if lock = l.locks[token]; lock != nil {
+		if lock = l.locks[event.Token]; lock != nil {
 			return
 		}
-		if len(l.ended) == endedMax {
-			clear(l.ended)
+		if len(l.early) == earlyMax {
+			clear(l.early)
 			l.gaps++
 		}
-		l.ended[token] = true
+		l.early[event.Token] = event
 	})
 	if lock != nil {
-		lock.lose(Forced)
+		lock.onEvent(event)
 	}
+}
+
+// addRequest must precede the first attempt, or a comparison could release the grant. It returns the count of gaps.
+func (l *lease) addRequest(id string, r *request) (gaps int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.requests[id] = r
+	return l.gaps
+}
+
+func (l *lease) removeRequest(id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.requests, id)
 }
 
 // remove returns the number of locks that are left.
@@ -95,8 +132,9 @@ func (l *lease) remove(lock *Lock) int {
 	return len(l.locks)
 }
 
-func (l *lease) held() []*Lock {
+// known returns the locks and the requests of one moment. A request is only removed after its lock has been added.
+func (l *lease) known() (map[uint64]*Lock, map[string]*request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Collect(maps.Values(l.locks))
+	return maps.Clone(l.locks), maps.Clone(l.requests)
 }

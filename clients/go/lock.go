@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,21 +27,26 @@ type Lock struct {
 	isReleased   atomic.Bool
 	releaseOnce  func() error
 	releaseTrace atomic.Pointer[string]
+	granted      time.Time
+	hasEnded     atomic.Bool // The service has confirmed the end of the grant.
+	yieldAsked   chan struct{}
+	yieldRequest atomic.Pointer[YieldRequest]
 }
 
 // newLock returns nil if the lease is lost. gaps is the count of the lease from before the request was sent.
 func (c *Client) newLock(parent context.Context, r *request, l *lease, token uint64, gaps int) *Lock {
-	lock := &Lock{client: c, lease: l, request: r, token: token, parent: parent}
+	lock := &Lock{client: c, lease: l, request: r, token: token, parent: parent, granted: now()}
+	lock.yieldAsked = make(chan struct{})
 	lock.ctx, lock.cancel = context.WithCancelCause(context.WithValue(parent, lockKey{}, lock))
 	lock.releaseOnce = sync.OnceValue(lock.release)
 	lock.releaseTrace.Store(r.traceparent)
-	hasEnded := false
+	var early *pb.Event
 	loss := l.ifValid(func() {
-		hasEnded = l.ended[token]
+		early = l.early[token]
 		l.locks[token] = lock
 		lock.unwatch = context.AfterFunc(l.ctx, lock.check)
 		if l.gaps != gaps {
-			go lock.verify()
+			c.goroutines.start(lock.verify)
 		}
 	})
 	if loss != "" {
@@ -48,10 +54,20 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 		return nil
 	}
 	c.origins.noteOwn(l.cluster, tokenID(token))
-	if hasEnded {
-		lock.lose(Forced)
+	if early != nil {
+		lock.onEvent(early)
 	}
 	return lock
+}
+
+// onEvent handles a request to yield, or the end of the grant. A lock ignores the end after its own release.
+func (l *Lock) onEvent(event *pb.Event) {
+	if event.Kind == pb.EventKind_EVENT_KIND_YIELD_ASKED {
+		l.noteYielding(event.Lock, &pb.Yielding{Reason: event.Text, GraceMs: event.SpanMs})
+		return
+	}
+	l.hasEnded.Store(true)
+	l.lose(Forced)
 }
 
 type lockKey struct{}
@@ -97,27 +113,17 @@ func (l *Lock) check() {
 	_ = l.parent.Err() // An outer lock may have another lease.
 }
 
-// lose must not be called under the mutex of the lease, because cancelling calls Done of an outer lock.
-func (l *Lock) lose(reason Reason) {
+func (l *Lock) lose(reason Reason) { l.fail(lostError(l.request.names, reason)) }
+
+// fail must not be called under the mutex of the lease, because cancelling calls Done of an outer lock.
+func (l *Lock) fail(loss *Error) {
 	if l.isReleased.Load() {
 		return
 	}
-	isFirst := l.loss.CompareAndSwap(nil, lostError(l.request.names, reason))
+	isFirst := l.loss.CompareAndSwap(nil, loss)
 	l.cancel(l.loss.Load())
-	if isFirst && reason != Closed {
-		l.client.config.Logger.Warn("lockmgr: lock lost", "locks", l.request.names, "token", l.token, "reason", reason)
-	}
-}
-
-// verify asks the service about an end of the grant whose event may have been missed. All locks of a grant end
-// together, so one name is enough.
-func (l *Lock) verify() {
-	verify := &pb.VerifyRequest{Lock: l.request.names[0], Token: l.token}
-	response, _ := l.client.deliver(l.lease, &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: verify}})
-	// An error here is final, such as a right that was withdrawn. A lock that cannot be confirmed counts as lost.
-	if !response.GetVerified().GetCurrent() {
-		l.check()
-		l.lose(Forced)
+	if isFirst && loss.Reason != Closed {
+		l.client.log(slog.LevelWarn, "lock lost", "locks", l.request.names, "token", l.token, "reason", loss.Reason)
 	}
 }
 
@@ -178,19 +184,19 @@ func (l *Lock) release() error {
 	l.cancel(nil)
 	l.isReleased.Store(true)
 	taken := make(chan Reason, 1)
-	go func() {
+	l.client.goroutines.start(func() {
 		taken <- l.sendRelease()
 		// The program no longer uses the lost lease, so others need not wait until it expires on the service.
 		if l.lease.remove(l) == 0 && l.lease.check() != "" {
 			l.client.revoke(l.lease)
 		}
-	}()
+	})
 	var reason Reason
 	select {
 	case reason = <-taken:
 	case <-l.lease.ctx.Done():
 	case <-time.After(l.client.config.RequestTimeout):
-		l.client.config.Logger.Warn("lockmgr: release not confirmed yet", "locks", l.request.names)
+		l.client.log(slog.LevelWarn, "release not confirmed yet", "locks", l.request.names)
 	}
 	// A lease that only expires during the release does no harm, because the work is done.
 	switch {
@@ -213,8 +219,10 @@ func (l *Lock) sendRelease() Reason {
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
 	message.Traceparent = l.releaseTrace.Load()
 	response, err := l.client.deliver(l.lease, message)
-	if err != nil && l.client.open.Err() == nil {
-		l.client.config.Logger.Warn("lockmgr: release rejected", "locks", l.request.names, "error", err)
+	if err == nil {
+		l.hasEnded.Store(true)
+	} else if l.client.open.Err() == nil {
+		l.client.log(slog.LevelWarn, "release rejected", "locks", l.request.names, "error", err)
 	}
 	// Close sends a release of its own.
 	if response.GetReleased().GetAlreadyReleased() && l.client.open.Err() == nil {

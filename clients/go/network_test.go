@@ -60,7 +60,7 @@ func TestAddressFamiliesAlternate(t *testing.T) {
 }
 
 func TestSlowNameHasNotRefused(t *testing.T) {
-	d := newDirectory([]endpoint{{}, {}})
+	d := newDirectory([]endpoint{{}, {}}, nil)
 	refuse := func() bool {
 		d.next().hasRefused = true
 		return d.outage(errNoResponse).isRefused

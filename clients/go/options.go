@@ -30,6 +30,7 @@ type request struct {
 	wait, lockDelay, holdAtLeast time.Duration
 	metadata, task               string
 	started                      time.Time
+	enclosing                    []*Lock // The innermost first.
 }
 
 type demand struct {
@@ -126,8 +127,8 @@ func Metadata(value any) Option {
 	}
 }
 
-// Task names the task of the request, for deadlock detection. By default, a request with the context of a lock belongs
-// to the task of that lock, and any other request is a new task.
+// Task names the task of the request, for deadlock detection. By default, each request is a task of its own, which is
+// nested in the locks that its context is derived from. A named task is not nested.
 func Task(name string) Option {
 	return func(r *request) *Error {
 		r.task = name
@@ -135,8 +136,8 @@ func Task(name string) Option {
 	}
 }
 
-func newRequest(names []string, task string, options []Option) (*request, *Error) {
-	r := &request{names: slices.Clone(names), demands: map[string]demand{}, task: task, started: now()}
+func newRequest(names []string, options []Option) (*request, *Error) {
+	r := &request{names: slices.Clone(names), demands: map[string]demand{}, started: now()}
 	err := checkRange("the number of locks", len(names), 1, 64)
 	for i, name := range names {
 		err = cmp.Or(err, checkName(name))
@@ -160,13 +161,13 @@ func (r *request) setMode(mode pb.Mode) *Error {
 
 func (r *request) isTry() bool { return r.hasWaitLimit && r.wait == 0 }
 
-func (r *request) message(leaseID uint64, requestID string) *pb.ClientMessage {
+func (r *request) message(l *lease, requestID string) *pb.ClientMessage {
 	wait := waitMax
 	if r.hasWaitLimit {
 		wait = min(r.wait, max(r.wait-now().Sub(r.started), time.Millisecond))
 	}
 	acquire := &pb.AcquireRequest{
-		Under:         &pb.AcquireRequest_LeaseId{LeaseId: leaseID},
+		Under:         &pb.AcquireRequest_LeaseId{LeaseId: l.id},
 		RequestId:     requestID,
 		WaitMs:        milliseconds(wait),
 		Priority:      uint32(r.priority),
@@ -179,6 +180,16 @@ func (r *request) message(leaseID uint64, requestID string) *pb.ClientMessage {
 		d := cmp.Or(r.demands[name], r.demand)
 		demand := &pb.Demand{Lock: name, Mode: d.mode, Permits: uint32(d.permits), Limit: uint32(d.limit)}
 		acquire.Demands = append(acquire.Demands, demand)
+	}
+	var parties []*pb.PartyId
+	for _, outer := range r.enclosing {
+		// The other locks are lost, or belong to another client.
+		if outer.lease == l && outer.ending() == nil {
+			parties = append(parties, &pb.PartyId{LeaseId: l.id, Context: outer.request.task})
+		}
+	}
+	if parties != nil {
+		acquire.Within = &pb.Enclosing{Parties: parties}
 	}
 	if r.isCampaign {
 		acquire.Election = new(true)

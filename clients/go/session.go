@@ -35,6 +35,7 @@ type session struct {
 	calls       sync.Map // Each *openCall by its id.
 	lastID      atomic.Uint64
 	isConnected atomic.Bool
+	goroutines  *goroutines
 }
 
 type openCall struct {
@@ -42,14 +43,15 @@ type openCall struct {
 	isQueued atomic.Bool
 }
 
-// openSession opens a connection, and then the stream in the background. If the stream fails, so do the calls.
-func (c *Client) openSession(to *target) (*session, *Error) {
+// openSession opens a connection, and then the stream in the background. If the stream fails, so do the calls. The
+// session ends with ctx, whose cause must be an *Error.
+func (c *Client) openSession(ctx context.Context, to *target) (*session, *Error) {
 	headers, headersErr := c.config.headers()
 	transport, transportErr := c.config.transport(to.endpoint)
 	if err := cmp.Or(headersErr, transportErr); err != nil {
 		return nil, err
 	}
-	socket, failure := to.dial(c.ctx, c.config.responseTimeout())
+	socket, failure := to.dial(ctx, c.responseTimeout)
 	if failure != nil {
 		return nil, failure
 	}
@@ -66,13 +68,13 @@ func (c *Client) openSession(to *target) (*session, *Error) {
 		socket.Close()
 		return nil, newError(ErrInvalid, "invalid endpoint %s: %w", to.node, err)
 	}
-	s := &session{outbox: make(chan *pb.ClientMessage)}
-	s.ctx, s.end = context.WithCancelCause(c.ctx)
-	go func() {
+	s := &session{outbox: make(chan *pb.ClientMessage), goroutines: &c.goroutines}
+	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.goroutines.start(func() {
 		defer socket.Close()
 		defer connection.Close()
 		s.end(s.run(connection, headers, to.endpoint, c.onEvent))
-	}()
+	})
 	return s, nil
 }
 
@@ -87,7 +89,7 @@ func (s *session) run(connection *grpc.ClientConn, headers metadata.MD, to endpo
 		return newError(ErrUnreachable, "cannot connect to %s: %s", to, problem)
 	}
 	s.isConnected.Store(true)
-	go s.write(stream)
+	s.goroutines.start(func() { s.write(stream) })
 	for {
 		response, err := stream.Recv()
 		if err != nil {
@@ -149,12 +151,12 @@ func (s *session) forget(id uint64) {
 	if _, isOpen := s.calls.LoadAndDelete(id); !isOpen {
 		return
 	}
-	go func() {
+	s.goroutines.start(func() {
 		select {
 		case s.outbox <- &pb.ClientMessage{Id: s.lastID.Add(1), Message: &pb.ClientMessage_Forget{Forget: id}}:
 		case <-s.ctx.Done():
 		}
-	}()
+	})
 }
 
 // write has its own goroutine, because Send blocks while the node does not read.

@@ -174,7 +174,7 @@ func (w *watch) receive(ctx context.Context, s *session, pages <-chan *pb.Server
 	// belongs to the events that are held back.
 	var stalled <-chan time.Time
 	if len(w.pending) > 0 {
-		stalled = time.After(w.client.config.responseTimeout() << min(w.failures, 6))
+		stalled = time.After(w.client.responseTimeout << min(w.failures, 6))
 	}
 	select {
 	case message := <-pages:

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -36,6 +37,11 @@ type command struct {
 	LockDelayMs, HoldAtLeastMs, Ms            int
 	WaitMs                                    *int
 	Metadata                                  any
+	HasBrokenCallbacks                        bool
+	Workers                                   struct {
+		Name  string
+		Count int
+	}
 }
 
 type mode struct {
@@ -68,7 +74,18 @@ type block struct {
 var (
 	client                   atomic.Pointer[lockmgr.Client]
 	cancels, blocks, readers sync.Map
+	isLoggerBroken           atomic.Bool
 )
+
+// breakable is the handler of the Logger, which is the only callback of a client without TLS.
+type breakable struct{ slog.Handler }
+
+func (b breakable) Handle(ctx context.Context, record slog.Record) error {
+	if isLoggerBroken.Load() {
+		panic("broken callback")
+	}
+	return b.Handler.Handle(ctx, record)
+}
 
 func main() {
 	// With one processor, a busy program competes with the renewals.
@@ -106,7 +123,7 @@ func execute(ctx context.Context, c command) response {
 		connected, err := lockmgr.Connect(ctx, c.Endpoints, lockmgr.Config{
 			Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),
 			CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile, Token: token[string](c),
-			TokenFile: c.TokenFile,
+			TokenFile: c.TokenFile, Logger: slog.New(breakable{slog.Default().Handler()}),
 		})
 		client.Store(connected)
 		return result(err)
@@ -122,8 +139,15 @@ func execute(ctx context.Context, c command) response {
 	case "lost":
 		<-b.ctx.Done()
 		return response{"reason": result(context.Cause(b.ctx))["reason"]}
+	case "asked":
+		<-lockmgr.YieldAsked(b.ctx)
+		y := lockmgr.YieldRequestOf(b.ctx)
+		return response{"yielding": response{"lock": y.Lock, "reason": y.Reason, "graceMs": y.Grace.Milliseconds()}}
 	case "campaign":
 		leadership, err := client.Load().Campaign(ctx, *c.Name, c.Value, waitOptions(c)...)
+		if err == nil {
+			err = runWorkers(leadership.Context(), c)
+		}
 		if err != nil {
 			return result(err)
 		}
@@ -149,7 +173,10 @@ func execute(ctx context.Context, c command) response {
 		for start := time.Now(); time.Since(start) < ms(c.Ms); {
 		}
 	case "close":
-		return result(client.Load().Close())
+		// Only this client also returns an error for what it leaves behind.
+		if err := client.Load().Close(); !errors.Is(err, lockmgr.ErrUnreachable) {
+			return result(err)
+		}
 	default:
 		log.Fatalf("unknown op %q", c.Op)
 	}
@@ -166,12 +193,18 @@ func token[T any](c command) (value T) {
 }
 
 func enter(ctx context.Context, c command) response {
+	if c.HasBrokenCallbacks {
+		isLoggerBroken.Store(true)
+	}
 	var names []string
 	for _, lock := range c.Names {
 		names = append(names, lock.Name)
 	}
 	entered, leave, ended := make(chan context.Context), make(chan struct{}), make(chan error)
 	stay := func(ctx context.Context) error {
+		if err := runWorkers(ctx, c); err != nil {
+			return err
+		}
 		entered <- ctx
 		<-leave
 		return nil
@@ -188,6 +221,18 @@ func enter(ctx context.Context, c command) response {
 	case err := <-ended:
 		return result(err)
 	}
+}
+
+func runWorkers(ctx context.Context, c command) error {
+	failures := make([]error, c.Workers.Count)
+	var workers sync.WaitGroup
+	for i := range failures {
+		workers.Go(func() {
+			failures[i] = client.Load().WithLock(ctx, c.Workers.Name, func(context.Context) error { return nil })
+		})
+	}
+	workers.Wait()
+	return errors.Join(failures...)
 }
 
 func options(c command) []lockmgr.Option {
