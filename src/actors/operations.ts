@@ -118,6 +118,8 @@ type Kind =
   /** Lists or changes the members of the cluster. The leader's raft actor executes it. */
   | "members";
 
+type Cost = "free" | "request" | "state";
+
 /** The row of an operation. `Value` is an operation of this row. */
 export interface OperationRow<Fields = Layouts, Value = Operation> extends Row<Fields> {
   readonly kind: Kind;
@@ -134,7 +136,7 @@ export interface OperationRow<Fields = Layouts, Value = Operation> extends Row<F
    * - `request`: it counts towards the client's requests per second.
    * - `state`: it also needs memory and disk space, so it is rejected at a limit, and beyond its principal's share.
    */
-  readonly cost: "free" | "request" | "state";
+  readonly cost: Cost;
   /** What it adds to the usage of its principal if it succeeds. `waits`: it is queued first. */
   readonly usage?: (operation: Value, waits: boolean) => Quotas;
   /**
@@ -147,9 +149,9 @@ export interface OperationRow<Fields = Layouts, Value = Operation> extends Row<F
 }
 
 /** Returns the row as it is. It lets the compiler check a row against its own fields. */
-const row = <Fields extends Layouts, Is extends Kind>(
-  given: OperationRow<Fields, NoInfer<ObjectOf<Fields>>> & { readonly kind: Is },
-): Row<Fields> & { readonly kind: Is } => given;
+const row = <Fields extends Layouts, Is extends Kind, Costs extends Cost>(
+  given: OperationRow<Fields, NoInfer<ObjectOf<Fields>>> & { readonly kind: Is; readonly cost: Costs },
+): Row<Fields> & { readonly kind: Is; readonly cost: Costs } => given;
 
 const operations = {
   openLease: row({
@@ -530,6 +532,7 @@ const operations = {
 /** A valid request with its limits applied, independent of the interface that the client used. */
 export type Operation = UnionOf<typeof operations>;
 export type Write = UnionOf<typeof operations, { kind: "write" }>;
+export type ReleaseOrRenewal = UnionOf<typeof operations, { cost: "free" }>;
 export type ViewQuery = UnionOf<typeof operations, { kind: "view" }>;
 export type LocalQuery = UnionOf<typeof operations, { kind: "local" }>;
 export type MemberOperation = UnionOf<typeof operations, { kind: "members" }>;
@@ -558,7 +561,7 @@ export const isWrite = (given: Operation): given is Write => rowOf(given).kind =
 export const isViewQuery = (given: Operation): given is ViewQuery => rowOf(given).kind === "view";
 export const isLocalQuery = (given: Operation): given is LocalQuery => rowOf(given).kind === "local";
 export const addsState = (given: Operation): boolean => rowOf(given).cost === "state";
-export const isReleaseOrRenewal = (given: Operation): boolean => rowOf(given).cost === "free";
+export const isReleaseOrRenewal = (given: Operation): given is ReleaseOrRenewal => rowOf(given).cost === "free";
 export const usageOf = (given: Operation, waits = false): Quotas => rowOf(given).usage?.(given, waits) ?? {};
 
 /** Whether the response to a request can be `queued`. */

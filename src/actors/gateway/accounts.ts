@@ -5,7 +5,15 @@
 // asks it first if the principal has sent more of these writes than its grants and its allowance explain.
 
 import type { NodeConfig } from "../config.ts";
-import { addsState, isReleaseOrRenewal, type Operation, type Outcome, type Result, type Write } from "../operations.ts";
+import {
+  addsState,
+  isReleaseOrRenewal,
+  type Operation,
+  type Outcome,
+  type ReleaseOrRenewal,
+  type Result,
+  type Write,
+} from "../operations.ts";
 import type { LocalQuotas } from "../principals.ts";
 import { between, type Instant, instant, type RequestId } from "../scalars.ts";
 
@@ -112,20 +120,20 @@ export const countRequest = ({ requests, perSecond }: Account, now: Instant): Ou
   perSecond === null || take(requests, perSecond, now) ? null : { type: "rateLimited", limit: perSecond };
 
 /** Whether a release or renewal has had no effect. A cancel that has ended a wait has the same outcome as one that has not. */
-function isInVain(result: Result, hadWaiter: boolean): boolean {
-  switch (result.type) {
-    case "released":
-    case "leaseClosed":
-    case "leaseRenewed":
-    case "refused":
-    case "rateLimited":
-      return false;
-    case "forced":
-      return result.tokens.length === 0;
-    case "cancelled":
-      return result.token === null && !hadWaiter;
-    default:
-      return true;
+function isInVain({ type }: ReleaseOrRenewal, result: Result, hadWaiter: boolean): boolean {
+  if (result.type === "refused" || result.type === "rateLimited") return false;
+  switch (type) {
+    case "release":
+    case "releaseAll":
+      return result.type !== "released";
+    case "endLease":
+      return result.type !== "leaseClosed";
+    case "renewLease":
+      return result.type !== "leaseRenewed";
+    case "forceRelease":
+      return result.type !== "forced" || result.tokens.length === 0;
+    case "cancel":
+      return result.type !== "cancelled" || (result.token === null && !hadWaiter);
   }
 }
 
@@ -142,7 +150,8 @@ export function settle(
   result: Result,
   now: Instant,
 ): Result {
-  if (account.perSecond === null || !isReleaseOrRenewal(operation) || !isInVain(result, hadWaiter)) return result;
+  if (account.perSecond === null || !isReleaseOrRenewal(operation) || !isInVain(operation, result, hadWaiter))
+    return result;
   const overQuota = countRequest(account, now);
   return overQuota !== null && operation.type === "renewLease" && result.type !== "leaseEnded" ? overQuota : result;
 }

@@ -104,7 +104,7 @@ function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
       for (const lease of command.leases) if (table.leases.has(lease)) renew(context, lease);
       return null;
   }
-  invariant(false, `the type of every log entry is known: ${JSON.stringify(command)}`);
+  invariant(false, `the type of every log entry is known: ${JSON.stringify(command satisfies never)}`);
 }
 
 /** Continues an entry. Returns whether it is completely applied. Interruptions do not change the result. */
@@ -207,7 +207,7 @@ function applyNew(context: ApplyContext, write: Write, requestId: RequestId): Ou
     case "forceRelease":
       return forceRelease(context, write);
   }
-  invariant(false, `the type of every write is known: ${JSON.stringify(write)}`);
+  invariant(false, `the type of every write is known: ${JSON.stringify(write satisfies never)}`);
 }
 
 /**

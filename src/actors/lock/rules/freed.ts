@@ -1,7 +1,7 @@
 // Determines what a release, revocation or cancel would free, without changing the lock table. The gateway asks before
 // it proposes such a write for a principal that is over a limit.
 
-import type { Write } from "../../operations.ts";
+import { isReleaseOrRenewal, type Write } from "../../operations.ts";
 import { isWithin } from "../../principals.ts";
 import { type FencingToken, isGatewayRequestId, type RequestId } from "../../scalars.ts";
 import { outcomeOf } from "../table/deduplication.ts";
@@ -14,6 +14,7 @@ import { mayUseLease } from "./tenancy.ts";
 export function freedBy(table: Table, write: Write, requestId: RequestId): string | null {
   // A retry frees nothing. But a gateway that resends its own request must get the outcome.
   if (outcomeOf(table, requestId) !== undefined) return isGatewayRequestId(requestId) ? `retry ${requestId}` : null;
+  if (!isReleaseOrRenewal(write)) return null;
   switch (write.type) {
     case "endLease": {
       const lease = table.leases.get(write.lease);
@@ -37,8 +38,6 @@ export function freedBy(table: Table, write: Write, requestId: RequestId): strin
       const ended = grant ?? hold;
       return ended === undefined ? null : grantName(ended.token);
     }
-    default:
-      return null;
   }
 }
 

@@ -119,19 +119,26 @@ export function remember(table: HistoryOwner, given: Determined, write: Write | 
 
 /** Whether a second execution could grant or release something without the client's knowledge. */
 function isUnsafeToRepeat({ type }: Outcome, write: Write | null): boolean {
-  switch (type) {
-    case "granted":
-    case "leaseOpened":
-    case "leaseTtlSet":
-      return true;
+  if (write === null) return false;
+  switch (write.type) {
+    case "openLease":
+      return type === "leaseOpened";
+    case "setLeaseTtl":
+      return type === "leaseTtlSet";
+    case "acquire":
+    case "acquireAll":
+      return type === "granted";
     // A release that names a fencing token cannot end another grant.
-    case "released":
-      return write?.type === "release" && write.grant.token === undefined;
-    case "forced":
-      return write?.type === "forceRelease" && write.token === null;
-    case "yieldAsked":
-      return write?.type === "askYield" && write.token === null && write.force;
-    default:
+    case "release":
+      return type === "released" && write.grant.token === undefined;
+    case "forceRelease":
+      return type === "forced" && write.token === null;
+    case "askYield":
+      return type === "yieldAsked" && write.token === null && write.force;
+    case "endLease":
+    case "releaseAll":
+    case "cancel":
+    case "proclaim":
       return false;
   }
 }
