@@ -5,7 +5,7 @@ import { type Live, useContention, usePoll } from "../live.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
-import { Blockers } from "../parts/blockers.tsx";
+import { Blockers } from "../parts/blocker-list.tsx";
 import { Chart } from "../parts/chart.tsx";
 import { type Column, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
 import { Meter } from "../parts/values.tsx";

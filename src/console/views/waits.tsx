@@ -5,7 +5,7 @@ import { useContention, usePoll } from "../live.ts";
 import { counted, timeOfDay } from "../model/format.ts";
 import { layOut } from "../model/graph.ts";
 import type { LockEvent } from "../model/responses.ts";
-import { Blockers } from "../parts/blockers.tsx";
+import { Blockers } from "../parts/blocker-list.tsx";
 import { GraphPicture } from "../parts/graph.tsx";
 import { type Column, Empty, Heading, Panel, Table } from "../parts/layout.tsx";
 import { ClientLink, LockLink } from "../parts/values.tsx";
