@@ -17,8 +17,8 @@ import {
 } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { endWithNpm, exitOnSignals, npmCommand, spawnGroup } from "./processes.mjs";
+import { fileURLToPath } from "node:url";
+import { endWithNpm, npmCommand, spawnGroup } from "./processes.mjs";
 import { recordCommit } from "./record-commit.mjs";
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -206,18 +206,6 @@ function isAlive(pid) {
   } catch (error) {
     return error.code === "EPERM";
   }
-}
-
-/**
- * Sets up, then runs a compiled program of this repository in this process, with its arguments. Set `startsOthers` if
- * the program starts child processes and has no signal handlers that end them.
- */
-export async function runProgram(path, { startsOthers = false } = {}) {
-  await setUp();
-  if (startsOthers) exitOnSignals();
-  const program = inRoot("dist", path);
-  process.argv = [process.execPath, program, ...process.argv.slice(2)];
-  await import(pathToFileURL(program).href);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await setUp();

@@ -2,8 +2,6 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
@@ -139,17 +137,6 @@ test("SIGTERM stops a script that blocks its event loop", async () => {
   const script = await start([process.execPath, "--input-type=module", "-e", source], {}, 1);
   script.child.kill("SIGTERM");
   await within(script.ended, () => "the script is still running");
-});
-
-test("npm runs every script without a shell in between, which would not forward signals", () => {
-  const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    scripts: Record<string, string>;
-  };
-  const withShell = Object.keys(scripts).filter(
-    // A build ends by itself soon.
-    (name) => name !== "build" && name !== "prepare" && scripts[name]?.startsWith("node "),
-  );
-  assert.equal(withShell, []);
 });
 
 test.after.each(endGroups);

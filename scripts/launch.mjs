@@ -1,0 +1,42 @@
+// Runs the compiled program behind an npm script in this process, after it has installed and compiled what is missing.
+// Each program describes its arguments at its top.
+
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { exitOnSignals } from "./processes.mjs";
+import { root, setUp } from "./setup.mjs";
+
+const [name, ...args] = process.argv.slice(2);
+
+const benchmarks = new Map([
+  ["abuse", "bench/abuse/main.js"],
+  ["small", "bench/small/main.js"],
+  ["snapshots", "bench/snapshots.js"],
+  ["waiting", "bench/waiting.js"],
+]);
+
+/** `startsOthers`: the program starts child processes, and has no signal handlers that end them. */
+const programs = new Map([
+  ["start", { path: "src/main.js" }],
+  ["bench", { path: benchmarks.get(args[0]) ?? "bench/main.js" }],
+  ["charts", { path: "test/deploy/charts.js", startsOthers: true }],
+  ["containers", { path: "test/deploy/containers.js", startsOthers: true }],
+  ["explore", { path: "test/explorer/main.js" }],
+  ["history", { path: "test/cluster/history-main.js" }],
+  ["interop", { path: "test/interop/main.js", startsOthers: true }],
+  ["migrate", { path: "tools/migrate/main.js", startsOthers: true }],
+  ["mutants", { path: "test/sim/mutants/main.js", startsOthers: true }],
+  ["screenshots", { path: "test/interop/console/screenshots.js", startsOthers: true }],
+  ["sim", { path: "test/sim/run.js" }],
+]);
+
+if (!programs.has(name)) {
+  console.error(`unknown program: ${name} (expected one of ${[...programs.keys()].join(", ")})`);
+  process.exit(64);
+}
+const { path, startsOthers } = programs.get(name);
+await setUp();
+if (startsOthers) exitOnSignals();
+const program = join(root, "dist", path);
+process.argv = [process.execPath, program, ...args];
+await import(pathToFileURL(program).href);
