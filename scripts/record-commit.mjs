@@ -1,5 +1,5 @@
-// Records in dist/commit.json which commit is built; `src/system/commit.ts` reads it. Every setup runs this. An image is
-// built without the repository, so the Dockerfile gives the commit as an argument.
+// Records in dist/commit.json which commit is built; `src/system/installation.ts` reads it. Every setup runs this. An
+// image is built without the repository, so the Dockerfile gives the commit as an argument.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";

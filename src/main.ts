@@ -2,7 +2,7 @@
 // The entry point of a node: parses the settings, starts the node and prints where it listens. It contains no logic.
 
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
 import { isatty } from "node:tty";
 import { getHeapStatistics } from "node:v8";
@@ -17,18 +17,15 @@ import { openLog } from "./host/logger.ts";
 import { runNode } from "./host/supervisor.ts";
 import { systemWarnings } from "./host/system.ts";
 import { restoreIdIn } from "./storage/data-directory.ts";
-import { withCommit } from "./system/commit.ts";
 import { writeAll } from "./system/descriptors.ts";
+import { installedProgram, installedVersion } from "./system/installation.ts";
 import { workingDirectoryProblem } from "./system/working-directory.ts";
 import { firstSettings, type Source, settingsAfter } from "./transport/start-settings.ts";
 
 const stdout = 1;
 const stderr = 2;
 
-const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as {
-  version: string;
-};
-const version = withCommit(manifest.version);
+const version = installedVersion();
 const own: OwnProcess = {
   version,
   // Ids of requests begin with it, so it must not look like an option of the command line.
@@ -78,7 +75,7 @@ async function serve(configured: Settings): Promise<void> {
   for (const warning of [...systemWarnings(process.platform), ...accessWarnings(settings)]) log.warn(warning);
   // Files that a node creates, such as DATA_DIR, are accessible to its own user only.
   process.umask(0o077);
-  const entry = new URL("./transport/worker.js", import.meta.url);
+  const entry = (thread: string): URL => installedProgram(`transport/threads/${thread}`);
   await runNode({ settings, entry, log, settingsAfter: (discovery, last) => settingsAfter(discovery, last, source) });
   if (isatty(stdout)) writeSync(stdout, banner(settings));
   else {

@@ -35,9 +35,19 @@ exports.threadSource = "require(" + loader + ").runBundle('thread')";
   // Without the bytecode, which suits only the Node.js of this machine.
   for (const path of filesUnder("dist/src/commonjs")) if (!path.endsWith(".bytecode")) copyCompiled(path);
   // Not the bundles of the server: it runs the libraries that npm installs, so that users can audit and update them.
-  const { transform } = await import("esbuild");
-  const { code } = await transform(read("src/main.ts"), { loader: "ts", target: "es2023" });
-  writeFileSync(join(folder, "dist/src/main.js"), code.replace(/("\.[^"]*)\.ts"/g, '$1.js"'));
+  const { build } = await import("esbuild");
+  const setup = ({ onResolve }) =>
+    onResolve({ filter: /^\.\// }, ({ path, kind }) =>
+      kind === "entry-point" ? undefined : { path: path.replace(/ts$/, "js"), external: true },
+    );
+  await build({
+    entryPoints: [join(root, "src/main.ts")],
+    outfile: join(folder, "dist/src/main.js"),
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    plugins: [{ name: "compiled", setup }],
+  });
   for (const whole of ["proto", "dist/console"]) cpSync(join(root, whole), join(folder, whole), { recursive: true });
   if (existsSync(join(root, "dist/commit.json"))) copyCompiled("dist/commit.json");
 }

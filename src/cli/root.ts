@@ -1,8 +1,7 @@
 // The command line without its commands: the global options, the help text, and how an error ends the process.
 
 import { Command, CommanderError } from "commander";
-import { version } from "../client/version.ts";
-import { withCommit } from "../system/commit.ts";
+import { installedVersion } from "../system/installation.ts";
 import { addGlobalOptions } from "./command.ts";
 import { exitCodes, type Failure, failureOf, usageError } from "./exit.ts";
 import { writeFailure } from "./output.ts";
@@ -24,7 +23,7 @@ export function newRoot(): Command {
   return (
     addGlobalOptions(new Command("lockmgr"))
       .description("Distributed locks with fencing tokens.")
-      .version(withCommit(version))
+      .version(installedVersion())
       .helpCommand(false)
       .configureHelp({ showGlobalOptions: true })
       .exitOverride()

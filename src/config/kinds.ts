@@ -26,7 +26,7 @@ export const printable = (text: string): string => text.slice(0, 80).replace(/[\
 
 /** The text without a pair of quotes around it, which `docker --env-file` and others leave in a value. */
 export function unquoted(text: string): string {
-  const parts = /^(?:"([^"]*)"|'([^']*)'|“([^”]*)”|‘([^’]*)’)$/.exec(text);
+  const parts = /^(?:"([^"]*)"|'([^']*)'|\u201c([^\u201d]*)\u201d|\u2018([^\u2019]*)\u2019)$/.exec(text);
   return parts === null ? text : parts.slice(1).join("").trim();
 }
 

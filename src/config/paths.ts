@@ -18,7 +18,7 @@ export function resolvePath(text: string, env: Environment, exists: (path: strin
 function meaningOf(text: string, env: Environment): ResolvedPath {
   const bare = unquoted(text);
   const refuse = (cause: string): ResolvedPath => ({ problem: `${quoted(text)} ${cause}` });
-  if (/^["'`“”‘’]|^[^"'“‘]*["'”’]$/.test(bare))
+  if (/^["'`\u201c\u201d\u2018\u2019]|^[^"'\u201c\u2018]*["'\u201d\u2019]$/.test(bare))
     return refuse("has a quote that does not enclose the path; write it without quotes");
   if (bare === text && /\s#(\s|$)/.test(text)) return refuse("contains a comment; put the comment on its own line");
   if (/(^|[/\\])\$[A-Za-z_]|\$[{(]|^%\w+%/.test(bare))

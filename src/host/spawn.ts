@@ -58,8 +58,8 @@ export interface Threads {
 
 interface SpawnOptions {
   readonly settings: Settings;
-  /** The file that each worker runs; it calls `serveThread`. */
-  readonly entry: URL;
+  /** The file that the worker of a thread runs; it calls `serveThread`. */
+  readonly entry: (thread: string) => URL;
   /** The log of the main thread. */
   readonly log: Logger;
   readonly onExit: (exit: WorkerExit) => void;
@@ -98,7 +98,12 @@ export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMs
     const transferList = [...Object.values(controlPorts), ...ownEnds.map((end) => end.port)];
     const maxYoungGenerationSizeMb = youngHeapMebibytes(thread.actors, getHeapStatistics().heap_size_limit);
     const resourceLimits = { maxYoungGenerationSizeMb };
-    const worker = new Worker(entry, { name, workerData: init, transferList, resourceLimits });
+    const worker = new Worker(entry(thread.instance === 0 ? name : "clients"), {
+      name,
+      workerData: init,
+      transferList,
+      resourceLimits,
+    });
     let error: Error | null = null;
     worker.on("error", (cause) => {
       error = cause as Error;

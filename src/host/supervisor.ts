@@ -48,8 +48,8 @@ const defaultTiming: Timing = { now, exitMsMax: 5_000, endMsMax: 10_000 };
 
 interface NodeOptions {
   readonly settings: Settings;
-  /** The file that each worker runs. */
-  readonly entry: URL;
+  /** The file that the worker of a thread runs. */
+  readonly entry: (thread: string) => URL;
   readonly log: Logger;
   readonly timing?: Timing;
   /** The settings with which the node starts again. Throws a `StartError` if it must end. */

@@ -15,9 +15,12 @@ import { type ActorRegistry, type Failure, type HostedThread, hostThread } from 
 import { machineClockwork } from "./timers.ts";
 
 /** Called once, by the entry point of a worker. */
-export function serveThread(registry: ActorRegistry): void {
+export function serveThread(offered: Partial<ActorRegistry>): void {
   const { thread: placed, channels, settings: configured, batchTimes, threadPort, nodePort } = workerData as WorkerInit;
   const { name: thread, actors, instance } = placed;
+  const missing = actors.find((actor) => offered[actor] === undefined);
+  if (missing !== undefined) throw new Error(`the entry point of the thread ${thread} lacks the actor ${missing}`);
+  const registry = offered as ActorRegistry;
   const log = openLog(configured);
   const node: Remote<NodeControl> = reachControl<NodeControl>(nodePort);
   let host: HostedThread | null = null;

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 import { ABORT, type Database, type Key, open, type RootDatabase } from "lmdb";
 import { MalformedError } from "../host/codec/errors.ts";
+import { installedProgram } from "../system/installation.ts";
 import { withChecksum } from "./checksum.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { prepareDatabaseFile } from "./file-check.ts";
@@ -87,7 +88,7 @@ export function openDatabase(
   };
 }
 
-const probeProgram = fileURLToPath(new URL("./database-probe.js", import.meta.url));
+const probeProgram = fileURLToPath(installedProgram("storage/database-probe"));
 const crashSignals: ReadonlySet<unknown> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
 
 /** How a process has crashed; null if it has not. On Windows, the exit code is the status of the exception. */

@@ -1,4 +1,4 @@
-// The module that implements each actor. A thread loads only the modules of its own actors.
+// The module that implements each actor. The entry point of a thread names its own actors, and its bundle has no others.
 
 import { withApplyTiming } from "../host/apply-timing.ts";
 import { withBatchTimes } from "../host/batch-times.ts";
@@ -6,13 +6,16 @@ import { optimizedEarly } from "../host/early-optimization.ts";
 import { type ActorRegistry, ioActor, pureActor } from "../host/thread.ts";
 import { now } from "../host/timers.ts";
 
-export const registry: ActorRegistry = {
-  clients: async () => ioActor((await import("./api/clients.ts")).startClients),
-  gateway: async () => pureActor((await import("../actors/gateway/receive.ts")).gateway),
-  peers: async () => ioActor((await import("./peers/peers.ts")).startPeers),
-  raft: async () => pureActor((await import("../actors/raft/receive.ts")).raft, withBatchTimes),
-  storage: async () => ioActor((await import("../storage/start.ts")).startStorage),
-  lock: async () => pureActor(withApplyTiming((await import("../actors/lock/receive.ts")).lock, now), optimizedEarly),
-  lease: async () => pureActor((await import("../actors/lease/receive.ts")).lease),
-  region: async () => pureActor((await import("../actors/region/receive.ts")).region),
-};
+export const clients: ActorRegistry["clients"] = async () => ioActor((await import("./api/clients.ts")).startClients);
+export const gateway: ActorRegistry["gateway"] = async () =>
+  pureActor((await import("../actors/gateway/receive.ts")).gateway);
+export const peers: ActorRegistry["peers"] = async () => ioActor((await import("./peers/peers.ts")).startPeers);
+export const raft: ActorRegistry["raft"] = async () =>
+  pureActor((await import("../actors/raft/receive.ts")).raft, withBatchTimes);
+export const storage: ActorRegistry["storage"] = async () =>
+  ioActor((await import("../storage/start.ts")).startStorage);
+export const lock: ActorRegistry["lock"] = async () =>
+  pureActor(withApplyTiming((await import("../actors/lock/receive.ts")).lock, now), optimizedEarly);
+export const lease: ActorRegistry["lease"] = async () => pureActor((await import("../actors/lease/receive.ts")).lease);
+export const region: ActorRegistry["region"] = async () =>
+  pureActor((await import("../actors/region/receive.ts")).region);

@@ -29,5 +29,5 @@ const timing: Timing = {
   exitMsMax: toy.startsWith("broken while others") ? 500 : patienceMs,
   endMsMax: toy === "broken while others hang" ? 1_000 : patienceMs,
 };
-await runNode({ settings, entry: new URL("./toy-worker.js", import.meta.url), log, timing });
+await runNode({ settings, entry: () => new URL("./toy-worker.js", import.meta.url), log, timing });
 log.info("serving");

@@ -6,6 +6,7 @@ import type { Piscina } from "piscina";
 import type { SnapshotChunk, SnapshotSlice } from "../../actors/messages.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
+import { installedFile } from "../../system/installation.ts";
 import * as job from "./compression-job.ts";
 
 export interface SnapshotCompressor {
@@ -29,7 +30,7 @@ export function openCompressor(isSealed = false): SnapshotCompressor {
   let pool: Piscina | null = null;
   const runInPool = <Result>(name: keyof typeof job, task: unknown, bytes: Uint8Array): Promise<Result> => {
     pool ??= new (loadPiscina())({
-      filename: new URL("./compression-job.js", import.meta.url).href,
+      filename: installedFile("dist/src/storage/snapshot/compression-job.js").href,
       minThreads: 0,
       maxThreads: 1,
       // Longer than the time between two snapshots under load.

@@ -4,9 +4,10 @@
 import { readFileSync } from "node:fs";
 import { createFileRegistry, type DescMessage, type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { installedFile } from "../../system/installation.ts";
 
 /** A file in the folder `proto` of the package. This module runs as `dist/src/transport/api/descriptors.js`. */
-export const protoFile = (name: string): URL => new URL(`../../../../proto/${name}`, import.meta.url);
+export const protoFile = (name: string): URL => installedFile(`proto/${name}`);
 
 export const descriptors = fromBinary(FileDescriptorSetSchema, readFileSync(protoFile("services.binpb")));
 

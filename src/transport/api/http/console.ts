@@ -5,10 +5,11 @@ import { hash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { basename, extname } from "node:path";
 import type { FastifyInstance } from "fastify";
+import { installedFile } from "../../../system/installation.ts";
 import { addRoute, consolePaths } from "./server.ts";
 
 /** Where the build writes the files. This module runs as `dist/src/transport/api/http/console.js`. */
-const folder = new URL("../../../../console/", import.meta.url);
+const folder = installedFile("dist/console/");
 
 const types: Readonly<Record<string, string>> = {
   html: "text/html; charset=utf-8",

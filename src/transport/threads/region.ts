@@ -1,0 +1,6 @@
+// The entry point of the thread `region`.
+
+import { serveThread } from "../../host/worker-thread.ts";
+import { region } from "../actor-registry.ts";
+
+serveThread({ region });
