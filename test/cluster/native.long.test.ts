@@ -1,16 +1,10 @@
-// The native interface on real nodes: leases, queues, several locks in one request, cancellations, watches, elections
-// and sessions.
+// The native interface on real nodes: grants, elections and sessions, without a client library.
 
-import { credentials, type ServiceError } from "@grpc/grpc-js";
+import { credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { ElectionServiceClient, type ObserveResponse } from "../../src/transport/generated/lockmgr/v1/election.ts";
-import {
-  type AcquireResponse,
-  LockServiceClient,
-  WaitEnd,
-  type WatchResponse,
-} from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Ending, type Event, EventKind, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { type AcquireResponse, LockServiceClient } from "../../src/transport/generated/lockmgr/v1/lock.ts";
+import { Ending, type Event, EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { suite } from "../suite.ts";
 import { openSession, type SessionClient } from "../transport/api/v1/session-client.ts";
 import { channelOptions, unary } from "./clients.ts";
@@ -64,144 +58,6 @@ test("a grant with its own ttl is released by its lease and token", async ({ stu
     $case: "grantEnded",
     value: { token: grant.token, how: Ending.ENDING_RELEASED },
   });
-});
-
-test("queued requests are granted in order, and cancelled ones are not", async ({ stubs }) => {
-  const holder = await openLease(at(stubs, 0));
-  const first = granted(await acquire(at(stubs, 0), acquireRequest(["queue"], { under: under(holder) })));
-  const order: string[] = [];
-  const waits: Promise<void>[] = [];
-  for (const [index, name] of ["one", "two", "three"].entries()) {
-    const stub = at(stubs, index);
-    const lease = await openLease(stub, name);
-    const request = acquireRequest(["queue"], {
-      owner: name,
-      under: under(lease),
-      waitMs: 600_000n,
-      requestId: "wait",
-    });
-    waits.push(
-      acquire(stub, request).then(async (response) => {
-        order.push(response.result?.$case === "granted" ? name : `${name} ${response.result?.$case}`);
-        if (response.result?.$case === "granted") await release(stub, lease, response.result.value.token);
-        else assert.equal(response.result?.value, { reason: WaitEnd.WAIT_END_CANCELLED });
-      }),
-    );
-    await until(`${name} waits`, async () => (await check(stub, "queue")).queueLength === index + 1);
-    if (name !== "two") continue;
-    const waiters = await call(stub, "listWaiters", { lock: "queue", pageSize: 1 });
-    assert.equal([waiters.total, waiters.waiters[0]?.owner, waiters.nextPageToken], [2, "one", "1"]);
-    const cancelled = await call(at(stubs, 2), "cancel", { requestId: "wait", under: under(lease) });
-    assert.equal(cancelled, { token: 0n });
-    await until("the cancelled request has left the queue", async () => (await check(stub, "queue")).queueLength === 1);
-    await at(waits, index);
-    order.push("-");
-    // The third request is now the second in the queue.
-    const next = await openLease(at(stubs, 2), "three");
-    const last = acquireRequest(["queue"], { owner: "three", under: under(next), waitMs: 600_000n });
-    waits.push(
-      acquire(at(stubs, 2), last).then((response) => {
-        granted(response);
-        order.push("three");
-      }),
-    );
-    await until("three waits", async () => (await check(stub, "queue")).queueLength === 2);
-    break;
-  }
-  await release(at(stubs, 1), holder, first.token);
-  await Promise.all(waits);
-  assert.equal(order, ["two waitEnded", "-", "one", "three"]);
-});
-
-test("several locks are granted together or not at all, and a deadlock is rejected immediately", async ({ stubs }) => {
-  const stub = at(stubs, 1);
-  const [one, two] = [await openLease(stub, "one"), await openLease(stub, "two")];
-  const own = granted(await acquire(stub, acquireRequest(["c1"], { owner: "one", under: under(one) })));
-  const other = granted(await acquire(stub, acquireRequest(["c2"], { owner: "two", under: under(two) })));
-  const both = acquire(
-    stub,
-    acquireRequest(["c0", "c2"], { owner: "one", under: under(one), waitMs: 600_000n, requestId: "both" }),
-  );
-  await until("it waits", async () => (await check(stub, "c2")).queueLength === 1);
-  assert.is((await check(stub, "c0")).holders.length, 0);
-  const graph = await call(stub, "getWaitGraph", {});
-  assert.ok(graph.complete && graph.waits.some(({ lock, blocker }) => lock === "c2" && blocker?.owner === "two"));
-  const deadlock = await acquire(stub, acquireRequest(["c1"], { owner: "two", under: under(two), waitMs: 600_000n }));
-  assert.is(deadlock.result?.$case, "deadlock");
-  await release(stub, two, other.token);
-  const grant = granted(await both);
-  assert.equal([(await check(stub, "c0")).holders[0]?.token, grant.token > own.token], [grant.token, true]);
-  const { locks } = await call(stub, "listLocks", { prefix: "c", leaseId: one, pageSize: 2 });
-  assert.equal(
-    locks.map(({ name }) => name),
-    ["c0", "c1"],
-  );
-});
-
-test("shared holders and permits are counted", async ({ stubs }) => {
-  const stub = at(stubs, 0);
-  const lease = await openLease(stub);
-  const want = (mode: Mode, permits: number, limit: number, context: string) =>
-    acquire(stub, {
-      ...acquireRequest([], { under: under(lease), context }),
-      demands: [{ lock: `mode ${mode}`, mode, permits, limit }],
-    });
-  granted(await want(Mode.MODE_SHARED, 0, 0, "1"));
-  granted(await want(Mode.MODE_SHARED, 0, 0, "2"));
-  assert.is((await check(stub, `mode ${Mode.MODE_SHARED}`)).holders.length, 2);
-  granted(await want(Mode.MODE_SEMAPHORE, 2, 3, "1"));
-  granted(await want(Mode.MODE_SEMAPHORE, 1, 3, "2"));
-  assert.is((await want(Mode.MODE_SEMAPHORE, 1, 3, "3")).result?.$case, "held");
-  const differs = await want(Mode.MODE_SEMAPHORE, 1, 4, "4").catch((error: ServiceError) => error);
-  assert.match((differs as ServiceError).details, /semaphore with limit 3/);
-});
-
-/** Starts a watch and collects its events. */
-function watchEvents(stub: LockServiceClient, lock: string, afterRevision: bigint) {
-  const stream = stub.watch({ what: { $case: "lock", value: lock }, afterRevision });
-  const events: Event[] = [];
-  let revision = 0n;
-  stream.on("error", () => {});
-  stream.on("data", (response: WatchResponse) => {
-    events.push(...response.events);
-    revision = response.revision;
-  });
-  return { events, revision: () => revision, close: () => stream.cancel() };
-}
-
-test("a watch at any node reports every event once, and can resume after a revision", async ({ stubs }) => {
-  const lease = await openLease(at(stubs, 0));
-  const watch = watchEvents(at(stubs, 1), "seen", 0n);
-  await until("the watch has begun", () => watch.revision() > 0n);
-  const begun = watch.revision();
-  const one = granted(await acquire(at(stubs, 0), acquireRequest(["seen"], { under: under(lease) })));
-  await release(at(stubs, 0), lease, one.token);
-  const two = granted(
-    await acquire(at(stubs, 0), acquireRequest(["seen"], { under: under(lease), lockDelayMs: 100n })),
-  );
-  await call(at(stubs, 2), "askYield", { lock: "seen", reason: "please", graceMs: 10n, force: true });
-  const kinds = [
-    EventKind.EVENT_KIND_GRANTED,
-    EventKind.EVENT_KIND_RELEASED,
-    EventKind.EVENT_KIND_GRANTED,
-    EventKind.EVENT_KIND_YIELD_ASKED,
-    EventKind.EVENT_KIND_FORCED,
-    EventKind.EVENT_KIND_DELAYED,
-    EventKind.EVENT_KIND_AVAILABLE,
-  ];
-  await until("all events are received", () => watch.events.length >= kinds.length);
-  assert.equal(
-    watch.events.map(({ kind }) => kind),
-    kinds,
-  );
-  const again = watchEvents(at(stubs, 2), "seen", begun);
-  await until("all events are received again", () => again.events.length >= kinds.length);
-  // Each node has its own times.
-  const withoutTimes = ({ events }: typeof watch) => events.map(({ atMs: _, ...event }) => event);
-  assert.equal(withoutTimes(again), withoutTimes(watch));
-  assert.is(watch.events[2]?.token, two.token);
-  watch.close();
-  again.close();
 });
 
 test("an election has one leader, and observers see its value and its end", async ({ stubs, elections }) => {

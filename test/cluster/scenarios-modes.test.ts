@@ -1,5 +1,5 @@
-// The SDK with a real node: one scenario for each mode, and the results that only both together can show. The rules of
-// locks and queues are tested in test/actors/lock and test/sim/queues.
+// The SDK with a real node: the results that only both together can show. The rules of locks and queues are tested in
+// test/actors/lock and test/sim/queues, and those that all clients share in test/interop/clients.
 
 import * as assert from "uvu/assert";
 import type { Client, Lock } from "../../src/client/index.ts";
@@ -13,14 +13,11 @@ import {
   failure,
   ownersOf,
   scenarioSuite,
-  untilIdle,
-  untilQueued,
   type Waiting,
   waitFor,
 } from "./scenarios.ts";
 
 const test = scenarioSuite("scenarios: modes", { size: 1 });
-const reading = { mode: "shared" } as const;
 
 test("contending clients exclude each other, lose no update, and get increasing tokens", async ({ join }) => {
   const clients = await Promise.all(["a", "b", "c"].map((owner) => join(owner)));
@@ -43,56 +40,6 @@ test("contending clients exclude each other, lose no update, and get increasing 
     tokens,
     [...new Set(tokens)].sort((one, other) => one - other),
   );
-});
-
-test("readers share a lock, and a writer excludes them", async ({ join }) => {
-  const [one, two] = [await join("one"), await join("two")];
-  const readers = [await one.acquire("rw", reading), await two.acquire("rw", reading)];
-  const refused = await two.tryAcquire("rw");
-  assert.is(refused.acquired ? null : refused.holder?.token, at(readers, 0).token);
-  const writer = await waitFor(two, "rw");
-  await at(readers, 0).release();
-  assert.equal(await ownersOf(one, "rw"), ["two"], "the other reader still holds the lock");
-  await at(readers, 1).release();
-  const written = await writer.granted;
-  assert.not((await one.tryAcquire("rw", reading)).acquired);
-  await written.release();
-  assert.ok((await one.tryAcquire("rw", reading)).acquired);
-});
-
-test("contending clients never hold more permits than the limit", async ({ join }) => {
-  const clients = [await join("one"), await join("two"), await join("three")];
-  let taken = 0;
-  let most = 0;
-  const tasks = Array.from({ length: 36 }, (_, task) => {
-    const client = at(clients, task % 3);
-    const permits = 1 + (task % 4);
-    return client.withLock("permits", { limit: 5, permits }, async () => {
-      taken += permits;
-      most = Math.max(most, taken);
-      const { holders, limit } = await client.check("permits");
-      assert.ok(holders.reduce((sum, holder) => sum + holder.permits, 0) <= limit);
-      taken -= permits;
-    });
-  });
-  await Promise.all(tasks);
-  assert.ok(most > 1 && most <= 5, `${most} permits were taken`);
-  await untilIdle(at(clients, 0), "permits");
-});
-
-test("several locks are acquired together with one token, and released together", async ({ join }) => {
-  const [one, two] = [await join("one"), await join("two")];
-  const names = ["t/1", "t/2", "t/3"];
-  const lock = await one.acquireMany(names);
-  assert.equal([lock.names, lock.name], [names, "t/1"]);
-  assert.equal(
-    (await two.list({ prefix: "t/" })).map(({ name, holders }) => [name, holders.map(({ token }) => token)]),
-    names.map((name) => [name, [lock.token]]),
-  );
-  const waits = await Promise.all(names.map((name) => waitFor(two, name)));
-  assert.is(await lock.release(), "released");
-  const tokens = (await Promise.all(waits.map(({ granted }) => granted))).map(({ token }) => token);
-  assert.ok(tokens.every((token) => token > lock.token));
 });
 
 /**
@@ -177,45 +124,6 @@ test("an observer gets the current leader, then every change once, and can resum
   await again.resign();
 });
 
-test("a deposed leader cannot proclaim a value, and its resignation does not affect the next leader", async ({
-  join,
-}) => {
-  const [one, two, three] = [await join("one"), await join("two"), await join("three")];
-  const leader = await one.elect("deposed", { value: "old" });
-  const next = two.elect("deposed", { value: "new" });
-  await untilQueued(two, "deposed", 1);
-  await three.revokeLease(leader.lock.leaseId);
-  await aborted(leader.signal);
-  assert.is(await codeOf(leader.proclaim("still me")), "LOST");
-  assert.is(await leader.resign(), "revoked");
-  const { token, value, state } = await next;
-  assert.equal([value, state, token > leader.token], ["new", "held", true]);
-  const { holders } = await three.check("deposed");
-  assert.equal(
-    holders.map(({ metadata, token: current }) => [metadata, current]),
-    [["new", token]],
-  );
-  await (await next).resign();
-});
-
-test("a candidate that is cancelled or times out never leads", async ({ join }) => {
-  const [one, two, three] = [await join("one"), await join("two"), await join("three")];
-  const leader = await one.elect("withdrawn");
-  const controller = new AbortController();
-  const withdrawn = two.elect("withdrawn", { value: "withdrawn", signal: controller.signal });
-  await untilQueued(one, "withdrawn", 1);
-  const staying = three.elect("withdrawn", { value: "staying" });
-  await untilQueued(one, "withdrawn", 2);
-  controller.abort();
-  assert.is(await codeOf(withdrawn), "ABORTED");
-  await untilQueued(one, "withdrawn", 1);
-  assert.is(await codeOf(two.elect("withdrawn", { waitMs: 20 })), "WAIT_TIMEOUT");
-  await leader.resign();
-  assert.is((await staying).token, leader.token + 1);
-  await (await staying).resign();
-  await untilIdle(one, "withdrawn");
-});
-
 test("a yield request reaches the holder with its reason, and releases the lock only if it is forced", async ({
   join,
 }) => {
@@ -234,31 +142,6 @@ test("a yield request reaches the holder with its reason, and releases the lock 
   await aborted(lock.signal);
   assert.equal([lock.lossReason, (await waiting.granted).state], ["forced", "held"]);
   assert.equal(await two.askYield("free", { reason: "my turn" }), []);
-});
-
-test("a request during a lock-delay can wait, or is rejected with the delay", async ({ join }) => {
-  const [client, admin] = [await join("client"), await join("admin")];
-  const lost = await client.acquire("delayed", { lockDelayMs: 600_000 });
-  await admin.revokeLease(lost.leaseId);
-  const refused = await failure(admin.acquire("delayed", { waitMs: 0 }));
-  assert.equal([refused.code, refused.details.delay?.token], ["LOCK_DELAYED", lost.token]);
-  const attempt = await admin.tryAcquire("delayed");
-  assert.equal(attempt.acquired ? null : [attempt.holder, attempt.delay?.token], [null, lost.token]);
-  assert.is(await codeOf(admin.acquire("delayed", { waitMs: 20 })), "WAIT_TIMEOUT");
-});
-
-test("a holder is notified when its lease is revoked, and the next request gets the lock", async ({ join }) => {
-  const [holder, next, admin] = [await join("holder"), await join("next"), await join("admin")];
-  const lock = await holder.acquire("invalidated");
-  const waiting = await waitFor(next, "invalidated");
-  assert.is(await admin.revokeLease(lock.leaseId), 1);
-  await aborted(lock.signal);
-  const error = lock.signal.reason;
-  assert.equal([error.code, error.details.reason, lock.state], ["LOST", "revoked", "lost"]);
-  assert.is((await waiting.granted).state, "held");
-  assert.is(await lock.release(), "revoked");
-  assert.is(await codeOf(Promise.resolve().then(() => lock.throwIfLost())), "LOST");
-  assert.equal(await ownersOf(admin, "invalidated"), ["next"]);
 });
 
 test("the limit of a semaphore can change while it is in use", async ({ join }) => {

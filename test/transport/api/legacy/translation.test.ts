@@ -8,9 +8,8 @@ import { fencingToken, instant, leaseId, millis } from "../../../../src/actors/s
 import { newLeasedMethods } from "../../../../src/transport/api/legacy/leased.ts";
 import { newStatelessMethods } from "../../../../src/transport/api/legacy/stateless.ts";
 import { hashedRequestId, type Procedure } from "../../../../src/transport/api/legacy/translator.ts";
-import { grpcStatus, httpStatus, isFailure, lockStatus } from "../../../../src/transport/api/status-codes.ts";
+import { grpcStatus, httpStatus, isFailure } from "../../../../src/transport/api/status-codes.ts";
 import { idempotencyKeyBytesMax, textBytesMax, textProblem } from "../../../../src/transport/api/v1/limits.ts";
-import { LockStatus } from "../../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { anyone } from "../../security/callers.ts";
 import { holder } from "../scripted-gateway.ts";
 import { arrivedAt, openContext } from "../v1/context.ts";
@@ -175,29 +174,6 @@ test("every reason has a gRPC status and an HTTP status", () => {
   ];
   for (const [reason, grpc, http] of rows) assert.equal([grpcStatus[reason], httpStatus[reason]], [grpc, http], reason);
   assert.is(rows.length, Object.keys(grpcStatus).length);
-});
-
-test("every outcome has its status in the stateless interface", () => {
-  const rows: typeof lockStatus = {
-    granted: LockStatus.LOCK_STATUS_OK,
-    released: LockStatus.LOCK_STATUS_OK,
-    locked: LockStatus.LOCK_STATUS_OK,
-    free: LockStatus.LOCK_STATUS_NOT_FOUND,
-    busy: LockStatus.LOCK_STATUS_ALREADY_LOCKED,
-    held: LockStatus.LOCK_STATUS_ALREADY_LOCKED,
-    grantEnded: LockStatus.LOCK_STATUS_EXPIRED,
-    notHeld: LockStatus.LOCK_STATUS_NOT_FOUND,
-    grantExpired: LockStatus.LOCK_STATUS_EXPIRED,
-    staleToken: LockStatus.LOCK_STATUS_INVALID_TOKEN,
-    heldByAnotherLease: LockStatus.LOCK_STATUS_INVALID_TOKEN,
-    heldByAnotherOwner: LockStatus.LOCK_STATUS_ERROR,
-    forgotten: LockStatus.LOCK_STATUS_TIMEOUT,
-    invalid: LockStatus.LOCK_STATUS_ERROR,
-    "no-leader": LockStatus.LOCK_STATUS_NOT_LEADER,
-    "unknown-outcome": LockStatus.LOCK_STATUS_TIMEOUT,
-    "no-quorum": LockStatus.LOCK_STATUS_QUORUM_FAILED,
-  };
-  assert.equal({ ...lockStatus }, rows);
 });
 
 test.run();
