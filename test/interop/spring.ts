@@ -29,6 +29,8 @@ interface Instance {
   /** Removes and returns the first reported line with this beginning, if there is one. */
   readonly poll: (beginning: string) => string | undefined;
   readonly next: (beginning: string) => Promise<string>;
+  /** Sends SIGTERM, and returns all output when the process has ended. */
+  readonly terminate: () => Promise<string>;
   readonly kill: () => void;
 }
 
@@ -137,15 +139,18 @@ async function runApplications(
   report.pass("spring: a tick runs once if the leader is killed during the job, and so does the next tick");
 
   await runnerAmong(tick(third));
+  second.send("hold");
+  await second.next("did hold");
   third.send("close");
-  await third.next("did close");
+  const [lastWords] = await Promise.all([second.terminate(), third.next("did close")]);
+  assert.match(lastWords, /lock "endless" may stay held until 2/);
   assert.deepEqual(
     (await operator.check(lockName)).holders.map(({ token }) => token),
     [lastToken],
   );
   third.send("finish");
   await third.next("published");
-  report.pass("spring: a job keeps its lock while its application shuts down");
+  report.pass("spring: a job keeps its lock while its application shuts down, and a lock left behind is named");
 
   first.send("connect");
   await first.next("did connect");
@@ -208,6 +213,11 @@ function start(classpath: string, endpoints: string): Instance {
         return line !== undefined;
       });
       return line ?? "";
+    },
+    terminate: async () => {
+      child.kill("SIGTERM");
+      await until("an instance ends", () => hasEnded);
+      return output;
     },
     kill: () => void child.kill("SIGKILL"),
   };

@@ -94,6 +94,9 @@ public class Application {
           var provider = defaultProvider;
           tick(() -> provider.lock(new LockConfiguration(Instant.now(), "other", PATIENCE, Duration.ZERO)));
         }
+        case "hold" -> context.getBean(LockProvider.class)
+            .lock(new LockConfiguration(Instant.now(), "endless", Duration.ofHours(1), Duration.ZERO))
+            .orElseThrow();
         case "close" -> context.close();
         default -> throw new IllegalArgumentException(command);
       }
