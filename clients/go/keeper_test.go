@@ -191,7 +191,8 @@ func TestNewTermRevealsLossOnTheSameConnection(t *testing.T) {
 		n.next("verify").reply(verdict)
 	}
 	<-lock.Context().Done()
-	if loss := context.Cause(lock.Context()).(*Error); loss.Reason != Forced || !strings.Contains(loss.Message, "no longer") {
+	loss := context.Cause(lock.Context()).(*Error)
+	if loss.Reason != Forced || !strings.Contains(loss.Message, "no longer") {
 		t.Fatalf("got %v", loss)
 	}
 	want(t, hello.stream.Err(), nil)
