@@ -9,6 +9,7 @@ import {
   connect,
   type Held,
   type Leadership,
+  type Lock,
   LockError,
   type LockEvent,
   type WatchFilter,
@@ -22,6 +23,7 @@ import type {
   ModeFields,
   Response,
   WatchFields,
+  Workers,
 } from "./driver.ts";
 
 interface Block {
@@ -138,7 +140,27 @@ function open({ endpoints, caFile, certFile, keyFile, ...options }: ConnectField
   return connect(endpoints, { ...options, tls });
 }
 
-function enter(id: number, { names, nested, ...fields }: LockFields): Promise<Response> {
+async function work({ name, count }: NonNullable<Workers["workers"]>): Promise<void> {
+  await Promise.all(Array.from({ length: count }, () => client.withLock(name, () => undefined)));
+}
+
+/** An exception in a listener is an uncaught exception of the program, which only a handler lets it survive. */
+function addBrokenCallbacks(lock: Lock): void {
+  const broken = new RangeError("a broken callback");
+  const fail = () => {
+    throw broken;
+  };
+  process.on("uncaughtException", (error) => {
+    if (error !== broken) throw error;
+  });
+  client.on("disconnected", fail);
+  client.on("reconnected", fail);
+  lock.on("state", fail);
+  lock.on("yield", fail);
+  lock.signal.addEventListener("abort", fail);
+}
+
+function enter(id: number, { names, nested, workers, hasBrokenCallbacks, ...fields }: LockFields): Promise<Response> {
   const wanted = names.map((name) => (typeof name === "string" ? name : withMode(name)));
   const options = { ...withMode(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
@@ -149,22 +171,25 @@ function enter(id: number, { names, nested, ...fields }: LockFields): Promise<Re
           return result;
         };
         blocks.set(id, { signal, leave });
+        if (hasBrokenCallbacks) addBrokenCallbacks(lock);
         asked.set(id, new Promise((tell) => lock.on("yield", tell)));
         respond({ token });
       });
     const isOneName = wanted.length === 1 && typeof wanted[0] === "string";
     // The casts let invalid arguments through, which the SDK must reject itself.
-    const result = client.withLock((isOneName ? wanted[0] : wanted) as string, options as object, (held) =>
-      nested === undefined ? stay(held) : client.withLock(nested, stay),
-    );
+    const result = client.withLock((isOneName ? wanted[0] : wanted) as string, options as object, async (held) => {
+      if (workers !== undefined) await work(workers);
+      return nested === undefined ? stay(held) : client.withLock(nested, stay);
+    });
     result.catch(reject);
   });
 }
 
-async function campaign(id: number, { name, ...fields }: CampaignFields): Promise<Response> {
+async function campaign(id: number, { name, workers, ...fields }: CampaignFields): Promise<Response> {
   const leadership = await client.elect(name, { ...fields, signal: cancellable(id) });
   leaderships.set(id, leadership);
   asked.set(id, new Promise((tell) => leadership.lock.on("yield", tell)));
+  if (workers !== undefined) await work(workers);
   return { token: leadership.token };
 }
 
