@@ -1,11 +1,11 @@
 // The nodes, the SDK and the command line under the later versions of Node.js, which come from conda-forge. All
-// connections use TLS to an IP address, which these versions treat differently.
+// connections use TLS to an IP address, which these versions treat differently. Also the SDK under Bun and Deno.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { exitCodes } from "../../src/cli/exit.ts";
-import { at } from "../cluster/cluster.ts";
+import { at, startCluster } from "../cluster/cluster.ts";
 import { joining } from "../cluster/members.ts";
 import {
   kill,
@@ -36,20 +36,69 @@ const program = `
   await client.close();
 `;
 
+/** The arguments that run a program. */
+const otherRuntimes = { "bun=1.3.11": ["--no-install"], "deno=2.8.0": ["run", "--allow-all"] };
+
+/**
+ * The program seems an hour old when it connects, unlike its worker threads. No thread may take that for a suspension,
+ * or have a clock that is ahead of the program's.
+ */
+const oldProgram = (sdk: string): string => `
+  const uptime = process.uptime.bind(process);
+  process.uptime = () => uptime() + 3600;
+  const { connect } = await import(${JSON.stringify(sdk)});
+  const open = () => connect(process.env.LOCKMGR_ENDPOINTS, { ttlMs: 300_000, connectTimeoutMs: ${patienceMs} });
+  const first = await open();
+  const lock = await first.acquire("a");
+  const second = await open();
+  const { acquired } = await second.tryAcquire("a");
+  console.log(lock.state, lock.remainingMs < 300_000, acquired, await lock.release());
+  await Promise.all([first.close(), second.close()]);
+`;
+
 export async function runNodeVersions(report: Report, word: string): Promise<void> {
-  for (const version of versions.filter((candidate) => candidate.startsWith(word))) {
-    const rule = `Node.js ${version}: two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings`;
-    const folder = cachedFolder("nodejs", version);
-    const problem = await installOnce(folder, (target) => install(version, join(target, "node")));
+  async function withRuntime(spec: string, rule: string, use: (executable: string) => Promise<void>): Promise<void> {
+    const [name = "", version = ""] = spec.split("=");
+    if (!version.startsWith(word) && name !== word) return;
+    const program = name === "nodejs" ? "node" : name;
+    const folder = cachedFolder(name, version);
+    const problem = await installOnce(folder, (target) => install(spec, join(target, program)));
     if (problem !== null) report.skip(rule, problem);
-    else await report.rule(rule, () => check(join(folder, "node", "bin", "node"), version));
+    else await report.rule(rule, () => use(join(folder, program, "bin", program)));
+  }
+  for (const version of versions) {
+    const rule = `Node.js ${version}: two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings`;
+    await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
+  }
+  for (const [spec, args] of Object.entries(otherRuntimes)) {
+    const rule = `${spec.replace("=", " ")}: a program that has run for long holds a lock, also beside a second client`;
+    await withRuntime(spec, rule, (executable) => checkOther(executable, args));
   }
 }
 
-async function install(version: string, prefix: string): Promise<string | null> {
+async function install(spec: string, prefix: string): Promise<string | null> {
   if (!isInstalled("micromamba")) return "micromamba is not installed";
   const channel = ["--override-channels", "--channel", "conda-forge"];
-  return fetchStep("micromamba", ["create", "--yes", "--quiet", "--prefix", prefix, ...channel, `nodejs=${version}`]);
+  return fetchStep("micromamba", ["create", "--yes", "--quiet", "--prefix", prefix, ...channel, spec]);
+}
+
+async function checkOther(executable: string, args: readonly string[]): Promise<void> {
+  const directory = temporaryDirectory();
+  const cluster = await startCluster({ size: 1 });
+  try {
+    writeFileSync(join(directory, "program.mjs"), oldProgram(import.meta.resolve("lockmgr")));
+    const quiet = { NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1", DENO_DIR: directory };
+    const env = { ...quiet, LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc };
+    const { code, output } = await run(executable, [...args, "program.mjs"], {
+      cwd: directory,
+      env,
+      withinMs: 2 * patienceMs,
+    });
+    assert.equal([code, output], [0, "held true false released\n"]);
+  } finally {
+    await cluster.stop();
+    removeDirectory(directory);
+  }
 }
 
 async function check(executable: string, version: string): Promise<void> {
