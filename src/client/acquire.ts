@@ -15,7 +15,7 @@ const holderMsMax = 500;
 export function acquire(
   parts: LockParts & { readonly closed: AbortController },
   spec: AcquireSpec,
-  { signal, onQueued }: Pick<LockOptions, "signal" | "onQueued">,
+  { signal, onQueued, within }: Pick<LockOptions, "signal" | "onQueued" | "within">,
 ): Promise<Lock> {
   const { link, closed } = parts;
   return new Promise<Lock>((resolve, reject) => {
@@ -41,7 +41,8 @@ export function acquire(
         return;
       }
       link.endCall(call);
-      if (message.type === "refused") return reject(toError(refusalFrom(message.refusal, name, "within" in spec)));
+      if (message.type === "refused")
+        return reject(toError(refusalFrom(message.refusal, name, (within?.length ?? 0) > 0)));
       if (message.type !== "failed" || closed.signal.aborted) return reject(closedError());
       const { error } = message;
       if (error.code === "WAIT_TIMEOUT") void addHolder(link, error, blocker).then(toError).then(reject);

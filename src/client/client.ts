@@ -89,17 +89,15 @@ async function close({ link, heldLocks, closed }: Parts): Promise<void> {
 
 type Names = string | readonly Wanted[];
 
-function acquireLock(
-  parts: Parts,
-  names: Names,
-  options: GivenOptions,
-  marks?: Pick<AcquireSpec, "election">,
-): Promise<Lock> {
-  if (parts.setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
-  const spec = Object.assign(
-    specOf(demandsOf(names, options), options, options.context ?? parts.tasks.context()),
-    marks,
-  );
+const isNamed = ({ context }: GivenOptions): boolean => context !== undefined && context !== null;
+
+function specFor({ setting, tasks }: Parts, names: Names, options: GivenOptions): AcquireSpec {
+  if (setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
+  const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  return isNamed(options) ? spec : tasks.nest(spec);
+}
+
+function acquireLock(parts: Parts, spec: AcquireSpec, options: GivenOptions): Promise<Lock> {
   const locks = spec.demands.map(({ lock }) => lock);
   return parts.trace("lockmgr.acquire", locks, async (span) => {
     const lock = await acquire(parts, spec, options);
@@ -112,13 +110,15 @@ type LockMethods = Pick<Client, "acquire" | "withLock" | "tryAcquire" | "acquire
 
 function lockMethods(parts: Parts): LockMethods {
   const { tasks, link, setting, trace } = parts;
-  const acquireAny = async (names: Names, options?: GivenOptions) => acquireLock(parts, names, optionsIn(options));
+  const acquireWith = (names: Names, options: GivenOptions) =>
+    acquireLock(parts, specFor(parts, names, options), options);
+  const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
   return {
     acquire: acquireAny,
     acquireMany: acquireAny,
     tryAcquire: async (names, options) => {
       try {
-        return { acquired: true, lock: await acquireLock(parts, names, { ...optionsIn(options), waitMs: 0 }) };
+        return { acquired: true, lock: await acquireWith(names, { ...optionsIn(options), waitMs: 0 }) };
       } catch (error) {
         return attemptOf(error);
       }
@@ -131,12 +131,12 @@ function lockMethods(parts: Parts): LockMethods {
       if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
       const options = optionsIn(given);
       const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
-      const context = options.context ?? tasks.context();
-      const lock = await acquireLock(parts, names, { ...options, context });
+      const spec = specFor(parts, names, options);
+      const lock = await acquireLock(parts, spec, options);
       return trace("lockmgr.hold", lock.names, (span) => {
         span?.setAttribute("lockmgr.token", lock.token);
         return hold(lock, (held) =>
-          tasks.within(context, async () => {
+          tasks.inside(lock, spec, isNamed(options), async () => {
             const result = await use(held);
             if (covers) await finishWork(result, { lock, warn: parts.warn });
             return result;
@@ -146,7 +146,7 @@ function lockMethods(parts: Parts): LockMethods {
     },
     acquireDetached: async (names, given) => {
       const options = optionsIn(given);
-      const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.context());
+      const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
       const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
       const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
       const { result } = await link.query({ $case: "acquire", value }, "acquired", options.signal);
@@ -203,12 +203,8 @@ function attemptOf(error: unknown): Attempt {
 async function elect(parts: Parts, name: string, options: ElectOptions): Promise<Leadership> {
   const { value = "", ...rest } = options;
   let published = metadataIn(value, "value");
-  const lock = await acquireLock(
-    parts,
-    nameIn(name),
-    { ...rest, mode: "exclusive", metadata: published },
-    { election: true },
-  );
+  const spec = specFor(parts, nameIn(name), { ...rest, mode: "exclusive", metadata: published });
+  const lock = await acquireLock(parts, { ...spec, election: true }, rest);
   return {
     name,
     lock,

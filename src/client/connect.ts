@@ -9,11 +9,11 @@ import { LockError } from "./errors.cts";
 import { HeldLocks } from "./held-locks.ts";
 import type { Client } from "./interface.ts";
 import { Listeners } from "./listeners.ts";
-import type { ErrorData } from "./messages.ts";
+import type { ErrorData, LeftLock } from "./messages.ts";
 import { connectOptionsIn } from "./option-checks.ts";
 import type { ConnectOptions } from "./options.ts";
 import { settingOf } from "./setting.ts";
-import { newTasks } from "./tasks.ts";
+import { Tasks } from "./tasks.ts";
 import { newLog, newWarn, trace, traceparent } from "./telemetry.ts";
 import { booleanIn, wholeIn } from "./validation.ts";
 import { abortedError, newLink, toError } from "./worker.ts";
@@ -39,6 +39,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   if (signal?.aborted === true) throw abortedError(signal);
 
   const log = newLog(options.logger);
+  const warn = newWarn(options.logger);
   const heldLocks = new HeldLocks();
   const listeners: Parts["listeners"] = new Listeners("disconnected", "reconnected");
   const closed = new AbortController();
@@ -48,6 +49,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   let outage: ErrorData | null = { code: "UNREACHABLE", message: "no endpoint responds" };
 
   const link = newLink(setting, traceparent, (message) => {
+    if (message.type === "closed") for (const left of message.left) warn(leftWarning(left));
     if (closed.signal.aborted) return;
     switch (message.type) {
       case "connected":
@@ -73,6 +75,8 @@ export async function connect(endpoints: string | readonly string[], given?: Con
         return outcome.reject(toError(message.error));
       case "proxyFailed":
         return warnOfFallback(message.message);
+      case "faulted":
+        return warn(`the worker thread of the client continues after an unexpected error: ${message.message}`);
       case "leaseChanged":
         return heldLocks.onLeaseChanged(message.lease);
     }
@@ -100,13 +104,17 @@ export async function connect(endpoints: string | readonly string[], given?: Con
     log,
     trace,
     closed,
-    tasks: newTasks(),
+    tasks: new Tasks(),
     coverReturnedWork,
-    warn: newWarn(options.logger),
+    warn,
     leaseId: () => leaseId,
     connectionError: () => (outage === null ? null : toError(outage)),
   });
 }
+
+const leftWarning = ({ lock, heldMs, hasDelay }: LeftLock): string =>
+  `lock ${JSON.stringify(lock)} may stay held until ${new Date(Date.now() + heldMs).toISOString()}` +
+  `${hasDelay ? ", and then for its lock-delay or minimum hold" : ""}: the service has not confirmed its release`;
 
 const timeoutError = ({ code, message }: ErrorData, timeoutMs: number): LockError =>
   new LockError(code, `${message} (gave up after ${formatDuration(timeoutMs)})`);

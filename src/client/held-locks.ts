@@ -60,12 +60,19 @@ function arm(lease: HeldLease, now = nowMs()): void {
 
 /** Waits in short steps, because a timer stands still while the machine is suspended. */
 function updateAt(lease: HeldLease, dueAt: number): void {
-  clearTimeout(lease.timer);
   const updateLocks = () => {
+    // The next timer comes first, so that an exception does not end the chain.
+    wait(lease, updateLocks, resumeCheckMs);
     const now = nowMs();
     if (now < dueAt) return updateAt(lease, dueAt);
     for (const lock of lease.locks.values()) lock.update();
     if (lease.locks.size > 0) arm(lease, now);
   };
-  lease.timer = setTimeout(updateLocks, timerMs(Math.min(dueAt - nowMs(), resumeCheckMs))).unref();
+  wait(lease, updateLocks, Math.min(dueAt - nowMs(), resumeCheckMs));
+}
+
+function wait(lease: HeldLease, then: () => void, delayMs: number): void {
+  const former = lease.timer;
+  lease.timer = setTimeout(then, timerMs(delayMs)).unref();
+  clearTimeout(former);
 }

@@ -78,8 +78,8 @@ export interface Lock extends AsyncDisposable {
   /** Calls `listener` at every change of the state. Returns a function that removes the listener. */
   on(event: "state", listener: (state: LockState, reason: LossReason | null) => void): () => void;
   /**
-   * Calls `listener` when the release of the lock is requested (`askYield`). Returns a function that removes the
-   * listener.
+   * Calls `listener` when the release of the lock is requested (`askYield`), also if that was before this call.
+   * Returns a function that removes the listener.
    */
   on(event: "yield", listener: (asked: YieldAsked) => void): () => void;
   [Symbol.asyncDispose](): Promise<void>;
@@ -245,7 +245,10 @@ export interface Client extends AsyncDisposable {
     options?: AskOptions,
   ): Promise<number | null>;
 
-  /** Releases all locks, ends the lease and disconnects. Locks that were still held are lost with reason `closed`. */
+  /**
+   * Releases all locks, ends the lease and disconnects. Locks that were still held are lost with reason `closed`. A
+   * warning names each lock whose release the service has not confirmed within a few seconds.
+   */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

@@ -8,6 +8,7 @@ type Listener = (...args: never[]) => void;
 export class Listeners<Events extends Record<string, unknown[]>> {
   readonly #names: readonly string[];
   readonly #entries = new Set<{ readonly event: string; readonly listener: Listener }>();
+  #kept: { readonly event: string; readonly args: unknown[] } | undefined;
 
   constructor(...names: (keyof Events & string)[]) {
     this.#names = names;
@@ -21,12 +22,21 @@ export class Listeners<Events extends Record<string, unknown[]>> {
     if (typeof listener !== "function") throw invalid("the listener must be a function");
     const entry = { event, listener };
     this.#entries.add(entry);
+    if (this.#kept?.event === event) callLater(listener, this.#kept.args);
     return () => void this.#entries.delete(entry);
   };
 
   emit<Name extends keyof Events>(name: Name, ...args: Events[Name]): void {
     for (const { event, listener } of this.#entries) {
-      if (event === name) queueMicrotask(() => listener(...(args as unknown as never[])));
+      if (event === name) callLater(listener, args);
     }
   }
+
+  /** Also calls the listeners that are added later, until the next event of this method. */
+  emitAndKeep<Name extends keyof Events & string>(event: Name, ...args: Events[Name]): void {
+    this.#kept = { event, args };
+    this.emit(event, ...args);
+  }
 }
+
+const callLater = (listener: Listener, args: unknown[]): void => queueMicrotask(() => listener(...(args as never[])));

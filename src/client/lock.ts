@@ -6,7 +6,7 @@ import { gettersFor } from "./getters.ts";
 import type { HeldLock, HeldLocks } from "./held-locks.ts";
 import type { Ended, Lock, LockState } from "./interface.ts";
 import { Listeners } from "./listeners.ts";
-import type { Granted } from "./messages.ts";
+import { type Granted, grantGone } from "./messages.ts";
 import { nowMs } from "./monotonic.ts";
 import { optionsIn } from "./option-checks.ts";
 import { checkedSignal } from "./signal.ts";
@@ -57,8 +57,11 @@ export function newLock(
     finish(lossReason);
     if (!isHeld()) return;
     reason = lossReason;
-    setState("lost");
-    aborting.abort(lostError(name, lossReason, why));
+    try {
+      setState("lost");
+    } finally {
+      aborting.abort(lostError(name, lossReason, why));
+    }
   };
   const finish = (ending: Ended) => {
     link.endCall(call);
@@ -97,8 +100,7 @@ export function newLock(
 
   const onMessage = (message: CallMessage) => {
     if (message.type === "lost") setLost(message.reason, message.why);
-    // The program can add its listener only after `acquire` has returned, and the grant may be in the same batch.
-    else if (message.type === "yieldAsked") setImmediate(() => listeners.emit("yield", message.request));
+    else if (message.type === "yieldAsked") listeners.emitAndKeep("yield", message.request);
     else if (message.type === "ended") finish(message.ending);
     // The worker thread has ended.
     else if (message.type === "failed") setLost("closed");
@@ -161,7 +163,9 @@ const lossTexts: Readonly<Record<LossReason, string>> = {
 
 export function lostError(name: string, reason: LossReason, why = ""): LockError {
   const [explanation, more] = why === "" ? ["", {}] : [` (${why})`, { why }];
-  return new LockError("LOST", `${JSON.stringify(name)} was lost: ${lossTexts[reason]}${explanation}`, {
+  const cause =
+    why === grantGone ? `${why}; it was force-released, or lost with data` : lossTexts[reason] + explanation;
+  return new LockError("LOST", `${JSON.stringify(name)} was lost: ${cause}`, {
     details: { lock: name, reason, ...more },
   });
 }

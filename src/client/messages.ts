@@ -108,7 +108,18 @@ export type FromKeeper =
   | { readonly type: "lost"; readonly call: CallNumber; readonly reason: LossReason; readonly why: string }
   /** The response to `release`, unless the lock was reported as lost. */
   | { readonly type: "ended"; readonly call: CallNumber; readonly ending: Ended }
-  | { readonly type: "closed" };
+  /** A step of the worker thread has thrown, and the thread continues. */
+  | { readonly type: "faulted"; readonly message: string }
+  | { readonly type: "closed"; readonly left: readonly LeftLock[] };
+
+/** A lock whose release the service has not confirmed. */
+export interface LeftLock {
+  readonly lock: string;
+  /** The time until its lease expires. */
+  readonly heldMs: number;
+  /** Whether it has a lock-delay or a minimum hold. */
+  readonly hasDelay: boolean;
+}
 
 export interface Granted {
   readonly type: "granted";
@@ -136,4 +147,5 @@ export interface ErrorData {
   readonly details?: LockErrorDetails;
 }
 
+export const grantGone = "the service no longer has the grant";
 export const otherCluster = "the service is another cluster now; its data were lost, replaced or restored";

@@ -108,7 +108,7 @@ export interface GrantOptions {
   readonly ttlMs?: number;
   /**
    * Identifies the task for deadlock detection: up to 128 bytes. A request that waits for a lock of the same task fails
-   * with `DEADLOCK`. Default: the task of the surrounding `withLock`, or a new one.
+   * with `DEADLOCK`. Default: a new task, which is nested in those of the surrounding `withLock` calls.
    */
   readonly context?: string;
   /**

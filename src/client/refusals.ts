@@ -16,10 +16,11 @@ const holderText = ({ owner, grantedAt, remainingMs }: Blocker): string =>
 
 const taskText = ({ owner, context }: Party): string => (context === "" ? owner : `${owner} (task ${context})`);
 
-/** A task that the SDK has named (see tasks.ts) may seem to wait for itself only because it has parallel branches. */
+/** A task that the SDK has named (see tasks.ts) waits for itself only through a call inside its `withLock`. */
 const adviceFor = (cycle: readonly Wait[]): string =>
   cycle.length === 1 && cycle[0]?.waiter.context.startsWith("#")
-    ? "; calls inside one withLock are one task: if they run in parallel, give each its own option `context`"
+    ? "; the call is inside a withLock of this lock, and locks are not reentrant: pass the lock on, or give the call " +
+      "its own option `context` if that withLock does not wait for it"
     : "";
 
 /** The error for an acquire that did not end with a grant. */

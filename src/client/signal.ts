@@ -17,8 +17,11 @@ const dueAborts: (() => void)[] = [];
 /** A listener that reads another lock can find it lost, too. Thousands of nested aborts would overflow the stack. */
 function dispatch(abort: () => void): void {
   if (dueAborts.push(abort) > 1) return;
-  for (const due of dueAborts) due();
-  dueAborts.length = 0;
+  try {
+    for (const due of dueAborts) due();
+  } finally {
+    dueAborts.length = 0;
+  }
 }
 
 /** `check` runs before every read of the signal, and calls `abort` if the lock is lost. */

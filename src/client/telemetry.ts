@@ -47,11 +47,16 @@ const registered = (): Registered | undefined => (globalThis as { [apiKey]?: Reg
 
 /** The W3C `traceparent` of the active span, if there is a valid one. */
 export function traceparent(): string | undefined {
-  const span = registered()?.context?.active().getValue(spanKey) as Span | undefined;
-  if (span === undefined) return undefined;
-  const { traceId, spanId, traceFlags } = span.spanContext();
-  const ids = `${traceId}-${spanId}`;
-  return /^(?!0+-)[\da-f]{32}-(?!0+$)[\da-f]{16}$/i.test(ids) ? `00-${ids}-0${traceFlags & sampled}` : undefined;
+  try {
+    const span = registered()?.context?.active().getValue(spanKey) as Span | undefined;
+    if (span === undefined) return undefined;
+    const { traceId, spanId, traceFlags } = span.spanContext();
+    const ids = `${traceId}-${spanId}`;
+    return /^(?!0+-)[\da-f]{32}-(?!0+$)[\da-f]{16}$/i.test(ids) ? `00-${ids}-0${traceFlags & sampled}` : undefined;
+  } catch {
+    // A broken tracer must not hold back a release: the lock would be renewed for ever.
+    return undefined;
+  }
 }
 
 export const trace: Trace = (name, locks, run) => {

@@ -8,12 +8,13 @@ import { threadSource } from "./host/thread.bundle.cjs";
 import { closed, unknownResponse } from "./keeper/errors.ts";
 import { TransientMap } from "./keeper/transient-map.ts";
 import type { CallNumber, ClientPayload, ErrorData, FromKeeper, ServerPayload, Setting, ToKeeper } from "./messages.ts";
+import { passClockOn } from "./monotonic.ts";
 import { Origins } from "./origins.ts";
 import { newOutbox } from "./outbox.ts";
 
 /** A message about a call, or about the lock that the call has acquired. */
 export type CallMessage = Extract<FromKeeper, { readonly call: CallNumber }>;
-export type ClientNews = Exclude<FromKeeper, CallMessage | { readonly type: "closed" }>;
+export type ClientNews = Exclude<FromKeeper, CallMessage>;
 
 type ResponseOf<Case> = Extract<ServerPayload, { $case: Case }>["value"];
 
@@ -55,6 +56,7 @@ export function newLink(
   onNews: (message: ClientNews) => void,
 ): Link {
   const { port1: port, port2 } = new MessageChannel();
+  passClockOn();
   const worker = new Worker(threadSource, {
     // A program that is bundled has no file of this package.
     eval: true,
@@ -85,10 +87,17 @@ export function newLink(
   let rest: FromKeeper[] = [];
   const handleRest = () => {
     for (let message = rest.pop(); message !== undefined; message = rest.pop()) {
-      origins.note(message);
-      if ("call" in message) calls.get(message.call)?.(message);
-      else if (message.type === "closed") void worker.terminate();
-      else onNews(message);
+      try {
+        origins.note(message);
+        if (message.type === "closed") void worker.terminate();
+        if ("call" in message) calls.get(message.call)?.(message);
+        else onNews(message);
+      } catch (error) {
+        // The next message may be the loss of a lock.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
     }
   };
   const handleBatch = (batch: FromKeeper[]) => {

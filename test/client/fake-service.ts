@@ -206,6 +206,9 @@ async function startFake(credentials: ServerCredentials): Promise<FakeService> {
           $case: "verified",
           value: { current: holders.get(request.value.lock) === Number(request.value.token), holder: undefined },
         });
+      case "listLeaseWaiters":
+      case "listLocks":
+        return reply(error(status.UNIMPLEMENTED, ""));
       case "ping":
         return reply({ $case: "pong", value: {} });
       case "proclaim":

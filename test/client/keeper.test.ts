@@ -4,13 +4,21 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { endings, eventKinds, modes, waitEnds } from "../../src/client/enums.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
-import { type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
+import { type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
 import type { ClientPayload, FromKeeper, ServerPayload } from "../../src/client/messages.ts";
 import type { LockOptions } from "../../src/client/options.ts";
 import { settingOf } from "../../src/client/setting.ts";
 import { demandsOf, specOf } from "../../src/client/validation.ts";
 import { type ClientMessage, WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Ending, Event, EventKind, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import {
+  Ending,
+  Event,
+  EventKind,
+  Holder,
+  Lock,
+  Mode,
+  Waiter,
+} from "../../src/transport/generated/lockmgr/v1/types.ts";
 
 const test = suite("keeper");
 
@@ -33,7 +41,7 @@ const error = (code: number, reason: string): ServerPayload => ({
   $case: "error",
   value: { code, reason, message: reason },
 });
-const broken: Inbox = { type: "broken", error: { code: 14, message: "connection reset", reason: "" } };
+const broken: FromStream = { type: "broken", error: { code: 14, message: "connection reset", reason: "" } };
 
 /** A keeper that has sent its hello at time 0, has a session since time 100, and has been asked for a lock. */
 function acquiring(options: LockOptions = {}) {
@@ -41,8 +49,8 @@ function acquiring(options: LockOptions = {}) {
   const written: ClientMessage[] = [];
   const news: FromKeeper[] = [];
   /** Returns the kinds of all messages to the service and to the program; of a failure, its code. */
-  const step = (input: Inbox, now = keeper.now): string[] =>
-    receive(keeper, input, now).flatMap((effect) => {
+  const step = (input: Inbox | FromStream, now = keeper.now): string[] =>
+    receive(keeper, { stream: keeper.lastStream, ...input } as Inbox, now).flatMap((effect) => {
       if (effect.type !== "send") return [];
       const { to, message } = effect;
       if (to === "program") news.push(message);
@@ -61,15 +69,15 @@ function acquiring(options: LockOptions = {}) {
   step({ type: "start" }, 0);
   respond("hello", welcome, 100);
   step({ type: "acquire", call: 1, spec: specOf(demandsOf("a"), options, "") });
-  return { keeper, news, step, last, respond, reconnect, leaseOfGrant };
+  return { keeper, news, written, step, last, respond, reconnect, leaseOfGrant };
 }
 
 type Client = ReturnType<typeof acquiring>;
 
 test("a client without a lease has one ttl to replace a token that the service has revoked", () => {
   const keeper = startKeeper({ ...settingOf("a:1", { ttlMs: 60_000, lease: false }), incarnation: "i" });
-  const newsOf = (input: Inbox, now: number): string[] =>
-    receive(keeper, input, now).flatMap((each) =>
+  const newsOf = (input: Inbox | FromStream, now: number): string[] =>
+    receive(keeper, { stream: keeper.lastStream, ...input } as Inbox, now).flatMap((each) =>
       each.type === "send" && each.to === "program" ? each.message.type : [],
     );
   const rejectedAt = (now: number): string[] => {
@@ -223,7 +231,7 @@ test("a node that does not name its cluster leaves the lease bound", () => {
   respond("acquire", granted);
   step(broken);
   step({ type: "timeout", timer: "session", id: 0 });
-  assert.equal(respond("hello", welcomeBy(undefined)), ["connected"]);
+  assert.equal(respond("hello", welcomeBy(undefined)), ["connected", "listLeaseWaiters"]);
   step(broken);
   reconnect();
   const { message } = last("hello");
@@ -261,7 +269,7 @@ test("closing waits for as long as the service confirms releases", () => {
   respond("acquire", granted);
   step({ type: "close" });
   const message = { id: last("release").id, message: { $case: "released", value: { how: 1 } } } as const;
-  const effects = receive(keeper, { type: "received", message }, 3_000);
+  const effects = receive(keeper, { type: "received", stream: keeper.lastStream, message }, 3_000);
   assert.ok(effects.some((effect) => effect.type === "setTimer" && effect.timer === "close" && effect.min === 3_000));
 });
 
@@ -276,6 +284,136 @@ test("closing cancels requests before it revokes their lease, and leaves no stat
   assert.equal(respond("cancel", { $case: "cancelled", value: { token: 0n } }), ["CLOSED", "revokeLease"]);
   assert.equal(respond("revokeLease", { $case: "revoked", value: { locks: 0 } }), ["close", "closed"]);
   assert.is(keeper.calls.size + keeper.requests.size + keeper.leases.size, 0);
+});
+
+test("closing names the locks whose release is not confirmed", () => {
+  const { step, respond, news } = acquiring({ lockDelayMs: 1 });
+  respond("acquire", granted);
+  step({ type: "close" });
+  step({ type: "timeout", timer: "close", id: 0 });
+  assert.equal(news.at(-1), { type: "closed", left: [{ lock: "a", heldMs: 60_000, hasDelay: true }] });
+});
+
+// The comparison of a lease with the service.
+
+const empty = Buffer.of();
+const waitersOf = (locks: readonly string[], nextPageToken = ""): ServerPayload => {
+  const waiters = locks.map((lock) => ({
+    ...Waiter.decode(empty),
+    request: lock,
+    demands: [{ lock, mode: Mode.MODE_EXCLUSIVE, permits: 0, limit: 0 }],
+  }));
+  return { $case: "leaseWaiters", value: { waiters, nextPageToken, total: 0 } };
+};
+const locksOf = (grants: Readonly<Record<string, Partial<Holder>>>, nextPageToken = ""): ServerPayload => {
+  const locks = Object.entries(grants).map(([name, holder]) => ({
+    ...Lock.decode(empty),
+    name,
+    holders: [{ ...Holder.decode(empty), leaseId: 7n, ...holder }],
+  }));
+  return { $case: "locks", value: { locks, nextPageToken } };
+};
+const verified = (current: boolean): ServerPayload => ({ $case: "verified", value: { current, holder: undefined } });
+
+function renew({ step, respond }: Client, term: bigint): string[] {
+  step({ type: "timeout", timer: "renewal", id: 60_000 });
+  return respond("renew", { $case: "renewed", value: { ...lease, term } }).filter((kind) => kind !== "leaseChanged");
+}
+
+/** A client that has seen a new term on its connection, and has asked for the locks of its lease. */
+function comparing(response: ServerPayload): Client {
+  const client = acquiring();
+  client.respond("acquire", response);
+  assert.equal(renew(client, 2n), ["listLeaseWaiters"]);
+  assert.equal(client.respond("listLeaseWaiters", error(12, "")), ["listLocks"]);
+  return client;
+}
+
+for (const [name, list] of [
+  ["lacks it", locksOf({})],
+  ["has its token under another lease", locksOf({ a: { token: 3n, leaseId: 8n } })],
+  ["is forbidden", error(7, "forbidden")],
+] as const) {
+  test(`after a new term, a lock is verified if the list ${name}, and is lost only if it is not current`, () => {
+    for (const current of [true, false]) {
+      const client = comparing(granted);
+      assert.equal(client.respond("listLocks", list), ["verify"]);
+      assert.equal(client.respond("verify", verified(current)), current ? [] : ["lost"]);
+      assert.equal(renew(client, 2n), []);
+    }
+  });
+}
+
+test("a listed lock is kept, and its holder learns once of a request to yield that has no event", () => {
+  const client = comparing(granted);
+  const list = locksOf({ a: { token: 3n, yielding: { reason: "move", graceMs: 5n, force: false } } });
+  assert.equal(renew(client, 3n), []);
+  assert.equal(client.respond("listLocks", list), ["yieldAsked", "listLeaseWaiters"]);
+  assert.equal(client.news.at(-1), { type: "yieldAsked", call: 1, request: { lock: "a", reason: "move", graceMs: 5 } });
+  client.respond("listLeaseWaiters", waitersOf([]));
+  assert.equal(client.respond("listLocks", list), []);
+});
+
+test("an unknown grant is released, unless an open request may own it", () => {
+  const client = comparing(queued);
+  assert.equal(client.respond("listLocks", locksOf({ b: { token: 2n } }, "next")), ["listLocks"]);
+  assert.equal(client.respond("listLocks", locksOf({ a: { token: 3n } })), ["release"]);
+  const { message } = client.last("release");
+  assert.is(message?.$case === "release" && message.value.token, 2n);
+  client.respond("release", { $case: "released", value: { how: Ending.ENDING_RELEASED } });
+  assert.equal(client.respond("acquire", granted), ["granted", "verify"]);
+  assert.equal(renew(client, 2n), ["listLeaseWaiters"]);
+});
+
+test("unknown waiters are cancelled, a few at a time, before the locks are listed", () => {
+  const client = acquiring();
+  const cancelled = { $case: "cancelled", value: { token: 0n } } as const;
+  renew(client, 2n);
+  const unknown = Array.from({ length: 40 }, (_, index) => `b${index}`);
+  assert.equal(client.respond("listLeaseWaiters", waitersOf(unknown, "next")), ["listLeaseWaiters"]);
+  assert.equal(client.respond("listLeaseWaiters", waitersOf(["a"])), Array(32).fill("cancel"));
+  const sent: string[] = [];
+  for (const { id, message } of client.written) {
+    if (message?.$case === "cancel")
+      sent.push(...client.step({ type: "received", message: { id, message: cancelled } }));
+  }
+  assert.equal(sent, [...Array(8).fill("cancel"), "listLocks"]);
+});
+
+test("a comparison that fails costs no lock, and is repeated at the next renewal", () => {
+  const client = comparing(granted);
+  assert.equal(client.respond("listLocks", error(5, "")), ["verify"]);
+  assert.equal(client.respond("verify", error(13, "")), []);
+  assert.equal(renew(client, 2n), ["listLeaseWaiters"]);
+});
+
+test("the watch of a further lease begins again before its locks are listed", () => {
+  const { step, respond, reconnect, last } = acquiring({ ttlMs: 61_000 });
+  const page = (revision: bigint): ServerPayload => ({ $case: "events", value: { events: [], revision } });
+  respond("openLease", { $case: "leaseOpened", value: { ...lease, leaseId: 8n } });
+  respond("watch", page(900n));
+  respond("acquire", granted);
+  step(broken);
+  reconnect();
+  assert.equal(respond("listLeaseWaiters", waitersOf([])), ["forget", "watch"]);
+  assert.equal(last("watch").message?.value, { what: { $case: "leaseId", value: 8n }, afterRevision: 0n });
+  assert.equal(respond("watch", page(5n)), ["listLocks"]);
+});
+
+test("a session resumes the events of its lease after the last page, also if the log has gone back", () => {
+  const { step, respond, reconnect, last } = acquiring();
+  for (const revision of [900n, 5n]) respond("hello", { $case: "events", value: { events: [], revision } });
+  step(broken);
+  reconnect();
+  const { message } = last("hello");
+  assert.is(message?.$case === "hello" && message.value.afterRevision, 5n);
+});
+
+test("a lock is lost if its token is granted again", () => {
+  const { step, respond } = acquiring();
+  respond("acquire", granted);
+  step({ type: "acquire", call: 2, spec: specOf(demandsOf("b"), {}, "") });
+  assert.equal(respond("acquire", granted), ["lost", "granted"]);
 });
 
 test("the words of the SDK have the numbers of the wire format", () => {

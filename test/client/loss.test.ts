@@ -156,4 +156,14 @@ test("after a gap in the events the locks are verified, even if the service is o
     assert.is(lock.lossReason, "forced");
   }));
 
+test("a listener that is added late learns of a request to yield", () =>
+  withClient(async (client, fake) => {
+    const lock = await client.acquire("a");
+    const asked = () => new Promise((resolve) => lock.on("yield", resolve));
+    const early = asked();
+    const event = { kind: EventKind.EVENT_KIND_YIELD_ASKED, lock: "a", token: BigInt(lock.token), text: "move" };
+    fake.sendLeaseEvents(client.leaseId, [event]);
+    assert.equal([await early, await asked()], Array(2).fill({ lock: "a", reason: "move", graceMs: 0 }));
+  }));
+
 test.run();

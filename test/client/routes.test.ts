@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { stillResolving } from "../../src/client/keeper/errors.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
-import { type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
+import { type Effect, type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
 import { settingOf } from "../../src/client/setting.ts";
 
 const test = suite("routes");
@@ -19,18 +19,34 @@ const resolving = (endpoint: string): Inbox => ({
   endpoint,
   routes: [{ endpoint, problem: stillResolving }],
 });
-const broken = (message: string, code = 14): Inbox => ({ type: "broken", error: { code, message, reason: "" } });
+const broken = (message: string, code = 14): FromStream => ({ type: "broken", error: { code, message, reason: "" } });
 const start: Inbox = { type: "start" };
-const timeout: Inbox = { type: "timeout", timer: "session", id: 0 };
+const next: Inbox = { type: "timeout", timer: "session", id: 0 };
+/** Without a stream, an input concerns the latest one. */
+type Input = Inbox | FromStream | "timeout";
+
+function newKeeper(endpoints: string): (input: Input, now?: number) => Effect[] {
+  const keeper = startKeeper({ ...settingOf(endpoints, {}), incarnation: "i" });
+  return (input, now = 0) => {
+    const stream = keeper.lastStream;
+    return receive(
+      keeper,
+      input === "timeout" ? { type: "timeout", timer: "attempt", id: stream } : ({ stream, ...input } as Inbox),
+      now,
+    );
+  };
+}
+
+const sent = (effects: Effect[]) => effects.flatMap((each) => (each.type === "send" ? [each.message] : []));
+const delayOf = (timer: string, effects: Effect[]): number | undefined =>
+  effects.flatMap((each) => (each.type === "setTimer" && each.timer === timer ? each.max : [])).at(-1);
 
 /** The addresses that are tried, and what the program learns. */
-function eventsOf(endpoints: string, inputs: readonly Inbox[]): { tried: string[]; news: string[] } {
-  const keeper = startKeeper({ ...settingOf(endpoints, {}), incarnation: "i" });
-  const messages = inputs
-    .flatMap((input) => receive(keeper, input, 0))
-    .flatMap((each) => (each.type === "send" ? [each.message] : []));
+function eventsOf(endpoints: string, inputs: readonly Input[]): { tried: string[]; news: string[] } {
+  const step = newKeeper(endpoints);
+  const messages = sent(inputs.flatMap((input) => step(input)));
   return {
-    tried: messages.flatMap((each) => (each.type === "open" ? (each.address ?? []) : [])),
+    tried: messages.flatMap((each) => (each.type === "open" ? (each.route.address ?? []) : [])),
     news: messages.flatMap((each) => {
       if (each.type === "disconnected") return `${each.isRefused ? "refused: " : ""}${each.error.message}`;
       return each.type === "rejected" ? "rejected" : [];
@@ -39,7 +55,7 @@ function eventsOf(endpoints: string, inputs: readonly Inbox[]): { tried: string[
 }
 
 test("after a node without a quorum, the next address is tried, however the name server orders them", () => {
-  const noQuorum: Inbox[] = [{ type: "accepted" }, timeout, timeout];
+  const noQuorum: Input[] = [{ type: "accepted" }, "timeout", next];
   const inputs = [
     resolved("a:1", "x", "y"),
     start,
@@ -52,20 +68,20 @@ test("after a node without a quorum, the next address is tried, however the name
 });
 
 test("a new address is tried next, and one that is gone never again", () => {
-  const failure = [broken("connection reset"), timeout];
+  const failure = [broken("connection reset"), next];
   const inputs = [resolved("a:1", "x", "y"), start, resolved("a:1", "x", "z"), ...failure, ...failure, ...failure];
   assert.equal(eventsOf("a:1", inputs).tried, ["x", "z", "x", "z"]);
 });
 
 test("a slow look-up is the reported cause, and its answer is used", () => {
-  const inputs = [resolving("a:1"), start, timeout, resolved("a:1", "x"), timeout];
+  const inputs = [resolving("a:1"), start, next, resolved("a:1", "x"), next];
   const slow = `cannot connect to a:1: ${stillResolving}`;
   assert.equal(eventsOf("a:1", inputs), { tried: ["x"], news: [slow, slow] });
 });
 
 test("the client does not give up while a name is being resolved", () => {
   for (const failure of [broken("connection refused"), broken("unknown token", 16)]) {
-    const inputs = [resolving("a:1"), resolved("b:1", "y"), start, failure, timeout, timeout, failure];
+    const inputs = [resolving("a:1"), resolved("b:1", "y"), start, failure, next, next, failure];
     assert.equal(
       eventsOf("a:1,b:1", inputs).news.filter((text) => /^(refused|rejected)/.test(text)),
       [],
@@ -75,24 +91,78 @@ test("the client does not give up while a name is being resolved", () => {
 
 test("an address at which nothing listens does not hide why another has failed", () => {
   for (const other of ["connection refused", "no route to host"]) {
-    const inputs = [resolved("a:1", "x", "y"), start, broken("the server does not use TLS"), timeout, broken(other)];
+    const inputs = [resolved("a:1", "x", "y"), start, broken("the server does not use TLS"), next, broken(other)];
     assert.is(eventsOf("a:1", inputs).news.at(-1), "refused: cannot connect to a:1: the server does not use TLS");
   }
 });
 
 test("a proxy gets more time when all attempts have timed out, and then the time that it has needed", () => {
-  const keeper = startKeeper({ ...settingOf("a:1,b:1", {}), incarnation: "i" });
-  const limitAfter = (input: Inbox, now = 0): number | undefined =>
-    receive(keeper, input, now).findLast((each) => each.type === "setTimer")?.min;
-  const nextAttempt = (failure: Inbox): number | undefined => {
-    limitAfter(failure);
-    return limitAfter(timeout);
+  const step = newKeeper("a:1,b:1");
+  const limitAfter = (input: Input, now = 0) => delayOf("attempt", step(input, now));
+  const nextAttempt = (failure: Input): number | undefined => {
+    step(failure);
+    return limitAfter(next);
   };
   for (const endpoint of ["a:1", "b:1"])
-    limitAfter({ type: "resolved", endpoint, routes: [{ endpoint, address: "p", isProxied: true }] });
-  assert.equal([limitAfter(start), ...[timeout, timeout, timeout].map(nextAttempt)], [2_500, 2_500, 5_000, 10_000]);
+    step({ type: "resolved", endpoint, routes: [{ endpoint, address: "p", isProxied: true }] });
+  const timeouts = ["timeout", "timeout", "timeout"] as const;
+  assert.equal([limitAfter(start), ...timeouts.map(nextAttempt)], [2_500, 2_500, 5_000, 10_000]);
   assert.is(limitAfter({ type: "accepted" }, 4_000), 2_500);
   assert.is(nextAttempt(broken("connection reset")), 6_500);
+});
+
+test("a route that refuses twice does not speak for one whose attempt is open", () => {
+  for (const failure of [broken("connection refused"), broken("unknown token", 16)]) {
+    const inputs = [resolved("a:1", "x", "y"), start, next, failure, next, next, failure];
+    assert.equal(
+      eventsOf("a:1", inputs).news.filter((text) => /^(refused|rejected)/.test(text)),
+      [],
+    );
+  }
+});
+
+const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_000n };
+const welcome = (stream: number): Inbox => ({
+  type: "received",
+  stream,
+  message: { id: BigInt(stream), message: { $case: "welcome", value: { lease, nodeId: "a", revision: 1n } } },
+});
+const streamsOf = (type: "open" | "close", effects: Effect[]): number[] =>
+  sent(effects).flatMap((each) => (each.type === type ? each.stream : []));
+
+test("at most eight attempts are open, they ask for one lease, and the first welcome closes the others", () => {
+  const step = newKeeper("a:1");
+  const effects = [start, { type: "accepted" } as const, ...Array<Inbox>(20).fill(next)].flatMap((each) => step(each));
+  const [first = 0, winner = 0, ...others] = streamsOf("open", effects);
+  assert.is(others.length, 6);
+  const requestIds = sent(effects).flatMap((each) =>
+    each.type === "write" && each.message.message?.$case === "hello" ? each.message.message.value.open?.requestId : [],
+  );
+  assert.equal(requestIds, Array(8).fill("i-1"));
+  // The end of an older attempt makes room, and does not postpone the next one.
+  assert.is(delayOf("session", step({ type: "timeout", timer: "attempt", id: first })), undefined);
+  others.push(...streamsOf("open", step(next)));
+  const closes = sent(step(welcome(winner))).filter(({ type }) => type === "close");
+  assert.equal(
+    closes,
+    others.map((stream) => ({ type: "close", stream, hasTimedOut: false })),
+  );
+  assert.is(closes.length, 7);
+});
+
+test("attempts follow after a 10th of the ttl without a lease, and after a 40th with one", () => {
+  const step = newKeeper("a:1");
+  const effects = step(start);
+  step(welcome(streamsOf("open", effects)[0] ?? 0));
+  step(broken("connection reset"));
+  assert.equal([delayOf("session", effects), delayOf("session", step(next))], [1_000, 250]);
+});
+
+test("a deadline counts from the request that has opened the lease, also if a later attempt has another", () => {
+  const step = newKeeper("a:1");
+  const [first = 0] = streamsOf("open", step(start));
+  step(next, 6_000);
+  assert.is(delayOf("deadline", step(welcome(first), 7_000)), 2_000);
 });
 
 test.run();

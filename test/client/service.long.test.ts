@@ -219,13 +219,12 @@ test("if two clients wait for each other, one of them fails with DEADLOCK and th
     assert.is(results.filter(({ status }) => status === "fulfilled").length, 1);
   }));
 
-test("the DEADLOCK of parallel calls inside one withLock names the option context, which prevents it", () =>
+test("the DEADLOCK of a call for an enclosing lock names the option context, which prevents it", () =>
   withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);
-    await client.withLock("parallel/a", async () => {
-      const first = await client.acquire("parallel/b");
+    await client.withLock("parallel/b", async ({ lock: first }) => {
       const error = (await rejection(client.withLock("parallel/b", () => "done"))) as LockError;
-      assert.match(error.message, /^deadlock: .* give each its own option `context`$/);
+      assert.match(error.message, /^deadlock: .* not reentrant: .* its own option `context`/);
       const onQueued = () => void first.release();
       assert.is(await client.withLock("parallel/b", { context: "second", onQueued }, () => "done"), "done");
     });

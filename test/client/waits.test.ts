@@ -342,7 +342,7 @@ test("a deadlock error contains the cycle", () =>
     ]);
   }));
 
-test("calls inside withLock belong to its task, and every other call is a new task", () =>
+test("every call is a new task, which is nested in a withLock only while that lasts", () =>
   withClient(async (client, fake) => {
     let later: Promise<unknown> = Promise.resolve();
     let release: () => void = () => undefined;
@@ -356,11 +356,15 @@ test("calls inside withLock belong to its task, and every other call is a new ta
     release();
     await later;
     await client.withLock("d", () => undefined);
-    const [a, b, c, d] = fake.requestsOf("acquire").map(({ context }) => context);
-    assert.is(a, b);
-    assert.is(new Set([a, c, d]).size, 3);
+    const [a] = fake.requestsOf("acquire").map(({ context }) => context);
+    const requests = fake.requestsOf("acquire");
+    assert.is(new Set(requests.slice(0, 4).map(({ context }) => context)).size, 4);
+    assert.equal(
+      requests.slice(0, 4).map(({ within }) => within?.parties),
+      [undefined, [{ leaseId: 1n, context: a }], undefined, undefined],
+    );
     // The `#` avoids conflicts with programs that number their own tasks.
-    assert.match(d ?? "", /^#\d+$/);
+    assert.match(a ?? "", /^#\d+$/);
   }));
 
 test("a lock with its own ttl is held under a separate lease", () =>
@@ -385,5 +389,30 @@ test("an unused lease with another ttl is revoked", () =>
     },
     { ...patient, renewMs: 200 },
   ));
+
+test("a call names the locks around it that are held, and joins the task of its parent at a depth of 64", () =>
+  withClient(async (client, fake) => {
+    const last = () => fake.requestsOf("acquire").at(-1);
+    const around = () => last()?.within?.parties.map(({ context }) => context);
+    const descend = (depth: number): Promise<void> =>
+      client.withLock(`level/${depth}`, async () => {
+        assert.is(last()?.context, `#${Math.min(depth, 64)}`);
+        assert.is(around()?.length ?? 0, Math.min(depth - 1, 64));
+        if (depth < 66) await descend(depth + 1);
+      });
+    await descend(1);
+    await client.withLock("outer", { context: "outer" }, () =>
+      client.withLock("middle", async ({ lock }) => {
+        await client.acquire("named", { context: "named" });
+        assert.is(around(), undefined);
+        await lock.release();
+        await client.acquire("inner");
+        assert.equal(around(), ["outer"]);
+        // So a node that ignores `within` rejects it, too.
+        await client.tryAcquire("outer");
+        assert.is(last()?.context, "outer");
+      }),
+    );
+  }));
 
 test.run();

@@ -36,7 +36,7 @@ export interface Attempt {
   readonly proxy: HttpProxy | null;
   readonly onAccepted: () => void;
   readonly onBroken: (error: CallError) => void;
-  readonly onClosed: () => void;
+  readonly onTimeout: () => void;
 }
 
 export class Routes {
@@ -78,7 +78,7 @@ export class Routes {
           path.failed.add(address);
           if (path.addresses.every((each) => path.failed.has(each))) this.#fallBack(path, error.message);
         }),
-      onClosed: () => end(() => this.#fallBack(path, "no response in time")),
+      onTimeout: () => end(() => this.#fallBack(path, "no response in time")),
     };
   }
 

@@ -55,7 +55,12 @@ function connect({ client, metadata }: NodeClient, deliver: Deliver): Stream {
   const batch: ClientMessage[] = [];
 
   const flush = () => {
-    if (isOpen && batch.length > 0) for (const request of requestsOf(batch.splice(0))) call.write(request);
+    try {
+      if (isOpen && batch.length > 0) for (const request of requestsOf(batch.splice(0))) call.write(request);
+    } catch (error) {
+      // The next stream repeats the calls.
+      setImmediate(() => broken(status.unavailable, `cannot send: ${String(error)}`));
+    }
   };
   const report: Deliver = (message) => {
     if (isOpen) deliver(message);

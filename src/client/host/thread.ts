@@ -1,10 +1,11 @@
 // The worker thread of a client. It gives the keeper a clock, timers and a stream, so that leases are renewed even
-// while the program's thread is blocked. It executes effects and decides nothing.
+// while the program's thread is blocked. It executes effects and decides nothing. An exception ends
+// neither the thread nor a chain of timers.
 
 import { randomBytes } from "node:crypto";
 import { type MessagePort, workerData } from "node:worker_threads";
 import { receive } from "../keeper/receive.ts";
-import { type Effect, type FromStream, type Inbox, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
+import { type Effect, type Inbox, type Route, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
 import type { FromKeeper, Setting, ToKeeper } from "../messages.ts";
 import { nowMs, onResume, timerMs } from "../monotonic.ts";
 import { newOutbox } from "../outbox.ts";
@@ -17,8 +18,10 @@ const incarnation = randomBytes(12).toString("base64url");
 const keeper = startKeeper({ ...config, endpoints, incarnation });
 const toProgram = newOutbox<FromKeeper>((messages) => port.postMessage(messages));
 const timers = new Map<string, { readonly timer: Timer; readonly dueAt: number; readonly handle: NodeJS.Timeout }>();
-let stream: Stream | undefined;
-let attempt: Attempt | undefined;
+const streams = new Map<number, { readonly stream: Stream; readonly attempt: Attempt }>();
+/** When a timeout is delivered again after an exception. */
+const repeatMs = 100;
+let hasFaulted = false;
 
 port.on("message", (messages: readonly ToKeeper[]) => {
   for (const message of messages) deliver(message);
@@ -33,18 +36,41 @@ const routes = new Routes(shuffled([...new Set(endpoints)]), deliver, (message) 
   toProgram({ type: "proxyFailed", message }),
 );
 deliver({ type: "start" });
+process.on("uncaughtException", reportFault);
 
-function deliver(message: Inbox): void {
+function reportFault(error: unknown): void {
+  if (!hasFaulted) toProgram({ type: "faulted", message: error instanceof Error ? `${error.stack}` : String(error) });
+  hasFaulted = true;
+}
+
+/** Returns whether the step has ended without an exception. The effects that it had until then are performed. */
+function deliver(message: Inbox): boolean {
   const now = nowMs();
-  for (const effect of receive(keeper, message, now)) perform(effect, now);
+  let isDone = true;
+  try {
+    receive(keeper, message, now);
+  } catch (error) {
+    isDone = false;
+    reportFault(error);
+  }
+  for (const effect of keeper.effects) {
+    try {
+      perform(effect, now);
+    } catch (error) {
+      isDone = false;
+      reportFault(error);
+    }
+  }
+  return isDone;
 }
 
 function perform(effect: Effect, now: number): void {
   if (effect.type === "send") return effect.to === "program" ? toProgram(effect.message) : toStream(effect.message);
   const key = `${effect.timer} ${effect.id}`;
-  clearTimeout(timers.get(key)?.handle);
-  timers.delete(key);
+  const former = timers.get(key);
   if (effect.type === "setTimer") arm(key, effect, now + effect.min + Math.random() * (effect.max - effect.min));
+  else timers.delete(key);
+  clearTimeout(former?.handle);
 }
 
 /** A timer of Node can expire early, which a timer of the keeper never does. */
@@ -52,28 +78,31 @@ function arm(key: string, { timer, id }: Timer, dueAt: number): void {
   const expire = () => {
     if (nowMs() < dueAt) return arm(key, { timer, id }, dueAt);
     timers.delete(key);
-    deliver({ type: "timeout", timer, id });
+    if (!deliver({ type: "timeout", timer, id }) && !timers.has(key)) arm(key, { timer, id }, nowMs() + repeatMs);
   };
   timers.set(key, { timer: { timer, id }, dueAt, handle: setTimeout(expire, timerMs(dueAt - nowMs())) });
 }
 
 function toStream(message: ToStream): void {
-  if (message.type === "open") {
-    attempt = routes.begin(message);
-    stream = attempt && openStream(message, attempt.proxy, security, fromStream);
-  } else if (message.type === "write") stream?.write(message.message);
-  else {
-    stream?.close();
-    // The keeper has given up on the attempt. Its other effects come first.
-    if (attempt !== undefined) queueMicrotask(attempt.onClosed);
-  }
+  if (message.type === "open") return open(message.stream, message.route);
+  const opened = streams.get(message.stream);
+  if (message.type === "write") return opened?.stream.write(message.message);
+  streams.delete(message.stream);
+  opened?.stream.close();
+  // The other effects of the keeper come first.
+  if (opened !== undefined && message.hasTimedOut) queueMicrotask(opened.attempt.onTimeout);
 }
 
-/** The keeper must know the next way before the failure, or it would report that all routes refuse. */
-function fromStream(message: FromStream): void {
-  if (message.type === "accepted") attempt?.onAccepted();
-  else if (message.type === "broken") attempt?.onBroken(message.error);
-  deliver(message);
+function open(id: number, route: Route): void {
+  const attempt = routes.begin(route);
+  if (attempt === undefined) return;
+  const stream = openStream(route, attempt.proxy, security, (message) => {
+    // The keeper must know the next way before the failure, or it would report that all routes refuse.
+    if (message.type === "accepted") attempt.onAccepted();
+    else if (message.type === "broken") attempt.onBroken(message.error);
+    deliver(Object.assign(message, { stream: id }));
+  });
+  streams.set(id, { stream, attempt });
 }
 
 /** The items in random order, so that clients spread over the nodes. */

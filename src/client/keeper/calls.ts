@@ -6,9 +6,16 @@ import type { ClientPayload, ServerPayload } from "../messages.ts";
 import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from "./errors.ts";
 import { backOffMs, type Call, cancelTimer, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
 
-export const write = (keeper: Keeper, id: number | bigint, message: ClientPayload, traceparent?: string): void =>
+export const write = (
+  keeper: Keeper,
+  stream: number,
+  id: number | bigint,
+  message: ClientPayload,
+  traceparent?: string,
+): void =>
   toStream(keeper, {
     type: "write",
+    stream,
     message: { id: BigInt(id), message, ...(traceparent !== undefined && { traceparent }) },
   });
 
@@ -47,14 +54,15 @@ export function sendCall(keeper: Keeper, call: Call): void {
   if (keeper.session.type !== "up" || call.sentAt !== null) return;
   call.sentAt = keeper.now;
   call.attempts += 1;
-  write(keeper, call.id, call.payload, call.traceparent);
+  write(keeper, keeper.session.stream, call.id, call.payload, call.traceparent);
 }
 
 /** Ends a call without its response. This does not undo it on the service. */
 export function dropCall(keeper: Keeper, call: Call): void {
   if (!keeper.calls.has(call.id)) return;
   removeCall(keeper, call);
-  if (call.sentAt !== null) write(keeper, ++keeper.lastId, { $case: "forget", value: BigInt(call.id) });
+  if (call.sentAt === null || keeper.session.type !== "up") return;
+  write(keeper, keeper.session.stream, ++keeper.lastId, { $case: "forget", value: BigInt(call.id) });
 }
 
 function removeCall(keeper: Keeper, call: Call): void {

@@ -4,22 +4,27 @@
 import type { Hello, OpenLeaseRequest, OpenLeaseResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { LeaseView } from "../messages.ts";
 import { dropCall, setCallTimeout, startCall } from "./calls.ts";
-import { leaveNode } from "./session.ts";
+import { leaveNodes } from "./session.ts";
 import { cancelTimer, type Keeper, type Lease, newRequestId, notify, type Opening, setTimer } from "./state.ts";
 import { TransientMap } from "./transient-map.ts";
 
 export const sessionLease = ({ leases, config }: Keeper): Lease | undefined => leases.get(config.ttlMs);
 
 /** The first message of a stream, which resumes the lease of the session or opens a new one. */
-export function hello(keeper: Keeper): Hello {
+export function hello(keeper: Keeper): { hello: Hello; opening: Opening | null } {
   const lease = sessionLease(keeper);
   const { clusterUid } = keeper;
-  if (lease !== undefined) return { leaseId: lease.id, open: undefined, afterRevision: lease.revision, clusterUid };
+  if (lease !== undefined) {
+    return { hello: { leaseId: lease.id, open: undefined, afterRevision: lease.revision, clusterUid }, opening: null };
+  }
   const { ttlMs, withoutLease } = keeper.config;
   // A retry leaves no unused lease behind. But the response to an old request would have little time left.
   const former = keeper.openings.get(ttlMs);
   const opening = former !== undefined && keeper.now - former.startedAt < ttlMs / 2 ? former : begin(keeper, ttlMs);
-  return { leaseId: 0n, open: openRequest(keeper, opening), afterRevision: 0n, clusterUid, withoutLease };
+  return {
+    hello: { leaseId: 0n, open: openRequest(keeper, opening), afterRevision: 0n, clusterUid, withoutLease },
+    opening,
+  };
 }
 
 /** Requests a lease with this ttl, unless that is in progress or the next hello does it. */
@@ -53,6 +58,9 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt }: Opening, opened
     expectedLoss: "expired",
     renewal: null,
     revision: 0n,
+    term: keeper.term,
+    comparison: null,
+    nextComparison: null,
     calls: new TransientMap(),
     locks: new TransientMap(),
     earlyEvents: new Map(),
@@ -64,6 +72,7 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt }: Opening, opened
 
 /** Subscribes to the events of a lease from now on. Those of the session's lease arrive without a watch. */
 export function watchLease(keeper: Keeper, lease: Lease): void {
+  for (const call of lease.calls.values()) if (call.purpose.type === "watch") dropCall(keeper, call);
   lease.revision = 0n;
   const what = { $case: "leaseId", value: lease.id } as const;
   startCall(keeper, { type: "watch", lease }, { $case: "watch", value: { what, afterRevision: 0n } });
@@ -88,7 +97,7 @@ export function onRenewalTimeout(keeper: Keeper, lease: Lease): void {
   } else {
     lease.expectedLoss = "unreachable";
     publish(keeper, lease);
-    if ((lease.renewal.sentAt ?? keeper.now) + responseMs <= keeper.now) leaveNode(keeper, "no response to a renewal");
+    if ((lease.renewal.sentAt ?? keeper.now) + responseMs <= keeper.now) leaveNodes(keeper, "no response to a renewal");
   }
   setTimer(keeper, "renewal", lease.ttlMs, (lease.renewal.sentAt ?? keeper.now) + responseMs - keeper.now);
 }

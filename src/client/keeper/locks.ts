@@ -1,10 +1,11 @@
 // The locks of a client, from their grant until the program has released them. A lock that is lost stays lost.
 
-import type { Event } from "../../transport/generated/lockmgr/v1/types.ts";
+import type { VerifyResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
+import type { Event, Holder } from "../../transport/generated/lockmgr/v1/types.ts";
 import { endings, eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
 import type { Ended } from "../interface.ts";
-import type { ClientPayload, ServerPayload } from "../messages.ts";
+import { type ClientPayload, grantGone, type ServerPayload } from "../messages.ts";
 import { dropCall, startCall } from "./calls.ts";
 import { revokeLease, viewOf } from "./leases.ts";
 import {
@@ -25,7 +26,10 @@ const earlyEventsMax = 10_000;
 export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, token: bigint): void {
   const { lease, requestId, mustVerify } = sent;
   const name = spec.demands[0]?.lock ?? "";
-  const lock: HeldLock = { number, name, token, requestId, lease, stage: { type: "held" } };
+  const lock: HeldLock = { number, name, spec, token, requestId, lease, isAsked: false, stage: { type: "held" } };
+  // After an old copy, the service can give the token of a grant that it has lost to another one.
+  const former = lease.locks.get(token);
+  if (former !== undefined) loseLock(keeper, former, "forced", grantGone);
   keeper.locks.set(number, lock);
   lease.locks.set(token, lock);
   notify(keeper, { type: "granted", call: number, token: Number(token), lease: viewOf(keeper, lease) });
@@ -48,19 +52,33 @@ export function onLockEvent(keeper: Keeper, { locks, earlyEvents }: Lease, event
   else if (kind === "released") {
     // During an own release, its response says who was first.
     if (lock.stage.type === "held") loseLock(keeper, lock, "forced", "another request has released it with its token");
-  } else {
-    const request = { lock: event.lock, reason: event.text, graceMs: Number(event.spanMs) };
-    notify(keeper, { type: "yieldAsked", call: lock.number, request });
-  }
+  } else askToYield(keeper, lock, event.lock, event.text, event.spanMs);
 }
+
+function askToYield(keeper: Keeper, lock: HeldLock, name: string, reason: string, graceMs: bigint): void {
+  lock.isAsked = true;
+  notify(keeper, { type: "yieldAsked", call: lock.number, request: { lock: name, reason, graceMs: Number(graceMs) } });
+}
+
+/** The service has the grant. The event of a request to yield may have been missed. */
+export function onConfirmed(keeper: Keeper, lock: HeldLock, name: string, holder: Holder | undefined): void {
+  if (holder?.yielding === undefined || lock.isAsked) return;
+  askToYield(keeper, lock, name, holder.yielding.reason, holder.yielding.graceMs);
+}
+
+export const verification = ({ name, token }: HeldLock): ClientPayload => ({
+  $case: "verify",
+  value: { lock: name, token },
+});
 
 export function verifyLock(keeper: Keeper, lock: HeldLock): void {
-  const { name, token, lease } = lock;
-  startCall(keeper, { type: "verify", lease, lock }, { $case: "verify", value: { lock: name, token } });
+  startCall(keeper, { type: "verify", lease: lock.lease, lock }, verification(lock));
 }
 
-export function onVerified(keeper: Keeper, lock: HeldLock, { $case, value }: ServerPayload): void {
-  if ($case === "verified" && !value.current && lock.stage.type === "held") loseLock(keeper, lock, "forced");
+export function onVerified(keeper: Keeper, lock: HeldLock, { current, holder }: VerifyResponse): void {
+  if (lock.stage.type !== "held") return;
+  if (current) onConfirmed(keeper, lock, lock.name, holder);
+  else loseLock(keeper, lock, "forced", grantGone);
 }
 
 export function loseLock(keeper: Keeper, lock: HeldLock, reason: LossReason, why = ""): void {

@@ -1,13 +1,13 @@
-// How a client learns that it has lost a lease or a lock: from its own clock, from an event, or by asking after it has
-// missed events. Only the first of them comes before another client can have the lock.
+// How a client learns that it has lost a lease or a lock: from its own clock, or from an event. Only the first comes
+// before another client can have the lock. comparison.ts finds the losses that have no event.
 
 import type { WatchResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
 import { stopLease } from "./leases.ts";
-import { loseLock, onLockEvent, verifyLock } from "./locks.ts";
+import { loseLock, onLockEvent } from "./locks.ts";
 import { sendRequest, withdrawRequest } from "./requests.ts";
-import { leaveNode } from "./session.ts";
+import { leaveNodes } from "./session.ts";
 import type { Keeper, Lease, Request } from "./state.ts";
 
 /** Runs before every message, so that no response extends a deadline that has passed, or grants a lock after it. */
@@ -20,7 +20,7 @@ export function expireLeases(keeper: Keeper): void {
 /** The locks of the lease are lost, and its requests continue under a new one. */
 export function loseLease(keeper: Keeper, lease: Lease, reason: LossReason, phase: "lost" | "ended"): void {
   if (lease.phase !== "active") return;
-  if (lease.ttlMs === keeper.config.ttlMs) leaveNode(keeper, "the lease of the session was lost", "unreachable");
+  if (lease.ttlMs === keeper.config.ttlMs) leaveNodes(keeper, "the lease of the session was lost", "unreachable");
   const requests = requestsOf(keeper, lease);
   for (const request of requests) withdrawRequest(keeper, request);
   stopLease(keeper, lease, phase);
@@ -28,7 +28,7 @@ export function loseLease(keeper: Keeper, lease: Lease, reason: LossReason, phas
   for (const request of requests) sendRequest(keeper, request);
 }
 
-const requestsOf = ({ requests }: Keeper, lease: Lease): Request[] =>
+export const requestsOf = ({ requests }: Keeper, lease: Lease): Request[] =>
   [...requests.values()].filter(({ stage }) => stage.type === "sent" && stage.lease === lease);
 
 export function onLeaseEvents(keeper: Keeper, lease: Lease, { events, revision }: WatchResponse): void {
@@ -38,13 +38,6 @@ export function onLeaseEvents(keeper: Keeper, lease: Lease, { events, revision }
     if (kind === "expired" || kind === "revoked") return loseLease(keeper, lease, kind, "ended");
     if (kind === "forced" || kind === "released" || kind === "yield-asked") onLockEvent(keeper, lease, event);
   }
-  if (revision <= lease.revision) return;
-  if (lease.revision === 0n) verifyLocks(keeper, lease);
-  lease.revision = revision;
-}
-
-/** Events begin only now. Each lock may have been taken away before, also one whose grant is still on its way. */
-function verifyLocks(keeper: Keeper, lease: Lease): void {
-  for (const lock of lease.locks.values()) verifyLock(keeper, lock);
-  for (const { stage } of requestsOf(keeper, lease)) if (stage.type === "sent") stage.mustVerify = true;
+  // It goes back if the log has returned from an old copy.
+  if (revision > 0n) lease.revision = revision;
 }

@@ -7,6 +7,7 @@ import { formatDuration } from "../durations.ts";
 import { waitEnds } from "../enums.ts";
 import type { ServerPayload } from "../messages.ts";
 import { acceptResponse, dropCall, sendCall, write } from "./calls.ts";
+import { compare, compareAfterRenewal, compareAgain, onCompared, onWatched } from "./comparison.ts";
 import { closed, failureFrom, isLeaseGone, isPermanent, status } from "./errors.ts";
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
@@ -16,6 +17,7 @@ import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
 import * as session from "./session.ts";
 import {
+  type Attempt,
   type Call,
   type Effect,
   type Inbox,
@@ -24,7 +26,6 @@ import {
   type Opening,
   setTimer,
   type Timer,
-  toStream,
 } from "./state.ts";
 
 /** How long closing waits for the next response, and for a new session if there is none. */
@@ -32,9 +33,9 @@ const closeMsMax = 3_000;
 const reconnectMsMax = 1_000;
 
 export function receive(keeper: Keeper, message: Inbox, now: number): Effect[] {
-  if (keeper.phase === "closed") return [];
-  keeper.now = now;
   keeper.effects = [];
+  if (keeper.phase === "closed") return keeper.effects;
+  keeper.now = now;
   expireLeases(keeper);
   handle(keeper, message);
   if (keeper.phase === "closing") continueClosing(keeper);
@@ -44,7 +45,7 @@ export function receive(keeper: Keeper, message: Inbox, now: number): Effect[] {
 function handle(keeper: Keeper, message: Inbox): void {
   switch (message.type) {
     case "start":
-      return session.openSession(keeper, leases.hello(keeper));
+      return session.beginAttempt(keeper, leases.hello(keeper));
     case "resolved":
       return session.onResolved(keeper, message);
     case "acquire":
@@ -71,11 +72,11 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "close":
       return beginClosing(keeper);
     case "accepted":
-      return session.onAccepted(keeper);
+      return ifPresent(keeper, keeper.attempts.get(message.stream), session.onAccepted);
     case "received":
-      return onMessage(keeper, message.message);
+      return onMessage(keeper, message.stream, message.message);
     case "broken":
-      return onBroken(keeper, message.error);
+      return onBroken(keeper, message.stream, message.error);
     case "timeout":
       return onTimeout(keeper, message);
   }
@@ -89,8 +90,10 @@ function ifPresent<Item>(keeper: Keeper, item: Item | undefined, use: (keeper: K
 function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
   switch (timer) {
     case "session":
-      if (keeper.session.type === "down") return session.openSession(keeper, leases.hello(keeper));
-      return session.checkSession(keeper);
+      if (keeper.session.type === "down") return session.beginAttempt(keeper, leases.hello(keeper));
+      return session.checkSession(keeper, keeper.session);
+    case "attempt":
+      return ifPresent(keeper, keeper.attempts.get(id), session.onAttemptTimeout);
     case "retry":
       return ifPresent(keeper, keeper.calls.get(id), sendCall);
     case "call":
@@ -111,41 +114,48 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
 
 // The session.
 
-function onMessage(keeper: Keeper, { id, message }: ServerMessage): void {
-  const current = keeper.session;
-  if (current.type === "down" || message === undefined) return;
-  if (current.type === "up") current.lastMessageAt = keeper.now;
-  if (message.$case === "ping") return write(keeper, id, { $case: "pong", value: {} });
-  if (Number(id) === current.hello) {
+/** The deadline of a lease can close a stream just before its message is handled. */
+const isOpen = ({ session: current, attempts }: Keeper, stream: number): boolean =>
+  current.type === "up" ? current.stream === stream : attempts.has(stream);
+
+function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessage): void {
+  if (!isOpen(keeper, stream) || message === undefined) return;
+  if (keeper.session.type === "up") keeper.session.lastMessageAt = keeper.now;
+  if (message.$case === "ping") return write(keeper, stream, id, { $case: "pong", value: {} });
+  if (Number(id) === stream) {
     const lease = leases.sessionLease(keeper);
-    if (message.$case === "welcome") onWelcome(keeper, current.hello, message.value);
-    else if (message.$case === "error") onBroken(keeper, message.value);
+    const attempt = keeper.attempts.get(stream);
+    if (message.$case === "welcome" && attempt !== undefined) onWelcome(keeper, attempt, message.value);
+    else if (message.$case === "error") onBroken(keeper, stream, message.value);
     else if (message.$case === "events" && lease !== undefined) onLeaseEvents(keeper, lease, message.value);
     return;
   }
   const call = keeper.calls.get(Number(id));
   if (call === undefined || call.sentAt === null) return;
   if (acceptResponse(keeper, call, message)) onResponse(keeper, call, message);
-  session.checkResponse(keeper, message);
+  if (call.purpose.type !== "compare") session.checkResponse(keeper, message);
 }
 
-/** The loss of its lease ends a session, so a welcome is always about the current lease or opening. */
-function onWelcome(keeper: Keeper, hello: number, { lease: opened, revision, clusterUid }: Welcome): void {
+/** The loss of its lease ends all attempts, so a welcome that resumes a lease is about the current one. */
+function onWelcome(keeper: Keeper, attempt: Attempt, { lease: opened, revision, clusterUid, term }: Welcome): void {
   // A node of release 9e4d005c does not name its cluster.
   if (clusterUid && keeper.clusterUid && clusterUid !== keeper.clusterUid) leaveCluster(keeper);
   keeper.clusterUid = clusterUid || keeper.clusterUid;
+  keeper.term = term;
   for (const call of keeper.calls.values()) admitCall(keeper, call);
-  const opening = keeper.openings.get(keeper.config.ttlMs);
-  if (opening !== undefined && opened !== undefined) leases.startLease(keeper, opening, opened);
+  const resumed = [...keeper.leases.values()];
+  const { opening, route } = attempt;
+  if (opening !== null && opened !== undefined) leases.startLease(keeper, opening, opened);
   const lease = leases.sessionLease(keeper);
   if (lease === undefined && !(keeper.config.withoutLease && opened === undefined)) {
-    return session.leaveNode(keeper, "the response with the new lease arrived too late");
+    return session.leaveNodes(keeper, "the response with the new lease arrived too late");
   }
-  session.setSessionUp(keeper, hello);
-  const endpoint = session.endpointOf(keeper);
-  notify(keeper, { type: "connected", endpoint, leaseId: Number(lease?.id ?? 0), clusterUid: keeper.clusterUid });
+  session.setSessionUp(keeper, attempt);
+  const leaseId = Number(lease?.id ?? 0);
+  notify(keeper, { type: "connected", endpoint: route.endpoint, leaseId, clusterUid: keeper.clusterUid });
+  for (const each of resumed) compare(keeper, each);
   if (lease === undefined) return;
-  onLeaseEvents(keeper, lease, { events: [], revision });
+  lease.revision = revision;
   for (const request of requests.needingLease(keeper, lease.ttlMs)) requests.sendRequest(keeper, request);
 }
 
@@ -162,17 +172,18 @@ function admitCall(keeper: Keeper, call: Call): boolean {
   return response === null;
 }
 
-function onBroken(keeper: Keeper, error: CallError): void {
+function onBroken(keeper: Keeper, stream: number, error: CallError): void {
+  if (!isOpen(keeper, stream)) return;
   const lease = leases.sessionLease(keeper);
-  // These two errors concern only this stream, and must not become the error of a call.
+  // These two errors concern only these streams, and must not become the error of a call.
   if (isLeaseGone(error)) {
     keeper.openings.delete(keeper.config.ttlMs);
-    session.leaveNode(keeper, error.message, "unreachable");
+    session.leaveNodes(keeper, error.message, "unreachable");
     if (lease !== undefined) loseLease(keeper, lease, "revoked", "ended");
   } else if (error.code === status.outOfRange) {
-    session.leaveNode(keeper, error.message, "unreachable");
+    session.leaveNodes(keeper, error.message, "unreachable");
     if (lease !== undefined) lease.revision = 0n;
-  } else session.endSession(keeper, error);
+  } else session.endStream(keeper, stream, error);
   // While a lease lives, there is time to replace a token or a certificate. A client without one gets as long.
   const { withoutLease, ttlMs } = keeper.config;
   const hasTime = withoutLease ? keeper.now < keeper.disconnectedAt + ttlMs : keeper.leases.size > 0;
@@ -207,6 +218,8 @@ function endCall(keeper: Keeper, call: Call, response: ServerPayload): void {
 function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
   const { purpose } = call;
   const { $case, value } = response;
+  // Its errors may concern a request or a grant that has ended. The next renewal shows the end of the lease.
+  if (purpose.type === "compare") return onCompared(keeper, purpose.lease, call, response);
   // The deadline of the lease has not passed, so it cannot have expired.
   if ("lease" in purpose && showsEndOfLease(response)) return loseLease(keeper, purpose.lease, "revoked", "ended");
   switch (purpose.type) {
@@ -218,16 +231,15 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
       if (keeper.phase === "closing") setCloseTimer(keeper);
       return onReleased(keeper, purpose.lock, call, response);
     case "verify":
-      return onVerified(keeper, purpose.lock, response);
+      return $case === "verified" ? onVerified(keeper, purpose.lock, value) : compareAgain(purpose.lease, response);
     case "open":
       return onOpened(keeper, purpose.opening, response);
     case "renew":
-      if ($case === "renewed") leases.onRenewed(keeper, purpose.lease, call.sentAt as number, value.usableMs);
-      return;
+      if ($case !== "renewed") return;
+      leases.onRenewed(keeper, purpose.lease, call.sentAt as number, value.usableMs);
+      return compareAfterRenewal(keeper, purpose.lease, value.term);
     case "watch":
-      if ($case === "events") onLeaseEvents(keeper, purpose.lease, value);
-      else if ($case === "error" && value.code === status.outOfRange) leases.watchLease(keeper, purpose.lease);
-      return;
+      return onWatched(keeper, purpose.lease, response);
     case "query":
       return onQueryResponse(keeper, purpose.number, call, response);
     case "revoke":
@@ -277,6 +289,15 @@ function continueClosing(keeper: Keeper): void {
 
 function finishClosing(keeper: Keeper): void {
   keeper.phase = "closed";
-  if (keeper.session.type !== "down") toStream(keeper, { type: "close" });
-  notify(keeper, { type: "closed" });
+  session.closeAttempts(keeper);
+  if (keeper.session.type === "up") session.closeStream(keeper, keeper.session.stream);
+  // The last renewal that was sent may have arrived.
+  const left = [...keeper.locks.values()].flatMap(({ spec, lease }) =>
+    spec.demands.map(({ lock }) => ({
+      lock,
+      heldMs: lease.ttlMs,
+      hasDelay: spec.lockDelayMs + spec.holdAtLeastMs > 0,
+    })),
+  );
+  notify(keeper, { type: "closed", left });
 }

@@ -1,27 +1,47 @@
-// Keeps one session with the service open, and moves to the next route when a node fails or does not respond. Knows
-// nothing about leases and locks.
+// Keeps one session with the service open, and moves to the next route when a node fails or does not respond. Attempts
+// overlap, because one address may lead to a dead machine several times in a row. Knows nothing about leases and locks.
 
 import type { CallError, Hello } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { formatDuration } from "../durations.ts";
 import type { ServerPayload } from "../messages.ts";
 import { sendCall, write } from "./calls.ts";
 import { failureFrom, hasNoRoute, isRefusal, isTransient, status, stillResolving } from "./errors.ts";
-import { backOffMs, type Keeper, notify, type Resolved, type Route, setTimer, toStream } from "./state.ts";
+import {
+  type Attempt,
+  backOffMs,
+  cancelTimer,
+  type Keeper,
+  notify,
+  type Opening,
+  type Resolved,
+  type Route,
+  type Session,
+  setTimer,
+  toStream,
+} from "./state.ts";
 
 /** If a node returns only transient errors for this long, another one is tried. */
 const failingMsMax = 500;
 
 /** How long a node may take to respond to a hello or a ping. */
 const responseMs = ({ config }: Keeper): number => Math.min(Math.max(config.ttlMs / 4, 400), 3_000);
-const attemptMs = (keeper: Keeper): number => responseMs(keeper) + (keeper.route?.isProxied ? keeper.tunnelMs : 0);
+const shortestTtlMs = ({ config, leases }: Keeper): number => Math.min(config.ttlMs, ...leases.keys());
+const attemptsMax = 8;
 const tunnelMsMax = 30_000;
 /** A healthy name server responds in this time. Without a pause, the next attempt would wait for the same proxy. */
 const fallbackLookUpMs = 100;
 /** How long a node may be silent before it is pinged. */
 const pingMs = ({ config }: Keeper): number => Math.min(config.ttlMs / 3, 5_000);
 
-export const endpointOf = ({ route }: Keeper): string => route?.endpoint ?? "";
-const shownRoute = (keeper: Keeper): string => `${endpointOf(keeper)}${keeper.route?.via ?? ""}`;
+/** How long an attempt is the newest one. A client without a lease has nothing to lose, and so has less haste. */
+function overlapMs(keeper: Keeper): number {
+  const { config, leases } = keeper;
+  // A program that renews more often than usual can use only a part of its ttl, as `lockmgr run` does.
+  const usedMs = (shortestTtlMs(keeper) * 3 * config.renewMs) / config.ttlMs;
+  return Math.min(responseMs(keeper), Math.max(100, Math.round(leases.size > 0 ? usedMs / 40 : config.ttlMs / 10)));
+}
+
+const shownRoute = ({ endpoint, via = "" }: Route): string => `${endpoint}${via}`;
 
 /** New addresses are tried first. Known ones keep their turn, in whichever order the name server lists them. */
 export function onResolved(keeper: Keeper, { endpoint, routes: found }: Resolved): void {
@@ -34,41 +54,63 @@ export function onResolved(keeper: Keeper, { endpoint, routes: found }: Resolved
   keeper.routes = [...added, ...keeper.routes.filter((route) => !gone.includes(route))];
   if (gone.every(({ problem }) => problem === undefined)) return;
   // The attempts without an address have shown nothing about the nodes.
-  keeper.outage = { errors: keeper.outage.errors.filter(({ reason }) => reason !== "unreachable"), count: 0 };
+  keeper.outage = { failures: keeper.outage.failures.filter(({ error }) => error.reason !== "unreachable"), count: 0 };
   if (keeper.session.type === "down") setTimer(keeper, "session", 0, 0);
 }
 
-export function openSession(keeper: Keeper, hello: Hello): void {
+export function beginAttempt(keeper: Keeper, { hello, opening }: { hello: Hello; opening: Opening | null }): void {
+  setTimer(keeper, "session", 0, overlapMs(keeper));
+  if (keeper.attempts.size >= attemptsMax) return;
   const [route, ...others] = keeper.routes as readonly [Route, ...Route[]];
-  keeper.route = route;
   keeper.routes = [...others, route];
-  keeper.session = { type: "opening", hello: ++keeper.lastId, openedAt: keeper.now, isAccepted: false };
-  toStream(keeper, { type: "open", ...route });
-  if (route.problem !== undefined) return leaveNode(keeper, route.problem);
-  write(keeper, keeper.session.hello, { $case: "hello", value: hello });
-  setTimer(keeper, "session", 0, attemptMs(keeper));
+  const stream = ++keeper.lastId;
+  const limitMs = responseMs(keeper) + (route.isProxied ? keeper.tunnelMs : 0);
+  const attempt: Attempt = { stream, route, opening, openedAt: keeper.now, limitMs, isAccepted: false };
+  keeper.attempts.set(stream, attempt);
+  keeper.lastStream = stream;
+  toStream(keeper, { type: "open", stream, route });
+  if (route.problem !== undefined) return endStream(keeper, stream, unavailable(route.problem));
+  write(keeper, stream, stream, { $case: "hello", value: hello });
+  setTimer(keeper, "attempt", stream, limitMs);
 }
 
-export function onAccepted(keeper: Keeper): void {
-  const { session, route, now } = keeper;
-  if (session.type !== "opening") return;
-  session.isAccepted = true;
-  if (!route?.isProxied) return;
-  keeper.tunnelMs = Math.min(now - session.openedAt, tunnelMsMax);
-  setTimer(keeper, "session", 0, responseMs(keeper));
+export function onAccepted(keeper: Keeper, attempt: Attempt): void {
+  attempt.isAccepted = true;
+  if (!attempt.route.isProxied) return;
+  keeper.tunnelMs = Math.min(keeper.now - attempt.openedAt, tunnelMsMax);
+  setTimer(keeper, "attempt", attempt.stream, responseMs(keeper));
 }
 
-/** If no route works, the proxy may be slow and not the nodes, so the next attempt gets twice the time. */
-function onNotAccepted(keeper: Keeper): void {
-  const limitMs = attemptMs(keeper);
-  leaveNode(keeper, `no response within ${formatDuration(limitMs)}`);
-  if (keeper.route?.isProxied && hasTriedAll(keeper))
-    keeper.tunnelMs = Math.min(keeper.tunnelMs + limitMs, tunnelMsMax);
+export function onAttemptTimeout(keeper: Keeper, { stream, route, limitMs, isAccepted }: Attempt): void {
+  if (isAccepted) {
+    const message = `${shownRoute(route)} responds, but has no leader or no quorum`;
+    return endStream(keeper, stream, unavailable(message, "no-quorum"));
+  }
+  endStream(keeper, stream, unavailable(`no response within ${formatDuration(limitMs)}`), true);
+  // If no route works, the proxy may be slow and not the nodes, so the next attempt gets twice the time.
+  if (route.isProxied && hasTriedAll(keeper))
+    keeper.tunnelMs = Math.min(Math.max(keeper.tunnelMs, 2 * limitMs - responseMs(keeper)), tunnelMsMax);
 }
 
-export function setSessionUp(keeper: Keeper, hello: number): void {
-  keeper.session = { type: "up", hello, lastMessageAt: keeper.now, failingSince: null };
-  keeper.outage = { errors: [], count: 0 };
+function removeAttempt(keeper: Keeper, stream: number): void {
+  keeper.attempts.delete(stream);
+  cancelTimer(keeper, "attempt", stream);
+}
+
+export function closeStream(keeper: Keeper, stream: number, hasTimedOut = false): void {
+  removeAttempt(keeper, stream);
+  toStream(keeper, { type: "close", stream, hasTimedOut });
+}
+
+export function closeAttempts(keeper: Keeper, kept?: number): void {
+  for (const stream of keeper.attempts.keys()) if (stream !== kept) closeStream(keeper, stream);
+}
+
+export function setSessionUp(keeper: Keeper, { stream, route }: Attempt): void {
+  removeAttempt(keeper, stream);
+  closeAttempts(keeper);
+  keeper.session = { type: "up", stream, route, lastMessageAt: keeper.now, failingSince: null };
+  keeper.outage = { failures: [], count: 0 };
   // Renewals come first, because thousands of other calls may wait.
   for (const { renewal } of keeper.leases.values()) if (renewal !== null) sendCall(keeper, renewal);
   for (const call of keeper.calls.values()) sendCall(keeper, call);
@@ -76,19 +118,14 @@ export function setSessionUp(keeper: Keeper, hello: number): void {
 }
 
 /** Ends a session whose node has been silent for too long. */
-export function checkSession(keeper: Keeper): void {
-  const { session, now } = keeper;
-  if (session.type === "up") {
-    const silentMs = now - session.lastMessageAt;
-    if (silentMs < pingMs(keeper)) return setTimer(keeper, "session", 0, pingMs(keeper) - silentMs);
-    if (silentMs >= pingMs(keeper) + responseMs(keeper)) {
-      return leaveNode(keeper, `no messages for ${formatDuration(silentMs)}`);
-    }
-    write(keeper, 0, { $case: "ping", value: {} });
-    setTimer(keeper, "session", 0, responseMs(keeper));
-  } else if (session.type === "opening" && session.isAccepted) {
-    leaveNode(keeper, `${shownRoute(keeper)} responds, but has no leader or no quorum`, "no-quorum");
-  } else onNotAccepted(keeper);
+export function checkSession(keeper: Keeper, { stream, lastMessageAt }: Session & { type: "up" }): void {
+  const silentMs = keeper.now - lastMessageAt;
+  if (silentMs < pingMs(keeper)) return setTimer(keeper, "session", 0, pingMs(keeper) - silentMs);
+  if (silentMs >= pingMs(keeper) + responseMs(keeper)) {
+    return leaveNodes(keeper, `no messages for ${formatDuration(silentMs)}`);
+  }
+  write(keeper, stream, 0, { $case: "ping", value: {} });
+  setTimer(keeper, "session", 0, responseMs(keeper));
 }
 
 /** Ends a session whose node keeps returning transient errors. */
@@ -98,57 +135,78 @@ export function checkResponse(keeper: Keeper, response: ServerPayload): void {
   if (response.$case !== "error") session.failingSince = null;
   else if (isTransient(response.value)) {
     session.failingSince ??= now;
-    if (now - session.failingSince > failingMsMax) endSession(keeper, response.value);
+    if (now - session.failingSince > failingMsMax) endStream(keeper, session.stream, response.value);
   }
 }
 
-export const leaveNode = (keeper: Keeper, message: string, reason = ""): void =>
-  endSession(keeper, { code: status.unavailable, message, reason });
+const unavailable = (message: string, reason = ""): CallError => ({ code: status.unavailable, message, reason });
 
-/** Closes the stream. The next route is tried at once, or after a delay if all have failed. */
-export function endSession(keeper: Keeper, cause: CallError): void {
-  const { session, outage, config } = keeper;
-  if (session.type === "down") return;
+/** Ends the session, or all attempts to open one. */
+export function leaveNodes(keeper: Keeper, message: string, reason = ""): void {
+  const stream = keeper.session.type === "up" ? keeper.session.stream : [...keeper.attempts.keys()].at(-1);
+  closeAttempts(keeper, stream);
+  if (stream !== undefined) endStream(keeper, stream, unavailable(message, reason));
+}
+
+/** Ends the session or an attempt. The next route is tried at once, or after a delay if all have failed. */
+export function endStream(keeper: Keeper, stream: number, cause: CallError, hasTimedOut = false): void {
+  const { session, outage } = keeper;
+  const { route } = session.type === "up" ? session : (keeper.attempts.get(stream) as Attempt);
   keeper.session = { type: "down" };
-  toStream(keeper, { type: "close" });
+  closeStream(keeper, stream, hasTimedOut);
   if (session.type === "up") {
     keeper.disconnectedAt = keeper.now;
     for (const call of keeper.calls.values()) call.sentAt = null;
   } else outage.count += 1;
 
   const { length } = keeper.routes;
-  const error = cause.reason === "" && isTransient(cause) ? unreachable(keeper, cause) : cause;
-  outage.errors = [...outage.errors, error].slice(-length);
-  const round = Math.floor(outage.count / length);
+  const error = cause.reason === "" && isTransient(cause) ? unreachable(keeper, route, cause) : cause;
+  const failure = { stream, route: session.type === "up" ? null : route, error };
+  outage.failures = [...outage.failures.filter((each) => each.route !== route), failure].slice(-length);
   notify(keeper, { type: "disconnected", error: failureFrom(outageError(keeper)), isRefused: isRefused(keeper) });
-  if (keeper.route?.isFallback && keeper.route.problem === stillResolving && round < 2)
+  // A later attempt has set the time for the next one.
+  if (session.type === "down" && stream !== keeper.lastStream) return;
+  const round = Math.floor(outage.count / length);
+  if (route.isFallback && route.problem === stillResolving && round < 2)
     setTimer(keeper, "session", 0, fallbackLookUpMs);
   else if (round === 0) setTimer(keeper, "session", 0, 0);
-  else setTimer(keeper, "session", 0, ...backOffMs(round, Math.min(config.ttlMs, ...keeper.leases.keys())));
+  else setTimer(keeper, "session", 0, ...backOffMs(round, shortestTtlMs(keeper)));
 }
 
-function unreachable(keeper: Keeper, { code, message }: CallError): CallError {
+function unreachable(keeper: Keeper, route: Route, { code, message }: CallError): CallError {
   const { length } = keeper.config.endpoints;
   const all =
     length > 1 && keeper.outage.count >= keeper.routes.length ? `any of ${length} endpoints; last error from ` : "";
-  return { code, message: `cannot connect to ${all}${shownRoute(keeper)}: ${message}`, reason: "unreachable" };
+  return { code, message: `cannot connect to ${all}${shownRoute(route)}: ${message}`, reason: "unreachable" };
 }
 
 /**
  * Why there is no session. A node that responds with an error says more than the nodes that are down, and a name often
  * has addresses at which nothing listens.
  */
-export const outageError = ({ outage: { errors } }: Keeper): CallError =>
-  errors.findLast(({ reason }) => reason !== "unreachable") ??
-  errors.findLast((error) => !hasNoRoute(error) && !error.message.endsWith(": connection refused")) ??
-  errors.findLast((error) => !hasNoRoute(error)) ??
-  errors.at(-1) ?? { code: status.unavailable, message: "not connected to the service yet", reason: "unreachable" };
+export function outageError({ outage }: Keeper): CallError {
+  const errors = outage.failures.map(({ error }) => error);
+  return (
+    errors.findLast(({ reason }) => reason !== "unreachable") ??
+    errors.findLast((error) => !hasNoRoute(error) && !error.message.endsWith(": connection refused")) ??
+    errors.findLast((error) => !hasNoRoute(error)) ??
+    errors.at(-1) ??
+    unavailable("not connected to the service yet", "unreachable")
+  );
+}
 
-export const hasTriedAll = ({ outage, routes }: Keeper): boolean =>
-  outage.count >= routes.length && routes.every(({ problem }) => problem !== stillResolving);
+/** One route can fail many times while the first attempt on another is open. */
+export const hasTriedAll = ({ outage: { failures, count }, routes }: Keeper): boolean =>
+  count >= routes.length &&
+  failures.filter(({ route }) => route !== null).length >= routes.length &&
+  routes.every(({ problem }) => problem !== stillResolving);
 
 /** Whether every endpoint has refused its last connection. Further addresses may be of a family that does not work. */
-export const isRefused = ({ outage: { errors }, routes, config }: Keeper): boolean =>
-  errors.length === routes.length &&
-  errors.filter(isRefusal).length >= new Set(config.endpoints).size &&
-  errors.every((error) => isRefusal(error) || hasNoRoute(error));
+export function isRefused({ outage: { failures }, routes, config, attempts }: Keeper): boolean {
+  const [oldestOpen = Number.POSITIVE_INFINITY] = attempts.keys();
+  return (
+    failures.length === routes.length &&
+    failures.filter(({ error }) => isRefusal(error)).length >= new Set(config.endpoints).size &&
+    failures.every(({ error, stream }) => stream < oldestOpen && (isRefusal(error) || hasNoRoute(error)))
+  );
+}

@@ -2,7 +2,7 @@
 // ../monotonic.ts, which both of its threads read.
 
 import type { CallError, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { Event } from "../../transport/generated/lockmgr/v1/types.ts";
+import type { Event, Holder, Waiter } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { LossReason } from "../errors.cts";
 import type {
   AcquireSpec,
@@ -46,7 +46,7 @@ export type Inbox =
   | { readonly type: "start" }
   | Resolved
   | ToKeeper
-  | FromStream
+  | (FromStream & { readonly stream: number })
   | ({ readonly type: "timeout" } & Timer);
 
 /** A stream sends nothing after it has broken or was closed. */
@@ -57,15 +57,15 @@ export type FromStream =
   /** The reason is empty unless the service has given one. */
   | { readonly type: "broken"; readonly error: CallError };
 
-/** At most one stream is open at a time. */
+/** A stream has the id of its hello. */
 export type ToStream =
-  | ({ readonly type: "open" } & Route)
-  | { readonly type: "write"; readonly message: ClientMessage }
-  | { readonly type: "close" };
+  | { readonly type: "open"; readonly stream: number; readonly route: Route }
+  | { readonly type: "write"; readonly stream: number; readonly message: ClientMessage }
+  | { readonly type: "close"; readonly stream: number; readonly hasTimedOut: boolean };
 
 export interface Timer {
-  readonly timer: "session" | "close" | "retry" | "call" | "renewal" | "deadline" | "request" | "lock";
-  /** The call, request or lock, or the ttl of the lease; 0 for the others. */
+  readonly timer: "session" | "attempt" | "close" | "retry" | "call" | "renewal" | "deadline" | "request" | "lock";
+  /** The stream, call, request or lock, or the ttl of the lease; 0 for the others. */
   readonly id: number;
 }
 
@@ -85,16 +85,20 @@ export interface Keeper {
   /** Numbers calls, leases and request ids. */
   lastId: number;
   session: Session;
+  /** By their stream, the oldest first. There are none while the session is up. */
+  readonly attempts: Map<number, Attempt>;
+  /** The stream that was opened last. */
+  lastStream: number;
+  /** The term of Raft that a node has named last. */
+  term: bigint | undefined;
   /** The cluster that has given all leases. Empty until a node has named it. */
   clusterUid: string;
   /** Routes take turns: the first is tried next. */
   routes: readonly Route[];
-  /** That of the last stream. Null before the start. */
-  route: Route | null;
   /** The time that a proxy gets in addition, because it resolves the name during the attempt. */
   tunnelMs: number;
   /** The last errors since there was a session, at most one for each route, and how many there were. */
-  outage: { errors: CallError[]; count: number };
+  outage: { failures: Failure[]; count: number };
   /** When the last session ended. */
   disconnectedAt: number;
   readonly calls: TransientMap<number, Call>;
@@ -108,8 +112,32 @@ export interface Keeper {
 
 export type Session =
   | { readonly type: "down" }
-  | { readonly type: "opening"; readonly hello: number; readonly openedAt: number; isAccepted: boolean }
-  | { readonly type: "up"; readonly hello: number; lastMessageAt: number; failingSince: number | null };
+  | {
+      readonly type: "up";
+      readonly stream: number;
+      readonly route: Route;
+      lastMessageAt: number;
+      failingSince: number | null;
+    };
+
+/** A stream whose hello has no response yet. */
+export interface Attempt {
+  readonly stream: number;
+  readonly route: Route;
+  /** The lease that the hello opens. Null: it resumes that of the session. */
+  readonly opening: Opening | null;
+  readonly openedAt: number;
+  /** The time in which the endpoint must accept the connection. */
+  readonly limitMs: number;
+  isAccepted: boolean;
+}
+
+export interface Failure {
+  readonly stream: number;
+  /** Null for the end of a session, after which its route deserves an attempt. */
+  readonly route: Route | null;
+  readonly error: CallError;
+}
 
 /** A message to the service that has no final response yet. */
 export interface Call extends Traced {
@@ -132,7 +160,7 @@ export type Purpose =
   | { readonly type: "query"; readonly number: CallNumber }
   | { readonly type: "open"; readonly opening: Opening }
   | { readonly type: "revoke" }
-  | { readonly type: "renew" | "watch"; readonly lease: Lease }
+  | { readonly type: "renew" | "watch" | "compare"; readonly lease: Lease }
   | { readonly type: "acquire" | "cancel"; readonly lease: Lease; readonly request: Request }
   | { readonly type: "release" | "verify"; readonly lease: Lease; readonly lock: HeldLock };
 
@@ -156,10 +184,26 @@ export interface Lease {
   renewal: Call | null;
   /** All events up to this revision have arrived. 0: events may have been missed. */
   revision: bigint;
+  /** The term in which the lease was opened, or which has last caused a comparison. */
+  term: bigint | undefined;
+  comparison: Comparison | null;
+  /** When to compare again. `now`: as soon as the current comparison has ended. */
+  nextComparison: "now" | "renewal" | null;
   readonly calls: TransientMap<number, Call>;
   /** By fencing token: the locks, and events that have arrived before their grant. */
   readonly locks: TransientMap<bigint, HeldLock>;
   readonly earlyEvents: Map<bigint, Event>;
+}
+
+/** See comparison.ts. */
+export interface Comparison {
+  step: "waiters" | "cancel" | "watch" | "locks" | "repair";
+  /** The calls of this step that have not been started, and the number of those that are open. */
+  readonly due: ClientPayload[];
+  open: number;
+  /** What the service has listed so far. */
+  readonly waiters: Waiter[];
+  readonly grants: { readonly lock: string; readonly holder: Holder }[];
 }
 
 /** A request of the program for locks. */
@@ -176,7 +220,7 @@ export interface Sent {
   readonly call: Call;
   readonly requestId: string;
   isQueued: boolean;
-  /** Whether the event of a loss may have been missed. */
+  /** Whether the service may have lost the grant, or the event of its loss may have been missed. */
   mustVerify: boolean;
 }
 
@@ -185,9 +229,12 @@ export interface HeldLock {
   readonly number: CallNumber;
   /** The first of its names. All locks of a grant end together. */
   readonly name: string;
+  readonly spec: AcquireSpec;
   readonly token: bigint;
   readonly requestId: string;
   readonly lease: Lease;
+  /** Whether the program has been told of a request to yield. */
+  isAsked: boolean;
   stage: { readonly type: "held" } | { readonly type: "lost" } | { readonly type: "releasing"; readonly call: Call };
 }
 
@@ -198,11 +245,13 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   phase: "running",
   lastId: 0,
   session: { type: "down" },
+  attempts: new Map(),
+  lastStream: 0,
+  term: undefined,
   clusterUid: "",
   routes: config.endpoints.map((endpoint) => ({ endpoint })),
-  route: null,
   tunnelMs: 0,
-  outage: { errors: [], count: 0 },
+  outage: { failures: [], count: 0 },
   disconnectedAt: Number.NEGATIVE_INFINITY,
   calls: new TransientMap(),
   leases: new Map(),

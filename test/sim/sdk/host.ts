@@ -92,7 +92,10 @@ export class KeeperHost {
   readonly #toProgram: (message: FromKeeper) => void;
   readonly #fromProgram: Lane;
   readonly #timers = new Map<string, Happening>();
-  #stream: { readonly write: (message: ClientMessage) => void; readonly close: () => void } | null = null;
+  readonly #streams = new Map<
+    number,
+    { readonly write: (message: ClientMessage) => void; readonly close: () => void }
+  >();
   #isKilled = false;
 
   constructor(world: World, config: KeeperConfig, toProgram: (message: FromKeeper) => void) {
@@ -118,7 +121,7 @@ export class KeeperHost {
 
   kill(): void {
     this.#isKilled = true;
-    this.#stream?.close();
+    for (const stream of this.#streams.values()) stream.close();
   }
 
   #isPaused(): boolean {
@@ -135,9 +138,12 @@ export class KeeperHost {
     if (effect.type !== "send") return this.#changeTimer(effect);
     if (effect.to === "program") return this.#toProgram(effect.message);
     const { message } = effect;
-    if (message.type === "open") this.#open(message.endpoint as NodeId);
-    else if (message.type === "write") this.#stream?.write(message.message);
-    else this.#stream?.close();
+    if (message.type === "open") return this.#open(message.stream, message.route.endpoint as NodeId);
+    const stream = this.#streams.get(message.stream);
+    check(stream !== undefined, "only an open stream is used", () => shown(message));
+    if (message.type === "write") return stream.write(message.message);
+    this.#streams.delete(message.stream);
+    stream.close();
   }
 
   #changeTimer(effect: Exclude<Effect, { type: "send" }>): void {
@@ -155,7 +161,7 @@ export class KeeperHost {
     arm(momentOf(this.#clock, this.now() + random.between(effect.min, effect.max)));
   }
 
-  #open(id: NodeId): void {
+  #open(stream: number, id: NodeId): void {
     const { cluster, endpoints, random } = this.#world;
     const { manners, unreachable } = cluster.crowd;
     const node = nodeOf(cluster, id);
@@ -170,7 +176,8 @@ export class KeeperHost {
       lanes[direction](random.between(manners.delayMin, manners.delayMax) + this.lagMs[direction], action);
     const toClient = (message: FromStream) =>
       send("down", () => {
-        if (isOpen) this.#deliver(random.chance(manners.lossChance) ? broken("connection reset") : message);
+        if (isOpen)
+          this.#deliver({ ...(random.chance(manners.lossChance) ? broken("connection reset") : message), stream });
       });
 
     send("up", () => {
@@ -187,7 +194,7 @@ export class KeeperHost {
       });
       toClient({ type: "accepted" });
     });
-    this.#stream = {
+    this.#streams.set(stream, {
       write: (message) => {
         const isCall = !["hello", "forget", "ping", "pong"].includes(`${message.message?.$case}`);
         if (isCall && random.chance(manners.lossChance)) return toClient(overloaded(message.id));
@@ -201,6 +208,6 @@ export class KeeperHost {
         if (random.chance(0.5)) end();
         send("up", end);
       },
-    };
+    });
   }
 }
