@@ -3,6 +3,7 @@
 // does that even if this process cannot.
 
 import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../client/connect.ts";
 import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../client/index.ts";
 import { argument, type Call, durationOf, textOf, waitOf } from "../command.ts";
@@ -44,10 +45,16 @@ interface Ending {
   readonly connectionError: LockError | null;
 }
 
+/** How long `run` waits for the service to confirm the release. A longer ttl must not delay the caller. */
+const releaseMsMax = 10_000;
+
 export async function run(call: Call): Promise<number> {
   const plan = planOf(call);
   const { owner } = ownerAndMetadata(call);
   let isStarted = false;
+  let isClosing = false;
+  // Closing names the locks that are left behind. `run` has its own messages for the other warnings.
+  const warn = (text: string) => isClosing && call.output.note(text.replace(/^lockmgr: /, ""));
   const onLingering = (names: string) =>
     call.output.note(
       "the command has ended, but processes that it started still run: " +
@@ -64,6 +71,7 @@ export async function run(call: Call): Promise<number> {
       ttlMs: plan.ttlMs,
       renewMs: renewMs(plan.ttlMs, plan.graceMs),
       signal: interrupts.signal,
+      logger: { warn },
       ...(owner === undefined ? {} : { owner }),
     }),
   );
@@ -83,7 +91,7 @@ export async function run(call: Call): Promise<number> {
     isStarted = true;
     const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
-    await lock.release();
+    await Promise.race([lock.release(), sleep(releaseMsMax, undefined, { ref: false })]);
     return exitCodeOf(plan, ending, { lock, wasTaken });
   } catch (error) {
     const first = interrupts.first();
@@ -91,6 +99,7 @@ export async function run(call: Call): Promise<number> {
     throw error;
   } finally {
     guard.disconnect();
+    isClosing = true;
     await client?.close();
   }
 }
