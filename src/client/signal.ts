@@ -53,7 +53,13 @@ export function checkedSignal(check: () => void): CheckedSignal {
       if (isAborted) return;
       isAborted = true;
       reason = why;
-      if (controller !== undefined) dispatch(() => controller?.abort(why));
+      const created = controller;
+      if (created === undefined) return;
+      dispatch(() => {
+        // Deno reads this property, and calls no listener if it is already true.
+        Reflect.deleteProperty(created.signal, "aborted");
+        created.abort(why);
+      });
     },
   };
 }

@@ -66,7 +66,8 @@ export function newLink(
     // Flags of the program, such as --input-type, must not apply to the worker thread.
     execArgv: [],
     // Node.js 20 crashes when it copies a variable whose name is not UTF-8, and rejects some NODE_OPTIONS in our copy.
-    env: SHARE_ENV,
+    // Bun 1.3 rejects SHARE_ENV.
+    ...(!("bun" in process.versions) && { env: SHARE_ENV }),
   });
   const calls = new TransientMap<CallNumber, (message: CallMessage) => void>();
   let lastCall = 0;

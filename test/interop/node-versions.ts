@@ -52,7 +52,11 @@ const oldProgram = (sdk: string): string => `
   const lock = await first.acquire("a");
   const second = await open();
   const { acquired } = await second.tryAcquire("a");
-  console.log(lock.state, lock.remainingMs < 300_000, acquired, await lock.release());
+  console.log(lock.state, lock.remainingMs < 300_000, acquired);
+  const aborted = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+  await second.forceRelease("a", { reason: "test" });
+  await aborted;
+  console.log(lock.signal.aborted, lock.lossReason);
   await Promise.all([first.close(), second.close()]);
 `;
 
@@ -71,7 +75,7 @@ export async function runNodeVersions(report: Report, word: string): Promise<voi
     await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
   }
   for (const [spec, args] of Object.entries(otherRuntimes)) {
-    const rule = `${spec.replace("=", " ")}: a program that has run for long holds a lock, also beside a second client`;
+    const rule = `${spec.replace("=", " ")}: a program that has run for long holds a lock beside a second client, and learns of its loss`;
     await withRuntime(spec, rule, (executable) => checkOther(executable, args));
   }
 }
@@ -94,7 +98,7 @@ async function checkOther(executable: string, args: readonly string[]): Promise<
       env,
       withinMs: 2 * patienceMs,
     });
-    assert.equal([code, output], [0, "held true false released\n"]);
+    assert.ok(code === 0 && output === "held true false\ntrue forced\n", `exit code ${code}:\n${output}`);
   } finally {
     await cluster.stop();
     removeDirectory(directory);
