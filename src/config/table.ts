@@ -272,7 +272,7 @@ export type AddressFlag = keyof typeof addressFlags;
 export const otherFlags = {
   bootstrap: {
     takes: null,
-    description: "accepted for compatibility: a node without --join creates a new cluster in any case",
+    description: "accepted for compatibility, and has no effect: see CREATE_CLUSTER. Cannot be combined with JOIN",
   },
   check: { takes: null, description: "check the settings, the certificates and the access file, and exit" },
   help: { takes: null, description: "print this and exit" },

@@ -1,4 +1,10 @@
 // The frame of the console: navigation, the problems of the cluster, and the view that the address names.
+//
+// Views poll one page of data, because a stream of all events would grow with the load. Text from clients is never
+// markup, and the Content-Security-Policy allows only the node's own files. The token travels in a header, so there is
+// no cookie that another site could use. Charts are a few SVG elements each, which is less code than a library, and
+// readable by a screen reader. The console builds page tokens itself, which is safe only because it always has the
+// version of its node.
 
 import { Fragment, type JSX, render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";

@@ -1,6 +1,10 @@
 // Prevents two processes from using the same data directory. The lock is the kernel's `flock`, which ends with its
 // process. Node.js does not offer it, so it is called in the C library. Windows has no `flock`; there the lock is a
 // file that is open without sharing, which also ends with its process.
+//
+// Two processes would both vote for the same node. The directory is locked, so that removing a file lets no second
+// node in, and so is `lockmgr.lock`, because NFS shares only the locks of files. The call goes through `koffi`, which
+// has a binary wherever `lmdb` has one; `fs-native-extensions` has none for musl or 32-bit ARM.
 
 import {
   closeSync,

@@ -1,6 +1,8 @@
 // The file that names the holder of a data directory. For released nodes, which take no lock of the kernel, this file
 // is the lock: they leave the directory alone while its holder can be looked up in /proc, or touches the file. So every
 // holder describes itself as they expect, and a released holder is judged by the same rules.
+//
+// A node whose file is replaced stops.
 
 import { randomUUID } from "node:crypto";
 import { readFileSync, readlinkSync, statSync } from "node:fs";

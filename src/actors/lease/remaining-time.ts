@@ -1,5 +1,8 @@
 // Adds remaining times to results that contain a holder, a lock-delay or a lease. The lock table contains no deadlines;
 // the caller provides the remaining times.
+//
+// Only responses with a remaining time pass the lease actor. A copy of that time elsewhere would cost a message for
+// every renewal.
 
 import { delayAlarm, holdAlarm } from "../alarms.ts";
 import type { AlarmId } from "../messages.ts";

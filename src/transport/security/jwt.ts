@@ -1,5 +1,10 @@
 // Verifies JSON Web Tokens (RFC 7519) of one issuer, such as the service account tokens of Kubernetes. Only signatures
 // with public keys are accepted, and the key decides which algorithms fit.
+//
+// A call is accepted before its bytes are read, so tokens are verified synchronously. `fast-jwt` does that for all ten
+// algorithms: `jose` is asynchronous, and `jsonwebtoken` lacks EdDSA. A token with an unknown key waits for a fetch
+// that begins after it has arrived. So UNAUTHENTICATED is final, and a failed fetch gives UNAVAILABLE, after which
+// clients try another node.
 
 import { constants, createPublicKey, type JsonWebKey, verify } from "node:crypto";
 import { createRequire } from "node:module";

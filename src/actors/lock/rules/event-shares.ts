@@ -1,5 +1,7 @@
 // Decides which events a full buffer drops: the oldest ones of the principals that use most of it. So the events of one
 // principal never displace those of another that uses less. Events without a principal count as one more principal.
+//
+// An event is charged to the principal of its lease, or to the one that has sent the force-release or yield request.
 
 import type { LockEvent } from "../../operations.ts";
 

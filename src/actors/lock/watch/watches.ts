@@ -2,6 +2,10 @@
 // a position among them. It receives one page at a time, and the next one after it has read that. So a slow watcher
 // costs no memory. If its next events have been dropped, its watch ends with `watchTooOld`. Watches are not replicated,
 // but all nodes have the same events with the same revisions. event-shares.ts decides whose events are dropped.
+//
+// A node remembers the prefixes of the events that it has dropped, and the principals of their leases, so a flood ends
+// only the watches that it concerns. Watches get deadlocks only on request, because existing clients treat every event
+// as a change.
 
 import { type Effect, type Inbox, send } from "../../actor.ts";
 import {

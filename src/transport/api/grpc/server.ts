@@ -1,4 +1,9 @@
 // The gRPC server: its socket, its connections and its shutdown. grpc-js speaks HTTP/2 and gRPC on each connection.
+//
+// The node accepts connections itself, for TLS, reloaded certificates and IO_THREADS. Each gets a server of grpc-js of
+// its own, because a call does not reveal its socket. An interceptor takes over every call, so that credentials are
+// checked before the request is read, and many messages are written without waiting for each. grpc-js cannot reset a
+// single stream, so a slow consumer loses its whole connection.
 
 import type { Socket } from "node:net";
 import {
