@@ -51,7 +51,7 @@ export function runNodes(nodes, { atEnd = () => {} } = {}) {
   let stoppingSince = 0;
 
   function start({ name, env }) {
-    const child = spawnGroup(process.execPath, ["--enable-source-maps", join(root, "scripts", "start.mjs")], {
+    const child = spawnGroup(process.execPath, ["--enable-source-maps", join(root, "scripts", "launch.mjs"), "start"], {
       stdio: ["ignore", "pipe", "pipe"],
       // As with `npm start`, a node ends with its parent process.
       env: { ...process.env, ...env, npm_lifecycle_event: "start" },
