@@ -48,24 +48,26 @@ class Handshakes extends ChannelCredentials {
   }
 
   _createSecureConnector(): experimental.SecureConnector {
-    // The library would leave a socket open whose handshake gets no response.
-    const unfinished = new Set<Socket>();
+    // The library would leave a socket open whose handshake gets no response, also that of HTTP/2.
+    const closers = new Set<() => void>();
     let isDestroyed = false;
     return {
-      connect: async (socket) => {
+      connect: async (plain) => {
         if (isDestroyed) throw new Error("the channel is closed");
-        unfinished.add(socket);
-        try {
-          return { socket: await shakeHands(socket, this.#path), secure: this._isSecure() };
-        } finally {
-          unfinished.delete(socket);
-        }
+        let isUnanswered = () => true;
+        const close = () => isUnanswered() && plain.destroy();
+        closers.add(close);
+        plain.once("close", () => closers.delete(close));
+        const socket = await shakeHands(plain, this.#path);
+        const { bytesRead } = socket;
+        isUnanswered = () => socket.bytesRead === bytesRead;
+        return { socket, secure: this._isSecure() };
       },
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => CallCredentials.createEmpty(),
       destroy: () => {
         isDestroyed = true;
-        for (const socket of unfinished) socket.destroy();
+        for (const close of closers) close();
       },
     };
   }

@@ -1,8 +1,12 @@
 // Connecting through several endpoints, and closing.
 
+import { once } from "node:events";
+import { createConnection, createServer, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
+import { until } from "../cluster/cluster.ts";
+import { freePort } from "../cluster/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 import { type FakeService, rejection, withFake } from "./fake-service.ts";
@@ -155,6 +159,29 @@ test("an endpoint that refuses the connection is skipped", () =>
     const client = await connect([closedPort, fake.endpoint], patient);
     await client.close();
     assert.ok(helloTo(fake));
+  }));
+
+test("the connections of attempts that have lost are closed", () =>
+  withFake(async (fake) => {
+    const open = new Set<Socket>();
+    let count = 0;
+    const balancer = createServer((socket) => {
+      open.add(socket.on("close", () => open.delete(socket)).on("error", () => undefined));
+      if (++count <= 2) return void socket.resume();
+      const node = createConnection(Number(fake.endpoint.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+      socket
+        .on("close", () => node.destroy())
+        .pipe(node)
+        .pipe(socket);
+    });
+    const port = await freePort();
+    await once(balancer.listen(port, "127.0.0.1"), "listening");
+    try {
+      await using _ = await connect(`127.0.0.1:${port}`, { ...patient, ttlMs: 4_000 });
+      await until("only the session is open", () => open.size === 1);
+    } finally {
+      balancer.close();
+    }
   }));
 
 test.run();

@@ -1,6 +1,6 @@
 // One gRPC stream to one node. Sends the messages of an event-loop turn together, and does not know what they mean.
 
-import type { ServiceError } from "@grpc/grpc-js";
+import { connectivityState, type ServiceError } from "@grpc/grpc-js";
 import type { HttpProxy } from "../../system/proxy.ts";
 import {
   type ClientMessage,
@@ -68,9 +68,14 @@ function connect({ client, metadata }: NodeClient, deliver: Deliver): Stream {
   const broken = (code: number, message: string, reason = "") =>
     report({ type: "broken", error: { code, message, reason } });
 
-  client.waitForReady(Number.POSITIVE_INFINITY, (error) => {
-    if (error === undefined) report({ type: "accepted" });
-  });
+  // `waitForReady` would make a channel connect again when it is closed.
+  const channel = client.getChannel();
+  const checkState = () => {
+    const state = channel.getConnectivityState(false);
+    if (state === connectivityState.READY) report({ type: "accepted" });
+    else if (isOpen) channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, checkState);
+  };
+  checkState();
   call.on("data", ({ messages }: SessionResponse) => {
     for (const message of messages) report({ type: "received", message });
   });
