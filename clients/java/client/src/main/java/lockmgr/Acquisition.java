@@ -1,10 +1,11 @@
 package lockmgr;
 
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Future;
 import lockmgr.Dialer.Outage;
 import lockmgr.LockException.Code;
+import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.AcquireResponse;
 import lockmgr.v1.Lock.CancelRequest;
 import lockmgr.v1.Lock.ClientMessage;
@@ -30,10 +31,13 @@ final class Acquisition implements Keeper.Waiter {
   private final LockRequest request;
   private final String traceparent = Tracing.traceparent();
   private final long startedAt = Clock.now();
+  private final List<Grant> enclosing;
   private final Executor positions;
+  private final CompletableFuture<Void> undone = new CompletableFuture<>();
+  private final Loop.Step undo;
 
   private Lease lease;
-  private String requestId;
+  private AcquireRequest sent;
 
   /** The count of the lease from before the request was sent. */
   private int gaps;
@@ -42,29 +46,34 @@ final class Acquisition implements Keeper.Waiter {
   private Calls.Call call;
 
   private Queued queued = Queued.getDefaultInstance();
-  private Future<?> timer;
+  private Loop.Step timer;
   private boolean isOverdue;
   private boolean isOver;
   private Grant grant;
 
   /** Runs on the thread of the caller, which has the trace context. */
-  Acquisition(Keeper keeper, LockRequest request) {
+  Acquisition(Keeper keeper, LockRequest request, List<Grant> enclosing) {
     this.keeper = keeper;
+    this.enclosing = enclosing;
+    undo = keeper.loop.step(this::undo);
     this.request = request;
     positions = keeper.workers.inOrder();
   }
 
   void start() {
+    if (isOver) {
+      return;
+    }
+    Keeper.cancel(timer);
     var refusal = keeper.add(this);
     if (refusal != null) {
       fail(refusal);
       return;
     }
     if (request.isTry()) {
-      timer = keeper.workers.schedule(keeper.settings.requestTimeoutMs(), this::onTimeout);
+      timer = keeper.loop.schedule(keeper.settings.requestTimeoutMs(), this::onTimeout);
     } else if (request.hasWaitLimit) {
-      timer =
-          keeper.workers.schedule(request.message.getWaitMs() + WAIT_MARGIN_MS, this::onWaitOver);
+      timer = keeper.loop.schedule(request.message.getWaitMs() + WAIT_MARGIN_MS, this::onWaitOver);
     }
     proceed();
   }
@@ -73,20 +82,20 @@ final class Acquisition implements Keeper.Waiter {
    * The program will never see the grant. The future completes when the undoing is done or late.
    */
   CompletableFuture<?> abandon() {
-    var done = new CompletableFuture<Void>();
-    keeper.workers.post(
-        () -> {
-          if (grant != null) {
-            grant.forget();
-            cancel(CANCEL_MS_MAX).thenRun(() -> done.complete(null));
-            return;
-          }
-          if (!isOver) {
-            giveUp(new LockException(Code.ABORTED, "stopped waiting for " + request));
-          }
-          result.whenComplete((none, error) -> done.complete(null));
-        });
-    return done;
+    undo.post();
+    return undone;
+  }
+
+  private void undo() {
+    if (grant != null) {
+      grant.forget();
+      cancel(CANCEL_MS_MAX).thenRun(() -> undone.complete(null));
+      return;
+    }
+    if (!isOver) {
+      giveUp(new LockException(Code.ABORTED, "stopped waiting for " + request));
+    }
+    result.whenComplete((none, error) -> undone.complete(null));
   }
 
   @Override
@@ -120,18 +129,20 @@ final class Acquisition implements Keeper.Waiter {
     }
     lease = keeper.lease;
     gaps = lease.gaps;
-    requestId = Keeper.newId();
     long waitMs = request.message.getWaitMs();
     long leftMs = Math.min(waitMs, Math.max(waitMs - (Clock.now() - startedAt), 1));
-    var acquire =
+    sent =
         request.message.toBuilder()
             .setLeaseId(lease.id)
-            .setRequestId(requestId)
-            .setWaitMs(request.hasWaitLimit ? leftMs : LockRequest.WAIT_MS_MAX);
-    var message = Calls.traced(ClientMessage.newBuilder().setAcquire(acquire), traceparent);
-    call = new Calls.Call(message, lease.cluster, this::onEnd);
-    call.onProgress = progress -> onQueued(progress.getQueued());
-    keeper.calls.start(call);
+            .setRequestId(Keeper.newId())
+            .setWaitMs(request.hasWaitLimit ? leftMs : LockRequest.WAIT_MS_MAX)
+            .build();
+    var message = Calls.traced(ClientMessage.newBuilder().setAcquire(sent), traceparent);
+    var next = new Calls.Call(message, lease.cluster, this::onEnd);
+    next.claim = sent;
+    next.onProgress = progress -> onQueued(progress.getQueued());
+    keeper.calls.start(next);
+    call = next;
   }
 
   private void onQueued(Queued latest) {
@@ -153,9 +164,12 @@ final class Acquisition implements Keeper.Waiter {
     } else if (response.hasGranted() && !lease.isValid()) {
       proceed();
     } else if (response.hasGranted()) {
-      end();
-      grant = new Grant(keeper, lease, request, response.getGranted().getToken(), traceparent);
+      if (grant == null) {
+        long token = response.getGranted().getToken();
+        grant = new Grant(keeper, lease, request, enclosing, token, traceparent);
+      }
       grant.register(lease.gaps != gaps);
+      end();
       result.complete(grant);
     } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT && !request.hasWaitLimit) {
       call = null;
@@ -169,11 +183,14 @@ final class Acquisition implements Keeper.Waiter {
   private void onWaitOver() {
     isOverdue = true;
     timer =
-        keeper.workers.schedule(
+        keeper.loop.schedule(
             keeper.outage == null ? keeper.settings.responseTimeoutMs() : 0, this::onTimeout);
   }
 
   private void onTimeout() {
+    if (grant != null) {
+      return;
+    }
     if (call == null || !call.isQueued) {
       giveUp(keeper.timeoutError(call));
       return;
@@ -219,16 +236,18 @@ final class Acquisition implements Keeper.Waiter {
   private CompletableFuture<Boolean> cancel(long timeoutMs) {
     var confirmed = new CompletableFuture<Boolean>();
     var limit =
-        keeper.workers.schedule(
+        keeper.loop.schedule(
             keeper.outage == null ? timeoutMs : 0, () -> confirmed.complete(false));
-    var cancel = CancelRequest.newBuilder().setLeaseId(lease.id).setRequestId(requestId);
-    keeper.deliver(
-        lease,
-        Calls.traced(ClientMessage.newBuilder().setCancel(cancel), traceparent),
-        (response, error) -> {
-          limit.cancel(false);
-          confirmed.complete(error == null);
-        });
+    var cancel = CancelRequest.newBuilder().setLeaseId(lease.id).setRequestId(sent.getRequestId());
+    var cancellation =
+        keeper.deliver(
+            lease,
+            Calls.traced(ClientMessage.newBuilder().setCancel(cancel), traceparent),
+            (response, error) -> {
+              limit.cancel();
+              confirmed.complete(error == null);
+            });
+    cancellation.claim = sent;
     return confirmed;
   }
 }

@@ -1,14 +1,15 @@
 package lockmgr;
 
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
+import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ServerMessage;
 
@@ -30,6 +31,9 @@ final class Calls {
     /** The program cannot repeat it, and without it a lock could stay held. */
     boolean isVital;
 
+    /** The request whose grant this call may bring or undo, or null. */
+    AcquireRequest claim;
+
     /** Gets queue positions and events. */
     Consumer<ServerMessage> onProgress = progress -> {};
 
@@ -45,7 +49,8 @@ final class Calls {
     LockException lastError;
 
     private final BiConsumer<ServerMessage, LockException> onEnd;
-    private Future<?> retry;
+    private Loop.Step retry;
+    private boolean isEnding;
 
     /** The listener gets either the response or the error. */
     Call(ClientMessage message, Cluster cluster, BiConsumer<ServerMessage, LockException> onEnd) {
@@ -59,16 +64,16 @@ final class Calls {
     }
   }
 
-  private final Workers workers;
+  private final Loop loop;
   private final Set<Call> open = new LinkedHashSet<>();
   private final Set<Call> backlog = new LinkedHashSet<>();
+  private final Set<Call> vital = new HashSet<>();
   private Session session;
   private Cluster cluster;
   private int shortCalls;
-  private int vitalCalls;
 
-  Calls(Workers workers) {
-    this.workers = workers;
+  Calls(Loop loop) {
+    this.loop = loop;
   }
 
   /** Grows to about two seconds. Jitter keeps clients from acting at the same time. */
@@ -83,13 +88,27 @@ final class Calls {
   }
 
   boolean hasVitalCalls() {
-    return vitalCalls > 0;
+    return !vital.isEmpty();
+  }
+
+  List<Call> claimsUnder(Lease lease) {
+    return open.stream()
+        .filter(call -> call.claim != null && call.cluster == lease.cluster)
+        .filter(call -> call.claim.getLeaseId() == lease.id)
+        .toList();
   }
 
   void start(Call call) {
     open.add(call);
-    vitalCalls += call.isVital ? 1 : 0;
-    send(call);
+    try {
+      if (call.isVital) {
+        vital.add(call);
+      }
+      send(call);
+    } catch (RuntimeException | Error defect) {
+      // The call is open, so it must not be started again. The next session sends it.
+      loop.fail(defect);
+    }
   }
 
   /** Ends a call without its listener. This does not undo it on the service. */
@@ -97,9 +116,9 @@ final class Calls {
     if (!open.remove(call)) {
       return;
     }
-    vitalCalls -= call.isVital ? 1 : 0;
+    vital.remove(call);
     backlog.remove(call);
-    if (call.id != 0) {
+    if (call.id != 0 && session != null) {
       session.forget(call.id);
     }
     endAttempt(call);
@@ -126,6 +145,7 @@ final class Calls {
       endAttempt(call);
       call.lastError = null;
     }
+    shortCalls = 0;
     suspects.forEach(call -> end(call, null, why));
   }
 
@@ -134,11 +154,11 @@ final class Calls {
   }
 
   private void send(Call call) {
-    if (session == null || call.id != 0 || !open.contains(call)) {
+    if (session == null || call.id != 0 || call.isEnding || !open.contains(call)) {
       return;
     }
     if (call.cluster != null && call.cluster != cluster) {
-      workers.post(() -> end(call, null, Errors.otherCluster()));
+      loop.post(() -> end(call, null, Errors.otherCluster()));
     } else if (call.isShort() && shortCalls == SHORT_CALLS_MAX) {
       backlog.add(call);
     } else {
@@ -172,7 +192,7 @@ final class Calls {
     if (Errors.isTransient(error) || call.isVital && mayPass) {
       endAttempt(call);
       call.lastError = error;
-      call.retry = workers.schedule(backoffMs(call.attempts - 1), () -> send(call));
+      call.retry = loop.schedule(backoffMs(call.attempts - 1), () -> send(call));
       sendBacklog();
     } else {
       end(call, null, error);
@@ -184,14 +204,23 @@ final class Calls {
     call.id = 0;
     call.isQueued = false;
     if (call.retry != null) {
-      call.retry.cancel(false);
+      call.retry.cancel();
     }
   }
 
+  /** If the listener fails, the call stays open, and the next session brings its response again. */
   private void end(Call call, ServerMessage response, LockException error) {
-    if (open.contains(call)) {
-      drop(call);
-      call.onEnd.accept(response, error);
+    if (!open.contains(call) || call.isEnding) {
+      return;
     }
+    vital.remove(call);
+    endAttempt(call);
+    call.isEnding = true;
+    try {
+      call.onEnd.accept(response, error);
+    } finally {
+      call.isEnding = false;
+    }
+    drop(call);
   }
 }

@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
+import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
 import lockmgr.internal.net.Directory;
 import lockmgr.v1.Lock.CheckRequest;
@@ -22,24 +23,38 @@ import lockmgr.v1.Types.Mode;
 final class Client implements LockClient, RawCalls {
   private final Keeper keeper;
   private final Workers workers;
+  private final Loop loop;
+  private final AtomicBoolean hasWarned = new AtomicBoolean();
   private final Tasks tasks = new Tasks();
 
   private Client(Keeper keeper) {
     this.keeper = keeper;
     workers = keeper.workers;
+    loop = keeper.loop;
   }
 
   static Client connect(Settings settings, Directory directory) {
-    var keeper = new Keeper(settings);
-    keeper.workers.post(() -> keeper.start(directory));
+    return connect(new Keeper(settings, directory, new Workers()));
+  }
+
+  static Client connect(Keeper keeper) {
     try {
+      keeper.start();
       Futures.get(keeper.connected);
       return new Client(keeper);
     } catch (InterruptedException interrupt) {
-      keeper.workers.post(() -> keeper.stop(Errors.closed()));
+      giveUp(keeper);
       Thread.currentThread().interrupt();
       throw new LockException(Code.ABORTED, "interrupted while connecting", interrupt);
+    } catch (RuntimeException | Error failure) {
+      giveUp(keeper);
+      throw failure;
     }
+  }
+
+  private static void giveUp(Keeper keeper) {
+    keeper.loop.post(() -> keeper.stop(Errors.closed()));
+    keeper.workers.awaitEnd();
   }
 
   @Override
@@ -63,18 +78,32 @@ final class Client implements LockClient, RawCalls {
     } catch (InterruptedException interrupt) {
       acquisition.abandon().join();
       throw interrupt;
+    } catch (Error failure) {
+      acquisition.abandon();
+      throw failure;
     }
   }
 
   @Override
   public HeldLock acquireUninterruptibly(LockRequest request) {
-    return tasks.hold(request, Futures.join(start(request, true).result));
+    var acquisition = start(request, true);
+    try {
+      return tasks.hold(request, Futures.join(acquisition.result));
+    } catch (Error failure) {
+      acquisition.abandon();
+      throw failure;
+    }
   }
 
   @Override
   public Optional<HeldLock> tryAcquire(LockRequest request) {
-    return Futures.join(attempted(start(asTry(request), true)))
-        .map(grant -> tasks.hold(request, grant));
+    var acquisition = start(asTry(request), true);
+    try {
+      return Futures.join(attempted(acquisition)).map(grant -> tasks.hold(request, grant));
+    } catch (Error failure) {
+      acquisition.abandon();
+      throw failure;
+    }
   }
 
   @Override
@@ -95,10 +124,11 @@ final class Client implements LockClient, RawCalls {
     Checks.present("the function", call);
     var grant = acquire(request);
     T result;
-    var scope = Scope.enter(grant);
-    try (scope) {
+    Scope scope = null;
+    try (var entered = Scope.enter(grant)) {
+      scope = entered;
       grant.throwIfLost();
-      grant.onLost(reason -> scope.interrupt());
+      grant.interruptOnLoss(scope);
       result = call.call(grant);
     } catch (Throwable failure) {
       var lost = lostError(grant, grant.release(), failure);
@@ -189,7 +219,7 @@ final class Client implements LockClient, RawCalls {
             .setLock(Checks.name(name))
             .setToken(Checks.range("the token", token, 0, Checks.NUMBER_MAX));
     var query = new Query(keeper, ClientMessage.newBuilder().setVerify(verify));
-    workers.post(() -> query.start(keeper.origins.ofToken(token, keeper.cluster)));
+    loop.post(() -> query.start(keeper.origins.ofToken(token, keeper.cluster)));
     try {
       var verified = Futures.join(query.result).message().getVerified();
       return new Verdict(
@@ -206,8 +236,17 @@ final class Client implements LockClient, RawCalls {
 
   @Override
   public void close() {
-    workers.post(keeper::close);
-    keeper.closed.join();
+    if (!keeper.closed.isDone()) {
+      loop.post(keeper::close);
+    }
+    var leftovers = keeper.closed.join();
+    // On this thread, because the process may end directly afterwards.
+    if (!hasWarned.getAndSet(true)) {
+      leftovers.forEach(
+          (name, rest) ->
+              Leftovers.warn(Workers.LOGGER, name, rest, "its release was not confirmed"));
+    }
+    workers.awaitEnd();
   }
 
   @Override
@@ -228,35 +267,34 @@ final class Client implements LockClient, RawCalls {
       query.call.onProgress = queued -> workers.callBack(onQueued);
     }
     long timeoutMs = Futures.nanos(timeout) / 1_000_000;
-    workers.post(() -> query.start(cluster, timeoutMs));
+    loop.post(() -> query.start(cluster, timeoutMs));
     return query.result.whenCompleteAsync((response, failure) -> {}, callbacks());
   }
 
   @Override
   public Watch<LockEvent> startWatch(WatchRequest request) {
     var subscription = new Subscription(keeper, request, false);
-    workers.post(subscription::start);
+    loop.post(subscription::start);
     return new WatchReader<>(subscription, Subscription.Batch::events);
   }
 
   private Acquisition start(LockRequest request, boolean blocks) {
-    var inTask = tasks.assign(Checks.present("the request", request), blocks);
-    var acquisition = new Acquisition(keeper, inTask);
-    workers.post(acquisition::start);
+    var acquisition = tasks.assign(keeper, Checks.present("the request", request), blocks);
+    loop.post(acquisition::start);
     return acquisition;
   }
 
   private CompletableFuture<Response> startCheck(String name) {
     var check = CheckRequest.newBuilder().setLock(Checks.name(name));
     var query = new Query(keeper, ClientMessage.newBuilder().setCheck(check));
-    workers.post(() -> query.start(null));
+    loop.post(() -> query.start(null));
     return query.result;
   }
 
   private Subscription subscribe(WatchFilter filter, boolean outlastsGaps)
       throws InterruptedException {
     var subscription = new Subscription(keeper, filter.message, outlastsGaps);
-    workers.post(subscription::start);
+    loop.post(subscription::start);
     try {
       Futures.get(subscription.begun);
       return subscription;
@@ -361,7 +399,7 @@ final class Client implements LockClient, RawCalls {
     if (loss.isEmpty()) {
       return null;
     }
-    var lost = Errors.lost(grant.request, loss.get());
+    var lost = grant.lostError(loss.get());
     if (failure instanceof Error) {
       failure.addSuppressed(lost);
       return null;

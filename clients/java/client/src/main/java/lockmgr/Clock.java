@@ -1,9 +1,7 @@
 package lockmgr;
 
-import static java.nio.charset.StandardCharsets.US_ASCII;
-
-import java.io.FileInputStream;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
 
@@ -27,6 +25,9 @@ final class Clock {
   private static final Clock SYSTEM =
       new Clock(() -> Math.floorDiv(System.nanoTime(), 1_000_000), Clock::readUptime);
 
+  private static final byte[] UPTIME_TEXT = new byte[64];
+  private static RandomAccessFile uptimeFile;
+
   private final LongSupplier running;
   private final LongSupplier uptime;
   private final AtomicLong firstOffset = new AtomicLong(UNKNOWN);
@@ -46,7 +47,7 @@ final class Clock {
     long now = running.getAsLong();
     // Suspending and resuming take longer than a millisecond on the running clock.
     if (now != readAt) {
-      long up = uptime.getAsLong();
+      long up = uptimeIfReadable();
       if (up != UNKNOWN) {
         // Never too high: the uptime is rounded down, and is read first.
         long offset = up - running.getAsLong();
@@ -57,19 +58,43 @@ final class Clock {
       }
       readAt = now;
     }
-    return now + suspendedMs.get();
+    return running.getAsLong() + suspendedMs.get();
   }
 
-  /** Returns CLOCK_BOOTTIME. A stream, unlike a channel, also works on an interrupted thread. */
-  static long readUptime() {
+  /** With too many open files or a full heap, the next reading makes up for this one. */
+  private long uptimeIfReadable() {
+    try {
+      return uptime.getAsLong();
+    } catch (RuntimeException | Error unreadable) {
+      return UNKNOWN;
+    }
+  }
+
+  /**
+   * Returns CLOCK_BOOTTIME. The file stays open, so that a reading needs no memory. Unlike a
+   * channel, it also works on an interrupted thread.
+   */
+  static synchronized long readUptime() {
     if (!IS_LINUX) {
       return UNKNOWN;
     }
-    try (var file = new FileInputStream("/proc/uptime")) {
-      var seconds = new String(file.readNBytes(64), US_ASCII).split(" ")[0];
-      return (long) (Double.parseDouble(seconds) * 1000);
-    } catch (IOException | NumberFormatException unreadable) {
-      // For example with too many open files. The next reading makes up for this one.
+    try {
+      if (uptimeFile == null) {
+        uptimeFile = new RandomAccessFile("/proc/uptime", "r");
+      }
+      uptimeFile.seek(0);
+      int length = uptimeFile.read(UPTIME_TEXT);
+      // The text begins with the seconds, which have two decimals.
+      long hundredths = 0;
+      for (int i = 0; i < length; i++) {
+        if (UPTIME_TEXT[i] == ' ') {
+          return i > 3 && UPTIME_TEXT[i - 3] == '.' ? hundredths * 10 : UNKNOWN;
+        } else if (UPTIME_TEXT[i] != '.') {
+          hundredths = hundredths * 10 + UPTIME_TEXT[i] - '0';
+        }
+      }
+      return UNKNOWN;
+    } catch (IOException unreadable) {
       return UNKNOWN;
     }
   }

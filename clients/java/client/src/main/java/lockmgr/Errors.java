@@ -1,7 +1,10 @@
 package lockmgr;
 
 import io.grpc.Status;
+import java.util.List;
 import java.util.Locale;
+import java.util.ServiceConfigurationError;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import lockmgr.LockException.Code;
 import lockmgr.internal.net.NetException;
@@ -15,6 +18,13 @@ import lockmgr.v1.Types.Wait;
 /** Converts the responses of the service and the failures of the network into exceptions. */
 final class Errors {
   private static final String OTHER_CLUSTER = "other-cluster";
+  private static final String BROKEN_BUILD = "broken-build";
+
+  /** What gRPC says if a service file is missing. */
+  private static final Pattern NO_PROVIDER =
+      Pattern.compile(
+          "Could not find policy|NameResolverProvider|Address types of NameResolver"
+              + "|No functional \\w+ (service )?provider");
 
   private Errors() {}
 
@@ -35,8 +45,14 @@ final class Errors {
     return new LockException(Code.NOT_FOUND, message, null, null, null, OTHER_CLUSTER);
   }
 
-  static LockException lost(LockRequest request, LossReason reason) {
-    var message = "lost the lock " + request + " (" + reason.name().toLowerCase(Locale.ROOT) + ")";
+  /** The detail may be empty. */
+  static LockException lost(LockRequest request, LossReason reason, String detail) {
+    var message =
+        "lost the lock %s (%s)%s"
+            .formatted(
+                request,
+                reason.name().toLowerCase(Locale.ROOT),
+                detail.isEmpty() ? "" : ": " + detail);
     return new LockException(Code.LOST, message, null, reason, null, "");
   }
 
@@ -47,7 +63,39 @@ final class Errors {
 
   static LockException of(NetException failure) {
     var code = failure.kind() == NetException.Kind.INVALID ? Code.INVALID : Code.UNREACHABLE;
-    return new LockException(code, failure.getMessage(), failure.getCause());
+    return orBrokenBuild(new LockException(code, failure.getMessage(), failure.getCause()));
+  }
+
+  static LockException unexpected(String what, Throwable cause) {
+    return orBrokenBuild(new LockException(Code.INTERNAL, what + ": " + cause, cause));
+  }
+
+  /** Replaces an error whose cause is a missing class or provider. No node has to do with that. */
+  static LockException orBrokenBuild(LockException error) {
+    String problem = null;
+    for (Throwable cause = error; cause != null && problem == null; cause = cause.getCause()) {
+      if (cause instanceof LinkageError) {
+        problem =
+            "a library is missing or has the wrong version. All parts of gRPC need one version,"
+                + " 1.64 or later: import io.grpc:grpc-bom in your build. Protobuf must be 3.25 or"
+                + " later. The cause is "
+                + cause;
+      } else if (cause instanceof ServiceConfigurationError
+          || NO_PROVIDER.matcher(String.valueOf(cause.getMessage())).find()) {
+        problem =
+            "a provider of gRPC is missing. In a shaded jar, merge the service files"
+                + " (ServicesResourceTransformer in Maven, mergeServiceFiles() in Gradle)."
+                + " Otherwise import io.grpc:grpc-bom in your build. The cause is "
+                + cause.getMessage();
+      }
+    }
+    return problem == null
+        ? error
+        : new LockException(Code.INVALID, problem, error.getCause(), null, null, BROKEN_BUILD);
+  }
+
+  static boolean isBrokenBuild(LockException error) {
+    return error.serviceReason.equals(BROKEN_BUILD);
   }
 
   static LockException of(CallError error) {
@@ -118,17 +166,21 @@ final class Errors {
           response.getWaitEnded().getReason() == WaitEnd.WAIT_END_TIMEOUT
               ? waitTimeout(request, obstacle)
               : new LockException(Code.ABORTED, "the request for " + request + " was cancelled");
-      case DEADLOCK ->
-          new LockException(
-              Code.DEADLOCK,
-              response.getDeadlock().getCycleList().stream()
-                  .map(Errors::describe)
-                  .collect(
-                      Collectors.joining(
-                          ", ", "waiting for " + request + " would cause a deadlock: ", "")));
-      case GRANT_ENDED -> lost(request, lossOf(response.getGrantEnded().getHow()));
+      case DEADLOCK -> deadlock(request, response.getDeadlock().getCycleList());
+      case GRANT_ENDED -> lost(request, lossOf(response.getGrantEnded().getHow()), "");
       default -> new LockException(Code.INTERNAL, "the service sent an unknown response");
     };
+  }
+
+  private static LockException deadlock(LockRequest request, List<Wait> cycle) {
+    var waits = cycle.stream().map(Errors::describe).collect(Collectors.joining(", "));
+    var remedy =
+        cycle.size() > 1
+            ? ""
+            : ". Locks are not re-entrant: pass the HeldLock on, or name another task with"
+                + " LockRequest.task if the holder does not wait for this request";
+    return new LockException(
+        Code.DEADLOCK, "waiting for " + request + " would cause a deadlock: " + waits + remedy);
   }
 
   private static LockException held(Obstacle obstacle) {

@@ -4,51 +4,92 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import lockmgr.LockException.Code;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ProclaimRequest;
 import lockmgr.v1.Lock.ReleaseRequest;
 import lockmgr.v1.Lock.ReleaseResponse;
-import lockmgr.v1.Lock.VerifyRequest;
 import lockmgr.v1.Types.Ending;
+import lockmgr.v1.Types.Holder;
 
 /**
  * A granted lock, from the grant until its release. Only the public methods are for all threads.
+ * Telling of a loss and beginning a release need no memory, so they also work while the heap is
+ * full.
  */
 final class Grant implements Leadership {
+  private static final List<Optional<LossReason>> LOSSES =
+      Stream.of(LossReason.values()).map(Optional::of).toList();
+
   final LockRequest request;
-  private final Keeper keeper;
+  final Keeper keeper;
+
+  /** The locks that it was requested in, innermost first. Empty after its end. */
+  volatile List<Grant> enclosing;
+
+  final long grantedAt = Clock.now();
+
+  /** The service has confirmed that the grant has ended. */
+  boolean isGone;
+
   private final Lease lease;
   private final long token;
-  private final String traceparent;
   private volatile String value;
 
-  /** Completes with the loss, or empty when the release begins, whichever is first. */
+  /**
+   * Completes with the loss, or empty when the release begins, whichever is first. It has no
+   * dependents, whose failure would get in the way of the notices.
+   */
   private final CompletableFuture<Optional<LossReason>> ended = new CompletableFuture<>();
+
+  /** Completes on the loop, soon after the end. */
+  private final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
 
   /** The result of the release. The service may report a loss that the client did not know of. */
   private final CompletableFuture<Optional<LossReason>> outcome = new CompletableFuture<>();
 
   private final CountDownLatch endLatch = new CountDownLatch(1);
   private final AtomicBoolean isReleaseCalled = new AtomicBoolean();
+  private final Loop.Step followUp;
+
+  /** Guards itself, the interrupt, and what belongs to requests to yield. */
+  private final Job.Queue listeners = new Job.Queue();
+
+  private Job interrupt;
+  private final List<Consumer<? super YieldAsked>> yieldListeners = new ArrayList<>();
+  private final Map<String, YieldAsked> yields = new HashMap<>();
+
+  private volatile String lossDetail = "";
+  private volatile String releaseTrace;
+  private boolean isLossLogged;
   private boolean isReleasing;
-  private Calls.Call verification;
   private Calls.Call releaseCall;
 
-  Grant(Keeper keeper, Lease lease, LockRequest request, long token, String traceparent) {
+  Grant(
+      Keeper keeper,
+      Lease lease,
+      LockRequest request,
+      List<Grant> enclosing,
+      long token,
+      String traceparent) {
     this.keeper = keeper;
     this.lease = lease;
     this.request = request;
+    this.enclosing = enclosing;
     this.token = token;
-    this.traceparent = traceparent;
+    releaseTrace = traceparent;
     value = request.message.getMetadata();
-    ended.thenRun(endLatch::countDown);
+    followUp = keeper.loop.step(this::followUp);
   }
 
   @Override
@@ -93,7 +134,7 @@ final class Grant implements Leadership {
   public void throwIfLost() {
     if (!isHeld()) {
       throw lossReason()
-          .map(reason -> Errors.lost(request, reason))
+          .map(this::lostError)
           .orElseGet(
               () -> new LockException(Code.NOT_HELD, "the lock " + request + " is released"));
     }
@@ -108,9 +149,21 @@ final class Grant implements Leadership {
   @Override
   public void onLost(Consumer<? super LossReason> listener) {
     Checks.present("the listener", listener);
+    var job = new Job(() -> listener.accept(ended.join().orElseThrow()));
+    synchronized (listeners) {
+      listeners.add(job);
+    }
     lose(null);
-    ended.thenAccept(
-        loss -> loss.ifPresent(reason -> keeper.workers.callBack(() -> listener.accept(reason))));
+    announce();
+  }
+
+  @Override
+  public void onYield(Consumer<? super YieldAsked> listener) {
+    Checks.present("the listener", listener);
+    synchronized (listeners) {
+      yieldListeners.add(listener);
+      yields.values().forEach(asked -> keeper.workers.callBack(() -> listener.accept(asked)));
+    }
   }
 
   @Override
@@ -126,11 +179,11 @@ final class Grant implements Leadership {
             .map(name -> proclaim.clone().setLock(name).setRequestId(Keeper.newId()))
             .map(each -> new Query(keeper, ClientMessage.newBuilder().setProclaim(each)))
             .toList();
-    keeper.workers.post(() -> queries.forEach(query -> query.start(lease.cluster)));
+    keeper.loop.post(() -> queries.forEach(query -> query.start(lease.cluster)));
     try {
       for (var query : queries) {
         // In an outage, the loss may come before the timeout.
-        Futures.join(CompletableFuture.anyOf(query.result, ended));
+        Futures.join(CompletableFuture.anyOf(query.result, afterEnd));
         if (!query.result.isDone()) {
           throwIfLost();
         }
@@ -163,7 +216,7 @@ final class Grant implements Leadership {
     boolean isFirst = beginRelease();
     var loss = outcome.join();
     if (isFirst && loss.isPresent()) {
-      throw Errors.lost(request, loss.get());
+      throw lostError(loss.get());
     }
   }
 
@@ -172,19 +225,38 @@ final class Grant implements Leadership {
     return "lock " + request + " with token " + token;
   }
 
-  /** Runs the action on the thread that begins the release or notices the loss. */
+  LockException lostError(LossReason reason) {
+    return Errors.lost(request, reason, reason == LossReason.FORCED ? lossDetail : "");
+  }
+
+  /** Runs the action on the loop after the loss, or before the release is sent. */
   void onEnd(Runnable action) {
-    ended.thenRun(action);
+    afterEnd.thenRun(action);
+  }
+
+  /** Is a listener that does not wait for a thread. A grant has at most one. */
+  void interruptOnLoss(Scope scope) {
+    var job = new Job(scope::interrupt);
+    synchronized (listeners) {
+      interrupt = job;
+    }
+    announce();
   }
 
   private boolean beginRelease() {
     if (isReleaseCalled.getAndSet(true)) {
       return false;
     }
-    lose(null);
-    ended.complete(Optional.empty());
-    var active = Tracing.traceparent();
-    keeper.workers.post(() -> sendRelease(active == null ? traceparent : active));
+    try {
+      lose(null);
+      end(Optional.empty());
+      var active = Tracing.traceparent();
+      releaseTrace = active == null ? releaseTrace : active;
+    } finally {
+      if (!outcome.isDone()) {
+        followUp.post();
+      }
+    }
     return true;
   }
 
@@ -195,74 +267,117 @@ final class Grant implements Leadership {
     }
     var ofLease = lease.loss();
     var reason = ofLease == null ? otherwise : ofLease;
-    if (reason != null && ended.complete(Optional.of(reason)) && reason != LossReason.CLOSED) {
-      keeper.workers.log(
-          Level.WARNING, Errors.lost(request, reason).getMessage() + ", token " + token);
+    if (reason != null) {
+      end(LOSSES.get(reason.ordinal()));
+      followUp.post();
     }
   }
 
-  void register(boolean mayHaveMissedEnd) {
-    lease.grants.put(token, this);
+  private void end(Optional<LossReason> loss) {
+    ended.complete(loss);
+    endLatch.countDown();
+    announce();
+  }
+
+  private void announce() {
+    if (!ended.isDone() || ended.join().isEmpty()) {
+      return;
+    }
+    Job first;
+    synchronized (listeners) {
+      first = interrupt;
+      interrupt = null;
+    }
+    if (first != null) {
+      keeper.workers.callBackNow(first);
+    }
+    synchronized (listeners) {
+      while (listeners.size > 0) {
+        keeper.workers.callBack(listeners.take());
+      }
+    }
+  }
+
+  /** Does what is left to do after the end. */
+  private void followUp() {
+    enclosing = List.of();
+    afterEnd.complete(null);
+    var loss = ended.join().filter(reason -> reason != LossReason.CLOSED);
+    if (loss.isPresent() && !isLossLogged) {
+      keeper.workers.log(Level.WARNING, lostError(loss.get()).getMessage() + ", token " + token);
+      isLossLogged = true;
+    }
+    if (isReleaseCalled.get()) {
+      sendRelease();
+    }
+    if (isReleasing && !lease.isValid()) {
+      settle(null);
+    }
+  }
+
+  void register(boolean mayHaveMissedEvent) {
+    lease.add(this);
     keeper.origins.ownTokens.put(token, lease.cluster);
-    if (lease.endedTokens.contains(token)) {
+    if (mayHaveMissedEvent) {
+      keeper.comparison.verify(this);
+    }
+  }
+
+  /** An event and a comparison may report the same request. */
+  void onAsked(YieldAsked asked) {
+    synchronized (listeners) {
+      if (!ended.isDone() && !asked.equals(yields.get(asked.lock()))) {
+        yieldListeners.forEach(listener -> keeper.workers.callBack(() -> listener.accept(asked)));
+        yields.put(asked.lock(), asked);
+      }
+    }
+  }
+
+  void onListed(String name, Holder holder) {
+    if (holder.hasYielding()) {
+      var yielding = holder.getYielding();
+      onAsked(new YieldAsked(name, yielding.getReason(), Duration.ofMillis(yielding.getGraceMs())));
+    }
+  }
+
+  void onMissing() {
+    if (!ended.isDone()) {
+      lossDetail = "the service no longer has it";
       lose(LossReason.FORCED);
-    } else if (mayHaveMissedEnd) {
-      verify();
     }
   }
 
   /** The request is cancelled instead of released, which also ends a minimum hold. */
   void forget() {
-    ended.complete(Optional.empty());
+    end(Optional.empty());
     isReleasing = true;
     settle(null);
     unregister();
   }
 
-  /** Asks about an end whose event may have been missed. All locks of a grant end together. */
-  void verify() {
-    if (ended.isDone() || verification != null) {
-      return;
-    }
-    var verify = VerifyRequest.newBuilder().setLock(names().get(0)).setToken(token);
-    verification =
-        keeper.deliver(
-            lease,
-            ClientMessage.newBuilder().setVerify(verify).build(),
-            (response, error) -> {
-              verification = null;
-              // An error here is final, such as a right that was withdrawn. It confirms nothing.
-              if (error != null || !response.getVerified().getCurrent()) {
-                lose(LossReason.FORCED);
-              }
-            });
-  }
-
   void onLeaseLost() {
     lose(null);
-    if (isReleasing) {
-      settle(null);
-    }
+    followUp.post();
   }
 
   void onClose() {
     lose(LossReason.CLOSED);
-    sendRelease(traceparent);
+    sendRelease();
   }
 
-  private void sendRelease(String trace) {
+  private void sendRelease() {
     if (isReleasing) {
       return;
     }
-    isReleasing = true;
-    if (!lease.isValid()) {
-      // A release would skip the lock-delay.
+    // A release would skip the lock-delay, or end a later grant with the same token.
+    if (!lease.isValid() || lease.grants.get(token) != this) {
       settle(null);
       unregister();
+      isReleasing = true;
       return;
     }
     var timer =
-        keeper.workers.schedule(
+        keeper.loop.schedule(
             keeper.settings.requestTimeoutMs(),
             () -> {
               keeper.workers.log(
@@ -277,17 +392,19 @@ final class Grant implements Leadership {
     releaseCall =
         keeper.deliver(
             lease,
-            Calls.traced(ClientMessage.newBuilder().setRelease(release), trace),
+            Calls.traced(ClientMessage.newBuilder().setRelease(release), releaseTrace),
             (response, error) -> {
-              timer.cancel(false);
+              timer.cancel();
               if (error != null && lease.isValid()) {
                 keeper.workers.log(
                     Level.WARNING,
                     "the release of " + request + " was rejected: " + error.getMessage());
               }
+              isGone = error == null;
               settle(error == null ? takenBy(response.getReleased()) : null);
               unregister();
             });
+    isReleasing = true;
   }
 
   /** Returns a reason if another request had ended the grant. That may be an earlier attempt. */
@@ -301,12 +418,13 @@ final class Grant implements Leadership {
 
   /** A lease that only expires during the release does no harm, because the work is done. */
   private void settle(LossReason taken) {
+    afterEnd.complete(null);
     var late = taken == null && lease.loss() == LossReason.REVOKED ? LossReason.REVOKED : taken;
     outcome.complete(ended.join().or(() -> Optional.ofNullable(late)));
   }
 
   private void unregister() {
-    lease.grants.remove(token);
+    lease.grants.remove(token, this);
     // The program no longer uses the lost lease, so others need not wait until it expires.
     if (lease.grants.isEmpty() && !lease.isValid()) {
       keeper.revoke(lease);

@@ -56,6 +56,15 @@ public interface HeldLock extends AutoCloseable {
   void onLost(Consumer<? super LossReason> listener);
 
   /**
+   * Calls the listener for each different request of another client to release one of the locks,
+   * also for the latest one from before this call. The lock stays held, unless that client has
+   * asked for a force-release after the grace. Each call has a thread of its own.
+   *
+   * <p>The default is for test doubles, which are never asked.
+   */
+  default void onYield(Consumer<? super YieldAsked> listener) {}
+
+  /**
    * Changes the metadata that others see with the locks. Throws {@code LOST} or {@code NOT_HELD}
    * unless held.
    */

@@ -1,19 +1,24 @@
 package lockmgr;
 
 import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.function.BiConsumer;
+import java.util.function.BinaryOperator;
 import lockmgr.Dialer.Attempt;
 import lockmgr.Dialer.Outage;
 import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
-import lockmgr.internal.net.Connection;
 import lockmgr.internal.net.Directory;
+import lockmgr.v1.Lock;
+import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.Hello;
 import lockmgr.v1.Lock.OpenLeaseRequest;
@@ -46,6 +51,9 @@ final class Keeper {
     CLOSED
   }
 
+  /** Exists in advance, because the first use of a lambda needs memory. */
+  private static final BiConsumer<Long, Grant> TELL_OF_LOSS = (token, grant) -> grant.onLeaseLost();
+
   private static final int WAITERS_MAX = 9000;
   private static final long CONNECT_MS_DEFAULT = 10_000;
 
@@ -53,14 +61,20 @@ final class Keeper {
   private static final long CLOSE_MS_MAX = 3000;
 
   final Settings settings;
-  final Workers workers = new Workers();
-  final Calls calls = new Calls(workers);
+  final Workers workers;
+  final Loop loop;
+  final Calls calls;
   final Origins origins = new Origins();
   final CompletableFuture<Void> connected = new CompletableFuture<>();
-  final CompletableFuture<Void> closed = new CompletableFuture<>();
+
+  /** Completes with the locks that are left behind, and how long each may stay held. */
+  final CompletableFuture<Map<String, Duration>> closed = new CompletableFuture<>();
 
   /** The latest lease, which may be lost. Null before the first session. Any thread may read it. */
   volatile Lease lease;
+
+  /** That of the latest lease. */
+  Comparison comparison;
 
   /** Null while a session is up. */
   Outage outage = new Outage(Errors.noResponse(), false);
@@ -72,10 +86,23 @@ final class Keeper {
 
   private final Set<Waiter> waiters = new LinkedHashSet<>();
   private Phase phase = Phase.OPEN;
-  private Thread dialer;
+  private final Dialer dialer;
+  private final Loop.Step renewal;
+  private final Loop.Step afterLoss;
 
-  /** Is not up until its welcome has arrived. */
+  /** The session, and those that wait for their welcome. */
+  private final Set<Session> sessions = new HashSet<>();
+
+  /** Null unless a welcome has arrived. */
   private Session session;
+
+  /** The latest lease whose grants know of its loss. */
+  private Lease announced;
+
+  /** The grants at the start of the close. */
+  private List<Grant> leaving;
+
+  private Map<String, Duration> leftovers;
 
   /** The request for a new lease, which is retried under its id, and the time before its start. */
   private OpenLeaseRequest opening;
@@ -83,34 +110,72 @@ final class Keeper {
   private long openingSentAt;
   private long renewalDueAt;
 
-  /** Runs while a hello or a renewal has no response. */
-  private Future<?> responseTimer;
-
-  private Future<?> leaseTimer;
-
   /** Limits connecting, and later closing. */
-  private Future<?> phaseTimer;
+  private Loop.Step phaseTimer;
 
-  Keeper(Settings settings) {
+  Keeper(Settings settings, Directory directory, Workers workers) {
     this.settings = settings;
+    this.workers = workers;
+    loop = new Loop(workers.daemons("lockmgr-loop"), this::watch, this::repair);
+    calls = new Calls(loop);
+    renewal = loop.step(this::renew);
+    afterLoss = loop.step(this::afterLoss);
+    dialer = new Dialer(this, directory);
+  }
+
+  /** Initializes what renewals need, since that must not happen while the heap is full. */
+  static void loadMessages() {
+    var renew = ClientMessage.newBuilder().setRenew(RenewLeaseRequest.getDefaultInstance());
+    Lock.SessionRequest.newBuilder().addMessages(renew).build().toByteArray();
+    Lock.SessionResponse.getDefaultInstance();
+    ServerMessage.getDefaultInstance();
+    Hello.getDefaultInstance();
+    Welcome.getDefaultInstance();
+    Lock.RenewLeaseResponse.getDefaultInstance();
+    Lock.Ping.getDefaultInstance();
+    Lock.Pong.getDefaultInstance();
   }
 
   static String newId() {
     return UUID.randomUUID().toString();
   }
 
-  static void cancel(Future<?> timer) {
+  static void cancel(Loop.Step timer) {
     if (timer != null) {
-      timer.cancel(false);
+      timer.cancel();
     }
   }
 
-  void start(Directory directory) {
+  /** Runs on the thread of the program, which learns if a thread cannot be started. */
+  void start() {
+    loop.post(workers::startThreads);
+    workers.daemons("lockmgr-dialer").newThread(dialer).start();
+  }
+
+  void limitConnecting() {
     long limitMs =
         settings.connectTimeoutMs() > 0 ? settings.connectTimeoutMs() : CONNECT_MS_DEFAULT;
-    phaseTimer = workers.schedule(limitMs, () -> stop(outage.error()));
-    dialer = Workers.daemons("lockmgr-dialer").newThread(new Dialer(this, directory));
-    dialer.start();
+    if (!connected.isDone() && phaseTimer == null) {
+      phaseTimer = loop.schedule(limitMs, () -> stop(outage.error()));
+    }
+  }
+
+  /**
+   * Follows an unexpected error. With a new session, all calls are sent again, and the lease is
+   * compared with the service.
+   */
+  private void repair(Throwable defect) {
+    var error = Errors.unexpected("an unexpected error in the client", defect);
+    if (!connected.isDone() && !(defect instanceof OutOfMemoryError)) {
+      stop(error);
+      return;
+    }
+    var why = new LockException(Code.UNREACHABLE, error.getMessage(), defect);
+    List.copyOf(sessions).forEach(each -> each.end(why));
+    if (!isOpen()) {
+      close();
+    }
+    workers.log(Level.ERROR, error.getMessage(), defect);
   }
 
   boolean isOpen() {
@@ -122,7 +187,7 @@ final class Keeper {
     if (!isOpen()) {
       return Errors.closed();
     }
-    if (waiters.size() == WAITERS_MAX) {
+    if (waiters.size() == WAITERS_MAX && !waiters.contains(waiter)) {
       var message = "too many open requests and watches on this client (limit " + WAITERS_MAX + ")";
       return new LockException(Code.OVERLOADED, message);
     }
@@ -165,7 +230,7 @@ final class Keeper {
             });
     call.isVital = true;
     if (phase == Phase.CLOSED) {
-      workers.post(() -> onEnd.accept(null, Errors.closed()));
+      loop.post(() -> onEnd.accept(null, Errors.closed()));
     } else {
       calls.start(call);
     }
@@ -180,14 +245,18 @@ final class Keeper {
 
   // The session.
 
-  /** Resumes the lease or opens a new one. */
-  void begin(String node, Connection connection, CompletableFuture<Attempt> ended) {
-    if (phase == Phase.CLOSED) {
-      connection.close();
+  /** Resumes the lease or opens a new one. Several attempts may wait for their welcome. */
+  void begin(Attempt attempt) {
+    if (phase == Phase.CLOSED || session != null) {
+      attempt.onEnd(Errors.unreachable("another connection was faster"), false);
       return;
     }
-    session = new Session(node, connection, workers, why -> ended.complete(onSessionEnd(why)));
-    session.start();
+    var node = attempt.target.toString();
+    var next =
+        new Session(
+            node, attempt.connection, loop, (ended, why) -> onSessionEnd(ended, attempt, why));
+    sessions.add(next);
+    next.start();
     var hello = Hello.newBuilder().setClusterUid(clusterUid);
     long now = Clock.now();
     boolean resumes = lease != null && lease.isValid();
@@ -208,26 +277,30 @@ final class Keeper {
       hello.setOpen(opening);
     }
     long sentAt = resumes ? now : openingSentAt;
-    session.send(
-        ClientMessage.newBuilder().setHello(hello).build(),
-        message -> {
-          if (message.hasWelcome()) {
-            onWelcome(message.getWelcome(), resumes, sentAt);
-          } else if (message.hasError()) {
-            session.end(Errors.of(message.getError()));
-          } else {
-            message.getEvents().getEventsList().forEach(this::onEvent);
-          }
-        });
     var silent =
         "connected to "
             + node
             + ", but no session in time: the service may have no leader or no quorum";
-    awaitResponse(Code.NO_QUORUM, silent);
+    next.probe(
+        ClientMessage.newBuilder().setHello(hello).build(),
+        settings.responseTimeoutMs(),
+        () -> new LockException(Code.NO_QUORUM, silent),
+        message -> {
+          if (message.hasWelcome()) {
+            if (takeLease(next, message.getWelcome(), resumes, sentAt)) {
+              attempt.onSession();
+              onSession(next, resumes, sentAt);
+            }
+          } else if (message.hasError()) {
+            next.end(Errors.of(message.getError()));
+          } else {
+            message.getEvents().getEventsList().forEach(this::onEvent);
+          }
+        });
   }
 
-  private void onWelcome(Welcome welcome, boolean resumes, long sentAt) {
-    onResponse();
+  /** Returns whether the lease is valid. Otherwise the session ends. */
+  private boolean takeLease(Session from, Welcome welcome, boolean resumes, long sentAt) {
     var uid = welcome.getClusterUid();
     if (!uid.isEmpty()) {
       cluster = clusterUid.isEmpty() || clusterUid.equals(uid) ? cluster : new Cluster();
@@ -235,47 +308,62 @@ final class Keeper {
     }
     long deadline = sentAt + welcome.getLease().getUsableMs();
     if (!resumes) {
+      // The grants of the last lease learn of its loss first.
+      watch();
+      var opened =
+          new Lease(welcome.getLease().getLeaseId(), cluster, deadline, lost -> loop.wake());
+      comparison = new Comparison(this, opened);
+      lease = opened;
       opening = null;
-      lease =
-          new Lease(
-              welcome.getLease().getLeaseId(),
-              cluster,
-              deadline,
-              lost -> workers.post(() -> onLoss(lost)));
       origins.ownLeases.put(lease.id, cluster);
     } else if (lease.cluster == cluster) {
       lease.extend(deadline);
     } else {
       lease.lose(LossReason.REVOKED);
     }
-    if (!lease.isValid()) {
-      session.end(
-          Errors.unreachable(
-              "the lease has ended before the response of " + session.node + " arrived"));
-      return;
+    lease.term = welcome.getTerm();
+    if (lease.isValid()) {
+      return true;
     }
-    outage = null;
-    renewalDueAt = sentAt + settings.renewalMs();
-    // The events of this session begin now, so the service must confirm the grants from before it.
-    lease.gaps++;
-    lease.copyOfGrants().forEach(Grant::verify);
-    List.copyOf(waiters).forEach(Waiter::onSession);
-    calls.attach(session, cluster);
-    if (connected.complete(null)) {
-      cancel(phaseTimer);
-    } else {
-      workers.log(Level.INFO, "reconnected to " + session.node);
-    }
-    keepLease();
+    from.end(
+        Errors.unreachable("the lease has ended before the response of " + from.node + " arrived"));
+    return false;
   }
 
-  private Attempt onSessionEnd(LockException why) {
-    boolean wasUp = outage == null;
-    if (wasUp && isOpen()) {
-      workers.log(Level.WARNING, "disconnected from " + session.node + ": " + why.getMessage());
+  private void onSession(Session winner, boolean resumes, long sentAt) {
+    session = winner;
+    outage = null;
+    renewalDueAt = sentAt + settings.renewalMs();
+    loop.wake();
+    for (var other : List.copyOf(sessions)) {
+      if (other != winner) {
+        other.end(Errors.unreachable("another connection was faster"));
+      }
     }
-    session = null;
-    onResponse();
+    // The events of this session begin now.
+    if (resumes) {
+      compare();
+    }
+    List.copyOf(waiters).forEach(Waiter::onSession);
+    calls.attach(session, cluster);
+    if (connected.isDone()) {
+      workers.log(Level.INFO, "reconnected to " + session.node);
+    } else {
+      cancel(phaseTimer);
+      connected.complete(null);
+    }
+  }
+
+  private void compare() {
+    lease.noteGap();
+    comparison.start();
+  }
+
+  private void onSessionEnd(Session ended, Attempt attempt, LockException why) {
+    if (!sessions.contains(ended)) {
+      return;
+    }
+    boolean wasUp = ended == session;
     var error = why;
     boolean isLeaseGone = Errors.isLeaseGone(why);
     if (isLeaseGone) {
@@ -285,22 +373,34 @@ final class Keeper {
       }
       error = Errors.unreachable("the lease has ended");
     }
-    if (wasUp) {
-      outage = new Outage(error, false);
-      calls.detach(error);
-      onOutage(outage);
-    }
     // UNREACHABLE is a port that is not for gRPC here, or a proxy that has no node.
     boolean mayPass =
-        error.code() == Code.OVERLOADED
+        why.getCause() instanceof OutOfMemoryError
+            || error.code() == Code.OVERLOADED
             || error.code() != Code.UNREACHABLE && Errors.isTransient(error);
-    return new Attempt(error, wasUp, !wasUp && !isLeaseGone && !mayPass);
+    attempt.onEnd(error, !wasUp && !isLeaseGone && !mayPass);
+    if (wasUp) {
+      if (isOpen()) {
+        workers.log(Level.WARNING, "disconnected from " + ended.node + ": " + why.getMessage());
+      }
+      outage = new Outage(error, false);
+      calls.detach(error);
+      session = null;
+      onOutage(outage);
+    }
+    sessions.remove(ended);
   }
 
   void onOutage(Outage latest) {
+    if (session != null) {
+      // From an attempt that has ended before the welcome of another.
+      return;
+    }
     outage = latest;
     if (!connected.isDone()) {
-      if (latest.isRejected() || latest.isRefused() && settings.connectTimeoutMs() == 0) {
+      if (Errors.isBrokenBuild(latest.error())
+          || latest.isRejected()
+          || latest.isRefused() && settings.connectTimeoutMs() == 0) {
         stop(latest.error());
       }
     } else if (phase != Phase.CLOSED) {
@@ -310,51 +410,63 @@ final class Keeper {
     }
   }
 
-  private void awaitResponse(Code code, String message) {
-    responseTimer =
-        workers.schedule(
-            settings.responseTimeoutMs(), () -> session.end(new LockException(code, message)));
-  }
-
-  private void onResponse() {
-    cancel(responseTimer);
-    responseTimer = null;
-  }
-
   // The lease.
 
-  /** Renews the lease when that is due, and notices its deadline. */
-  private void keepLease() {
-    cancel(leaseTimer);
-    if (!lease.isValid()) {
-      return;
-    }
-    long now = Clock.now();
-    long next = Math.min(lease.deadline(), now + Clock.RESUME_CHECK_MS);
-    if (outage == null && responseTimer == null) {
-      if (now >= renewalDueAt) {
-        renew(now);
+  /**
+   * Notices the deadline of the lease and that a renewal is due. It depends on no earlier step, and
+   * needs no memory. Returns the time until it must run again.
+   */
+  private long watch() {
+    long waitMs = Clock.RESUME_CHECK_MS;
+    if (lease != null && lease.isValid()) {
+      long now = Clock.now();
+      waitMs = lease.deadline() - now;
+      if (session != null && !session.isProbing()) {
+        if (now >= renewalDueAt) {
+          renewal.post();
+        } else {
+          waitMs = Math.min(waitMs, renewalDueAt - now);
+        }
       }
-      next = Math.min(next, renewalDueAt);
+    } else if (lease != announced) {
+      lease.grants.forEach(TELL_OF_LOSS);
+      afterLoss.post();
+      announced = lease;
     }
-    leaseTimer = workers.schedule(next - now, this::keepLease);
+    if (isOpen()) {
+      workers.startThreads();
+    }
+    return waitMs;
   }
 
-  private void renew(long sentAt) {
+  private void renew() {
+    var current = session;
+    if (current == null || current.isProbing() || !lease.isValid()) {
+      return;
+    }
+    long sentAt = Clock.now();
     renewalDueAt = sentAt + settings.renewalMs();
-    session.send(
+    current.probe(
         ClientMessage.newBuilder()
             .setRenew(RenewLeaseRequest.newBuilder().setLeaseId(lease.id))
             .build(),
+        settings.responseTimeoutMs(),
+        () -> Errors.unreachable("no response from " + current.node + " in time"),
         message -> {
-          onResponse();
-          if (message.hasRenewed()) {
-            lease.extend(sentAt + message.getRenewed().getUsableMs());
+          if (!message.hasRenewed()) {
+            current.end(Errors.of(message.getError()));
+            return;
+          }
+          var renewed = message.getRenewed();
+          lease.extend(sentAt + renewed.getUsableMs());
+          loop.wake();
+          if (renewed.hasTerm() && renewed.getTerm() != lease.term) {
+            lease.term = renewed.getTerm();
+            compare();
           } else {
-            session.end(Errors.of(message.getError()));
+            comparison.onRenewal();
           }
         });
-    awaitResponse(Code.UNREACHABLE, "no response from " + session.node + " in time");
   }
 
   private void onEvent(Event event) {
@@ -365,13 +477,17 @@ final class Keeper {
       case EVENT_KIND_EXPIRED -> lease.lose(LossReason.EXPIRED);
       case EVENT_KIND_REVOKED -> lease.lose(LossReason.REVOKED);
       case EVENT_KIND_FORCED, EVENT_KIND_RELEASED -> lease.onGrantEnded(event.getToken());
+      case EVENT_KIND_YIELD_ASKED ->
+          lease.onYieldAsked(
+              event.getToken(),
+              new YieldAsked(
+                  event.getLock(), event.getText(), Duration.ofMillis(event.getSpanMs())));
       default -> {}
     }
   }
 
-  private void onLoss(Lease lost) {
-    lost.copyOfGrants().forEach(Grant::onLeaseLost);
-    if (lost == lease && outage == null) {
+  private void afterLoss() {
+    if (session != null && !lease.isValid()) {
       session.end(Errors.unreachable("the lease has ended"));
     }
     stopIfLeaseIsOver();
@@ -382,11 +498,16 @@ final class Keeper {
 
   void close() {
     if (isOpen()) {
+      leaving = lease.copyOfGrants();
       phase = Phase.RELEASING;
+    }
+    if (phase == Phase.RELEASING) {
       List.copyOf(waiters).forEach(Waiter::onClose);
       lease.copyOfGrants().forEach(Grant::onClose);
-      continueClosing();
-      stopIfLeaseIsOver();
+    }
+    continueClosing();
+    if (phase == Phase.CLOSED || !lease.isValid()) {
+      stop(Errors.closed());
     }
   }
 
@@ -404,7 +525,7 @@ final class Keeper {
     }
     cancel(phaseTimer);
     phaseTimer =
-        workers.schedule(
+        loop.schedule(
             Math.min(settings.requestTimeoutMs(), CLOSE_MS_MAX),
             () -> {
               workers.log(
@@ -422,22 +543,49 @@ final class Keeper {
   }
 
   void stop(LockException why) {
-    if (phase == Phase.CLOSED) {
+    if (closed.isDone()) {
       return;
+    }
+    if (leftovers == null) {
+      leftovers = leaving == null ? Map.of() : leftovers();
     }
     phase = Phase.CLOSED;
     connected.completeExceptionally(why);
-    dialer.interrupt();
+    dialer.stop();
     cancel(phaseTimer);
-    cancel(leaseTimer);
     if (lease != null) {
       lease.lose(LossReason.CLOSED);
+      watch();
     }
-    if (session != null) {
-      session.end(why);
-    }
+    List.copyOf(sessions).forEach(each -> each.end(why));
     calls.failAll(why);
+    loop.dismiss();
     workers.dismiss();
-    closed.complete(null);
+    closed.complete(leftovers);
+  }
+
+  /** An unconfirmed cancellation may leave a grant behind, too. */
+  private Map<String, Duration> leftovers() {
+    var rests = new TreeMap<String, Duration>();
+    if (lease.loss() != LossReason.REVOKED) {
+      leaving.stream()
+          .filter(grant -> !grant.isGone && grant.lossReason().orElse(null) != LossReason.FORCED)
+          .forEach(grant -> addLeftover(rests, grant.request.message, grant.grantedAt));
+      calls.claimsUnder(lease).forEach(call -> addLeftover(rests, call.claim, Clock.now()));
+    }
+    return rests;
+  }
+
+  private void addLeftover(Map<String, Duration> rests, AcquireRequest request, long grantedAt) {
+    // The latest renewal may have arrived, even if its response has not.
+    long leaseEnd = renewalDueAt - settings.renewalMs() + settings.ttlMs();
+    long end =
+        Math.max(leaseEnd + request.getLockDelayMs(), grantedAt + request.getHoldAtLeastMs());
+    var rest = Duration.ofMillis(end - Clock.now());
+    if (!rest.isNegative()) {
+      for (var demand : request.getDemandsList()) {
+        rests.merge(demand.getLock(), rest, BinaryOperator.maxBy(Duration::compareTo));
+      }
+    }
   }
 }

@@ -13,7 +13,7 @@ import lockmgr.internal.Cluster;
  * lost. Any thread may check it; the grants belong to the loop.
  */
 final class Lease {
-  private static final int ENDED_MAX = 10_000;
+  private static final int EARLY_MAX = 10_000;
 
   final long id;
   final Cluster cluster;
@@ -30,10 +30,16 @@ final class Lease {
   final Map<Long, Grant> grants = new HashMap<>();
 
   /** The tokens of grants that ended while they were not known. They may be on their way. */
-  final Set<Long> endedTokens = new HashSet<>();
+  private final Set<Long> endedTokens = new HashSet<>();
 
-  /** How often the end of a grant that is still on its way may have been missed. */
+  /** By token and lock: the requests to yield for such grants. */
+  private final Map<Long, Map<String, YieldAsked>> earlyYields = new HashMap<>();
+
+  /** How often an event of a grant that is still on its way may have been missed. */
   int gaps;
+
+  /** The latest term of Raft that a node has named; 0 from a node before 0.2.0. */
+  long term;
 
   /** The listener is called once, by the thread that notices the loss. */
   Lease(long id, Cluster cluster, long deadline, Consumer<Lease> onLoss) {
@@ -96,17 +102,49 @@ final class Lease {
     return List.copyOf(grants.values());
   }
 
+  /** Drops the early events too, because a node from an old copy may use their tokens again. */
+  void noteGap() {
+    gaps++;
+    endedTokens.clear();
+    earlyYields.clear();
+  }
+
+  void add(Grant grant) {
+    var replaced = grants.put(grant.token(), grant);
+    if (replaced != null && replaced != grant) {
+      replaced.onMissing();
+    }
+    if (endedTokens.contains(grant.token())) {
+      grant.lose(LossReason.FORCED);
+    }
+    earlyYields.getOrDefault(grant.token(), Map.of()).values().forEach(grant::onAsked);
+    earlyYields.remove(grant.token());
+  }
+
   /** Handles the event that the service has ended a grant. A grant ignores it after its release. */
   void onGrantEnded(long token) {
     var grant = grants.get(token);
     if (grant != null) {
       grant.lose(LossReason.FORCED);
-      return;
+    } else {
+      makeRoom();
+      endedTokens.add(token);
     }
-    if (endedTokens.size() == ENDED_MAX) {
-      endedTokens.clear();
-      gaps++;
+  }
+
+  void onYieldAsked(long token, YieldAsked asked) {
+    var grant = grants.get(token);
+    if (grant != null) {
+      grant.onAsked(asked);
+    } else {
+      makeRoom();
+      earlyYields.computeIfAbsent(token, unused -> new HashMap<>()).put(asked.lock(), asked);
     }
-    endedTokens.add(token);
+  }
+
+  private void makeRoom() {
+    if (endedTokens.size() + earlyYields.size() >= EARLY_MAX) {
+      noteGap();
+    }
   }
 }

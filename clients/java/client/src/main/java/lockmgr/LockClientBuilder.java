@@ -121,16 +121,17 @@ public final class LockClientBuilder {
    * set.
    */
   public LockClient connect() {
-    Directory directory;
     try {
-      directory =
+      var directory =
           Directory.of(
               endpoints,
               new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile));
+      return Client.connect(
+          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs), directory);
     } catch (NetException failure) {
       throw Errors.of(failure);
+    } catch (LinkageError failure) {
+      throw Errors.unexpected("cannot connect", failure);
     }
-    return Client.connect(
-        Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs), directory);
   }
 }

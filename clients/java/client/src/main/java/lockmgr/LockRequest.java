@@ -128,8 +128,8 @@ public final class LockRequest {
 
   /**
    * Names the task of the request for deadlock detection, with up to 128 bytes. By default, the
-   * requests of a thread inside {@code withLock} are one task, and so are its blocking requests
-   * without a semaphore. Name a new task for a lock that another thread will release.
+   * blocking requests of a thread are one task, and each request with a future is its own. Name a
+   * new task for a lock that another thread will release.
    */
   public LockRequest task(String name) {
     return with(message.toBuilder().setContext(Checks.text("the task", name, 1, 128)));

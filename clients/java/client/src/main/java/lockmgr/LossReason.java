@@ -8,7 +8,10 @@ public enum LossReason {
   UNREACHABLE,
   /** An operator has ended the lease, or the service is another cluster now. */
   REVOKED,
-  /** An operator has taken the lock away, or another request has released it. */
+  /**
+   * An operator has taken the lock away, another request has released it, or the service has lost
+   * it with its data.
+   */
   FORCED,
   /** The client was closed. */
   CLOSED

@@ -1,7 +1,6 @@
 package lockmgr;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
 import lockmgr.internal.RawCalls.Response;
@@ -13,7 +12,7 @@ final class Query {
   final CompletableFuture<Response> result = new CompletableFuture<>();
   final Calls.Call call;
   private final Keeper keeper;
-  private Future<?> timer;
+  private Loop.Step timer;
 
   /** Runs on the thread of the caller, which has the trace context. */
   Query(Keeper keeper, ClientMessage.Builder message) {
@@ -32,12 +31,13 @@ final class Query {
       return;
     }
     call.cluster = origin;
-    timer = keeper.workers.schedule(timeoutMs, this::onTimeout);
+    Keeper.cancel(timer);
+    timer = keeper.loop.schedule(timeoutMs, this::onTimeout);
     keeper.calls.start(call);
   }
 
   private void onEnd(ServerMessage response, LockException error) {
-    timer.cancel(false);
+    timer.cancel();
     if (error != null) {
       result.completeExceptionally(error);
       return;

@@ -4,8 +4,8 @@ import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * The time in which a thread runs the function of {@code withLock}. Its requests belong to the task
- * of that lock, and a loss can interrupt it.
+ * The time in which a thread runs the function of {@code withLock}. Its requests are nested in that
+ * lock, and a loss can interrupt it.
  */
 final class Scope implements AutoCloseable {
   private static final ThreadLocal<Scope> INNERMOST = new ThreadLocal<>();
@@ -13,7 +13,7 @@ final class Scope implements AutoCloseable {
   private final Scope outer = INNERMOST.get();
   private final Scope outermost = outer == null ? this : outer.outermost;
   private final Thread thread = Thread.currentThread();
-  private final String task;
+  private final Grant grant;
 
   /** Not a monitor, because an interrupt may block while it closes a channel. */
   private final ReentrantLock guard = outer == null ? new ReentrantLock() : outer.guard;
@@ -27,19 +27,19 @@ final class Scope implements AutoCloseable {
   /** In the outermost scope: whether an interrupt was set before the first of those. */
   private boolean wasInterrupted;
 
-  private Scope(String task) {
-    this.task = task;
+  private Scope(Grant grant) {
+    this.grant = grant;
   }
 
   static Scope enter(Grant grant) {
-    var scope = new Scope(grant.request.message.getContext());
+    var scope = new Scope(grant);
     INNERMOST.set(scope);
     return scope;
   }
 
-  /** Returns the task of the innermost scope of this thread. */
-  static Optional<String> task() {
-    return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.task);
+  /** Returns the lock of the innermost scope of this thread. */
+  static Optional<Grant> grant() {
+    return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.grant);
   }
 
   /** Interrupts the thread, unless it has left the scope. */

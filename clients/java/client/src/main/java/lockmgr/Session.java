@@ -7,7 +7,9 @@ import io.grpc.Status;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import lockmgr.LockException.Code;
 import lockmgr.internal.net.Connection;
 import lockmgr.v1.Lock.ClientMessage;
@@ -26,18 +28,22 @@ final class Session extends ClientCall.Listener<SessionResponse> {
       Metadata.Key.of("lockmgr-reason", Metadata.ASCII_STRING_MARSHALLER);
 
   final String node;
-  private final Connection connection;
+  private final Loop loop;
   private final ClientCall<SessionRequest, SessionResponse> stream;
-  private final Consumer<LockException> onEnd;
+  private final BiConsumer<Session, LockException> onEnd;
   private final Map<Long, Consumer<ServerMessage>> receivers = new HashMap<>();
   private long lastId;
   private boolean hasEnded;
 
-  Session(String node, Connection connection, Workers workers, Consumer<LockException> onEnd) {
+  /** Runs while a hello or a renewal has no response. */
+  private Loop.Step responseTimer;
+
+  /** The listener must be safe to repeat. The dialer closes the connection. */
+  Session(String node, Connection connection, Loop loop, BiConsumer<Session, LockException> onEnd) {
     this.node = node;
-    this.connection = connection;
+    this.loop = loop;
     this.onEnd = onEnd;
-    var options = CallOptions.DEFAULT.withExecutor(workers::post);
+    var options = CallOptions.DEFAULT.withExecutor(loop::post);
     stream = connection.channel().newCall(LockServiceGrpc.getSessionMethod(), options);
   }
 
@@ -60,14 +66,34 @@ final class Session extends ClientCall.Listener<SessionResponse> {
     }
   }
 
+  /** Sends a call whose first response must come in time, or else the session ends. */
+  void probe(
+      ClientMessage message,
+      long timeoutMs,
+      Supplier<LockException> ifSilent,
+      Consumer<ServerMessage> receiver) {
+    var timer = loop.schedule(timeoutMs, () -> end(ifSilent.get()));
+    responseTimer = timer;
+    send(
+        message,
+        response -> {
+          if (responseTimer == timer && !response.hasEvents()) {
+            timer.cancel();
+            responseTimer = null;
+          }
+          receiver.accept(response);
+        });
+  }
+
+  boolean isProbing() {
+    return responseTimer != null;
+  }
+
   void end(LockException why) {
-    if (!hasEnded) {
-      hasEnded = true;
-      receivers.clear();
-      stream.cancel(why.getMessage(), null);
-      connection.close();
-      onEnd.accept(why);
-    }
+    hasEnded = true;
+    receivers.clear();
+    Keeper.cancel(responseTimer);
+    onEnd.accept(this, why);
   }
 
   static boolean isFinal(ServerMessage message) {
@@ -76,6 +102,17 @@ final class Session extends ClientCall.Listener<SessionResponse> {
 
   @Override
   public void onMessage(SessionResponse response) {
+    try {
+      dispatch(response);
+    } catch (RuntimeException | Error defect) {
+      // gRPC would take it for a broken message. No later one may pass those that are lost now.
+      receivers.clear();
+      hasEnded = true;
+      loop.fail(defect);
+    }
+  }
+
+  private void dispatch(SessionResponse response) {
     for (var message : response.getMessagesList()) {
       long id = message.getId();
       if (message.hasPing()) {
@@ -95,7 +132,8 @@ final class Session extends ClientCall.Listener<SessionResponse> {
     if (reason.isEmpty() && (error.code() == Code.NO_QUORUM || error.code() == Code.INTERNAL)) {
       error = Errors.unreachable("lost the connection to " + node + ": " + error.getMessage());
     }
-    end(error);
+    var local = Errors.orBrokenBuild(new LockException(Code.INTERNAL, "", status.getCause()));
+    end(Errors.isBrokenBuild(local) ? local : error);
   }
 
   /** Does not block: gRPC buffers, and the limits of open calls bound that buffer. */

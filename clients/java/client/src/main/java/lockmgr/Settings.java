@@ -7,9 +7,18 @@ import java.nio.file.Path;
 import java.util.Map;
 import java.util.Objects;
 
-/** The settings of a client, with their defaults. A connect timeout of 0 is not set. */
+/**
+ * The settings of a client, with their defaults. A connect timeout of 0 is not set.
+ *
+ * @param responseTimeoutMs how long a node may take before the client gives up on its connection
+ */
 record Settings(
-    String owner, String metadata, long ttlMs, long connectTimeoutMs, long requestTimeoutMs) {
+    String owner,
+    String metadata,
+    long ttlMs,
+    long connectTimeoutMs,
+    long requestTimeoutMs,
+    long responseTimeoutMs) {
 
   /** The owner and the metadata may be null. */
   static Settings of(
@@ -22,12 +31,13 @@ record Settings(
         Objects.requireNonNullElse(metadata, Checks.json(process)),
         ttlMs,
         connectTimeoutMs,
-        requestTimeoutMs);
+        requestTimeoutMs,
+        Math.min(Math.max(ttlMs / 6, 400), 3000));
   }
 
-  /** How long a node may take before the client tries another one. */
-  long responseTimeoutMs() {
-    return Math.min(Math.max(ttlMs / 6, 400), 3000);
+  /** How long an attempt to connect may be without a response before the next one begins. */
+  long attemptIntervalMs(boolean hasLease) {
+    return Math.min(responseTimeoutMs(), Math.max(100, ttlMs / (hasLease ? 40 : 10)));
   }
 
   long renewalMs() {

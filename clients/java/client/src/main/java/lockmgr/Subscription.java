@@ -66,6 +66,9 @@ final class Subscription implements Keeper.Waiter {
   }
 
   void start() {
+    if (isOver) {
+      return;
+    }
     var refusal = keeper.add(this);
     if (refusal != null) {
       end(refusal);
@@ -78,13 +81,13 @@ final class Subscription implements Keeper.Waiter {
   /** Runs on the thread that reads. */
   void onRead(Batch batch) {
     if (buffered.addAndGet(-batch.events().size()) == 0) {
-      keeper.workers.post(this::resume);
+      keeper.loop.post(this::resume);
     }
   }
 
   /** Runs on any thread. */
   void close() {
-    keeper.workers.post(() -> end(new LockException(Code.CLOSED, "the watch is closed")));
+    keeper.loop.post(() -> end(new LockException(Code.CLOSED, "the watch is closed")));
   }
 
   @Override
@@ -105,14 +108,15 @@ final class Subscription implements Keeper.Waiter {
   private void resume() {
     if (call == null && !isOver && buffered.get() == 0) {
       attempt = 0;
-      call = new Calls.Call(message(), origin, (response, error) -> onFailure(error));
-      call.onProgress = progress -> onPage(progress.getEvents());
-      keeper.calls.start(call);
+      var next = new Calls.Call(message(request), origin, (response, error) -> onFailure(error));
+      next.onProgress = progress -> onPage(progress.getEvents());
+      keeper.calls.start(next);
+      call = next;
     }
   }
 
-  private ClientMessage message() {
-    return Calls.traced(ClientMessage.newBuilder().setWatch(request), traceparent);
+  private ClientMessage message(WatchRequest watch) {
+    return Calls.traced(ClientMessage.newBuilder().setWatch(watch), traceparent);
   }
 
   private void onPage(WatchResponse page) {
@@ -139,17 +143,20 @@ final class Subscription implements Keeper.Waiter {
       keeper.origins.noteReport(event.token(), event.leaseId(), origin);
       keeper.origins.revisions.put(event.revision(), origin);
     }
-    request = request.toBuilder().setAfterRevision(upTo).build();
-    call.message = message();
-    call.cluster = origin;
+    // If memory runs out, the next attempt neither skips nor repeats an event.
+    var rest = request.toBuilder().setAfterRevision(upTo).build();
+    var resumption = message(rest);
     if (!events.isEmpty() || after == 0 || !begun.isDone()) {
-      if (buffered.addAndGet(events.size()) > BUFFERED_MAX) {
-        keeper.calls.drop(call);
-        call = null;
-      }
       batches.add(new Batch(events, after == 0 && floor > 0, null));
-      begun.complete(upTo);
     }
+    request = rest;
+    call.message = resumption;
+    call.cluster = origin;
+    if (buffered.addAndGet(events.size()) > BUFFERED_MAX) {
+      keeper.calls.drop(call);
+      call = null;
+    }
+    begun.complete(upTo);
   }
 
   private void onFailure(LockException error) {
@@ -172,12 +179,12 @@ final class Subscription implements Keeper.Waiter {
     if (isOver) {
       return;
     }
-    isOver = true;
     keeper.remove(this);
     if (call != null) {
       keeper.calls.drop(call);
     }
-    batches.add(new Batch(List.of(), false, why));
     begun.completeExceptionally(why);
+    batches.add(new Batch(List.of(), false, why));
+    isOver = true;
   }
 }

@@ -1,14 +1,22 @@
 package lockmgr;
 
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+import lockmgr.v1.Lock.Enclosing;
+import lockmgr.v1.Lock.PartyId;
 import lockmgr.v1.Types.Mode;
 
 /**
  * Chooses the task of a request for deadlock detection. A library cannot see a {@code try} block,
- * so the blocking requests of a thread are one task for as long as one of their grants lasts.
+ * so the blocking requests of a thread are one task for as long as one of their grants lasts. A
+ * request with a future may run beside others, so it is a task of its own, also inside a lock.
  */
 final class Tasks {
+  /** The longest list of enclosing tasks that the service accepts. */
+  private static final int DEPTH_MAX = 64;
+
   private record Task(String name, int grants) {
     /** Returns null after the last grant. */
     Task plus(int more) {
@@ -18,13 +26,42 @@ final class Tasks {
 
   private final Map<Thread, Task> byThread = new ConcurrentHashMap<>();
 
-  /** Returns the request with the task that it has if this thread makes it now. */
-  LockRequest assign(LockRequest request, boolean blocks) {
+  /** Returns the acquisition for the request if this thread makes it now. */
+  Acquisition assign(Keeper keeper, LockRequest request, boolean blocks) {
     if (!request.message.getContext().isEmpty()) {
-      return request;
+      return new Acquisition(keeper, request, List.of());
     }
-    var task = blocks && belongsToThread(request) ? byThread.get(Thread.currentThread()) : null;
-    return request.task(Scope.task().orElseGet(() -> task == null ? Keeper.newId() : task.name()));
+    var parent = Scope.grant().orElse(null);
+    if (parent == null) {
+      var task = blocks && belongsToThread(request) ? byThread.get(Thread.currentThread()) : null;
+      var name = task == null ? Keeper.newId() : task.name();
+      return new Acquisition(keeper, request.task(name), List.of());
+    }
+    var enclosing =
+        Stream.concat(Stream.of(parent), parent.enclosing.stream()).filter(Grant::isHeld).toList();
+    var parties =
+        enclosing.stream()
+            .filter(grant -> grant.keeper == keeper)
+            .map(
+                grant ->
+                    PartyId.newBuilder()
+                        .setLeaseId(grant.leaseId())
+                        .setContext(grant.request.message.getContext())
+                        .build())
+            .distinct()
+            .toList();
+    boolean joins = blocks || parties.size() >= DEPTH_MAX;
+    var name = joins ? parent.request.message.getContext() : Keeper.newId();
+    var within =
+        parties.stream()
+            .filter(party -> !party.getContext().equals(name))
+            .limit(DEPTH_MAX)
+            .toList();
+    var message = request.message.toBuilder().setContext(name);
+    if (!within.isEmpty()) {
+      message.setWithin(Enclosing.newBuilder().addAllParties(within));
+    }
+    return new Acquisition(keeper, request.with(message), enclosing);
   }
 
   /** Notes that a blocking request of this thread has got the grant, and returns it. */

@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import lockmgr.internal.Cluster;
@@ -44,6 +46,16 @@ class ClockTest {
     Thread.currentThread().interrupt();
     long read = Clock.readUptime();
     assertTrue(Thread.interrupted() && read > 0);
+  }
+
+  @Test
+  @EnabledOnOs(OS.LINUX)
+  void uptimeIsInMillisecondsAndCurrent() throws Exception {
+    long before = Clock.readUptime();
+    Thread.sleep(30);
+    double seconds = Double.parseDouble(Files.readString(Path.of("/proc/uptime")).split(" ")[0]);
+    long between = Math.round(seconds * 1000);
+    assertTrue(before < between && between <= Clock.readUptime());
   }
 
   @Test

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -54,21 +55,24 @@ class FutureTest extends NodeTestBase {
 
   @Test
   void grantThatTheProgramNeverSawHasNoMinimumHold() throws Exception {
-    var keeper =
-        new Keeper(new Settings("test", "", LONG.toMillis(), LONG.toMillis(), LONG.toMillis()));
+    long longMs = LONG.toMillis();
     var credentials = new Credentials(false, null, null, null, null, null, null);
-    var directory = Directory.of(ENDPOINT, credentials);
-    keeper.workers.post(() -> keeper.start(directory));
+    var keeper =
+        new Keeper(
+            Settings.of("test", "", longMs, longMs, longMs),
+            Directory.of(ENDPOINT, credentials),
+            new Workers());
+    keeper.start();
     keeper.connected.get();
     try {
       var acquisition =
-          new Acquisition(keeper, LockRequest.of(name).holdAtLeast(Duration.ofHours(1)));
-      keeper.workers.post(acquisition::start);
+          new Acquisition(keeper, LockRequest.of(name).holdAtLeast(Duration.ofHours(1)), List.of());
+      keeper.loop.post(acquisition::start);
       acquisition.result.get();
       acquisition.abandon();
       untilLockHas(0, 0);
     } finally {
-      keeper.workers.post(keeper::close);
+      keeper.loop.post(keeper::close);
     }
   }
 

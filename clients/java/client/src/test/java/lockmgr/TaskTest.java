@@ -2,10 +2,14 @@ package lockmgr;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
@@ -45,6 +49,25 @@ class TaskTest extends NodeTestBase {
     assertFails(Code.DEADLOCK, () -> client.acquire(name + "/second"));
     first.close();
     assertEquals(Optional.empty(), crossing.get());
+  }
+
+  /** Each level is a task of its own, up to the limit of the service. */
+  private CompletableFuture<?> nest(int depth, String last) {
+    return client.withLockAsync(
+        LockRequest.of(depth == 0 ? last : name + "/" + depth),
+        lock ->
+            depth == 0
+                ? CompletableFuture.<Object>completedFuture(lock)
+                : nest(depth - 1, last).<Object>thenApply(it -> it));
+  }
+
+  @Test
+  void futureThatWaitsForAnEnclosingLockFailsAtAnyDepth() throws Exception {
+    for (int depth : new int[] {1, 2, 66}) {
+      var failure = assertThrows(ExecutionException.class, nest(depth, name + "/" + depth)::get);
+      assertEquals(Code.DEADLOCK, ((LockException) failure.getCause()).code());
+      assertTrue(failure.getMessage().contains("not re-entrant"), failure.getMessage());
+    }
   }
 
   @Test

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.condition.JRE;
 class ThreadTest extends NodeTestBase {
   private static List<Thread> threadsOfClients() {
     return Thread.getAllStackTraces().keySet().stream()
-        .filter(thread -> thread.getName().matches("lockmgr-(loop|dialer|callback)"))
+        .filter(thread -> thread.getName().matches("lockmgr-.*"))
         .toList();
   }
 

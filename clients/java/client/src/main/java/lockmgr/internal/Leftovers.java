@@ -19,11 +19,18 @@ public final class Leftovers {
     String line =
         "the lock %s may stay held until %s: %s"
             .formatted(LockRequest.of(name), TIME.format(Instant.now().plus(rest)), reason);
-    if (isShuttingDown()) {
-      // A shutdown hook of java.util.logging removes all handlers, also the bridge of Spring Boot.
+    // A shutdown hook of java.util.logging removes all handlers, also the bridge of Spring Boot.
+    if (isShuttingDown() || !isLogged(log, line)) {
       System.err.println("WARNING lockmgr: " + line);
-    } else {
+    }
+  }
+
+  private static boolean isLogged(System.Logger log, String line) {
+    try {
       log.log(Level.WARNING, line);
+      return true;
+    } catch (RuntimeException | Error ofLogger) {
+      return false;
     }
   }
 

@@ -99,6 +99,9 @@ record Command(JsonObject fields) {
     request = span("lockDelayMs").map(request::lockDelay).orElse(request);
     request = span("holdAtLeastMs").map(request::holdAtLeast).orElse(request);
     request = field("priority").map(JsonElement::getAsInt).map(request::priority).orElse(request);
+    if (fields.has("hasBrokenCallbacks")) {
+      request = request.onQueued(Driver::explode);
+    }
     var metadata = fields.get("metadata");
     if (metadata == null) {
       return request;

@@ -11,15 +11,19 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import lockmgr.HeldLock;
 import lockmgr.Leadership;
 import lockmgr.LockClient;
 import lockmgr.LockException;
+import lockmgr.LockRequest;
 import lockmgr.LossReason;
 import lockmgr.Watch;
+import lockmgr.YieldAsked;
 
 /** The driver for the shared scenarios. test/interop/clients/driver.ts describes the commands. */
 public final class Driver {
@@ -106,8 +110,23 @@ public final class Driver {
         lockOf(command).onLost(loss::complete);
         return object("reason", loss.join());
       }
+      case "asked" -> {
+        var request = new CompletableFuture<YieldAsked>();
+        lockOf(command).onYield(request::complete);
+        var asked = request.join();
+        return object(
+            "yielding",
+            object(
+                "lock",
+                asked.lock(),
+                "reason",
+                asked.reason(),
+                "graceMs",
+                asked.grace().toMillis()));
+      }
       case "campaign" -> {
         locks.put(id, client.campaign(command.candidacy()));
+        runWorkers(command);
         return object("token", locks.get(id).token());
       }
       case "proclaim" -> lockOf(command).proclaim(command.text("value"));
@@ -140,12 +159,39 @@ public final class Driver {
     client.withLock(
         command.locks(),
         outer -> {
+          if (command.field("hasBrokenCallbacks").isPresent()) {
+            outer.onLost(Driver::explode);
+            outer.onYield(Driver::explode);
+          }
+          runWorkers(command);
           if (command.field("nested").isPresent()) {
             client.withLock(command.text("nested"), inner -> stay(id, inner));
           } else {
             stay(id, outer);
           }
         });
+  }
+
+  static void explode(Object argument) {
+    throw new OutOfMemoryError("thrown by a callback of the driver");
+  }
+
+  /** Futures inherit from the lock around them. Other threads would inherit nothing. */
+  private void runWorkers(Command command) {
+    var workers = command.field("workers").map(it -> new Command(it.getAsJsonObject()));
+    if (workers.isEmpty()) {
+      return;
+    }
+    var request = LockRequest.of(workers.get().text("name"));
+    var turns =
+        Stream.generate(() -> client.withLockAsync(request, CompletableFuture::completedFuture))
+            .limit(workers.get().number("count"))
+            .toList();
+    try {
+      turns.forEach(CompletableFuture::join);
+    } catch (CompletionException failure) {
+      throw (LockException) failure.getCause();
+    }
   }
 
   /** Ignores the interrupt that reports a loss. */

@@ -12,8 +12,9 @@ import io.grpc.stub.MetadataUtils;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.Executor;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 import lockmgr.v1.Lock.SessionResponse;
@@ -27,6 +28,8 @@ public final class Connection implements AutoCloseable {
 
   private final ManagedChannel transport;
   private final Channel channel;
+  private final AtomicReference<Status> outcome = new AtomicReference<>();
+  private long timeoutAt;
 
   Connection(ManagedChannel transport, Metadata headers) {
     this.transport = transport;
@@ -35,17 +38,22 @@ public final class Connection implements AutoCloseable {
   }
 
   /**
-   * Connects. A channel tells only its calls why it cannot, so this starts one. gRPC asks for the
-   * credentials of a call when the connection is ready, which ends the call before it is sent.
+   * Begins to connect. A channel tells only its calls why it cannot, so this starts one. gRPC asks
+   * for the credentials of a call when the connection is ready, which ends the call before it is
+   * sent.
    */
-  Status open(Duration timeout) throws InterruptedException {
-    var outcomes = new LinkedBlockingQueue<Status>();
+  void open(Duration timeout, Runnable onOutcome) {
+    Consumer<Status> outcomes =
+        status -> {
+          outcome.compareAndSet(null, status);
+          onOutcome.run();
+        };
     var whenReady =
         new CallCredentials() {
           @Override
           public void applyRequestMetadata(
               RequestInfo request, Executor executor, MetadataApplier applier) {
-            outcomes.add(Status.OK);
+            outcomes.accept(Status.OK);
             applier.fail(Status.CANCELLED);
           }
         };
@@ -53,15 +61,27 @@ public final class Connection implements AutoCloseable {
         new ClientCall.Listener<SessionResponse>() {
           @Override
           public void onClose(Status status, Metadata trailers) {
-            outcomes.add(status);
+            outcomes.accept(status);
           }
         };
     transport
         .newCall(
             LockServiceGrpc.getSessionMethod(), CallOptions.DEFAULT.withCallCredentials(whenReady))
         .start(whenFailed, new Metadata());
-    return Objects.requireNonNullElse(
-        outcomes.poll(timeout.toNanos(), TimeUnit.NANOSECONDS), Status.DEADLINE_EXCEEDED);
+    timeoutAt = System.nanoTime() + timeout.toNanos();
+  }
+
+  /** Returns how connecting has ended, or null. */
+  Status outcome() {
+    if (System.nanoTime() - timeoutAt >= 0) {
+      outcome.compareAndSet(null, Status.DEADLINE_EXCEEDED);
+    }
+    return outcome.get();
+  }
+
+  /** Returns the time until connecting times out. */
+  public long remainingMs() {
+    return TimeUnit.NANOSECONDS.toMillis(timeoutAt - System.nanoTime()) + 1;
   }
 
   /** Returns the channel, which adds the token to each call. */

@@ -3,6 +3,7 @@ package lockmgr.internal.net;
 import java.net.Inet4Address;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -11,7 +12,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -49,6 +49,11 @@ public final class Directory {
 
     boolean isResolving;
 
+    /** The thread of the latest look-up, and when it has begun. */
+    Thread lookUp;
+
+    long lookUpAt;
+
     /** The next way, after this one has failed. */
     Entry fallback;
 
@@ -65,13 +70,8 @@ public final class Directory {
     }
   }
 
-  /** Has either addresses or a failure. After an interim result, the look-up continues. */
-  private record LookUp(
-      Entry entry, List<InetAddress> ips, NetException failure, boolean isInterim) {
-    LookUp(Entry entry, List<InetAddress> ips, NetException failure) {
-      this(entry, ips, failure, false);
-    }
-  }
+  /** Has either addresses or a failure. */
+  private record LookUp(Entry entry, List<InetAddress> ips, NetException failure) {}
 
   private Directory(List<Endpoint> endpoints, Credentials credentials) {
     this.credentials = credentials;
@@ -105,17 +105,33 @@ public final class Directory {
     var ip = endpoint.firstHop().ip();
     if (ip.isPresent()) {
       apply(new LookUp(entry, List.of(ip.get()), null));
-    } else if (!entry.isResolving) {
-      var thread = new Thread(() -> results.add(lookUp(entry)), "lockmgr-look-up");
-      thread.setDaemon(true);
-      thread.start();
+    } else if (!entry.isResolving || !entry.lookUp.isAlive()) {
+      // An Error may have ended the last thread without a result.
+      entry.lookUp = new Thread(() -> results.add(lookUp(entry)), "lockmgr-look-up");
+      entry.lookUp.setDaemon(true);
+      entry.lookUp.start();
+      entry.lookUpAt = System.nanoTime();
       entry.isResolving = true;
-      if (endpoint.proxy() != null && entry.targets.isEmpty()) {
-        var slow = new NetException(NetException.Kind.TIMEOUT, entry.slowLookUp(), null);
-        CompletableFuture.delayedExecutor(
-                PROXY_LOOK_UP_MS_MAX, TimeUnit.MILLISECONDS, Runnable::run)
-            .execute(() -> results.add(new LookUp(entry, List.of(), slow, true)));
+    }
+  }
+
+  /** Waits briefly for the threads of look-ups, which cannot be interrupted. */
+  public void close() throws InterruptedException {
+    long endAt = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(FALLBACK_LOOK_UP_MS);
+    for (var entry : ways()) {
+      if (entry.lookUp != null) {
+        TimeUnit.NANOSECONDS.timedJoin(entry.lookUp, endAt - System.nanoTime());
       }
+    }
+  }
+
+  void rehearseTls() {
+    try {
+      if (entries.stream().anyMatch(entry -> entry.endpoint.usesTls())) {
+        Tls.contextFor(credentials);
+      }
+    } catch (NetException invalid) {
+      // Each attempt reports it.
     }
   }
 
@@ -140,8 +156,9 @@ public final class Directory {
    * addresses, the next way is tried as well. The result also says why earlier ways have failed.
    */
   public NetException fail(Target target, NetException failure) throws InterruptedException {
-    var entry = wayOf(target).orElseThrow();
-    if (failure.kind() == NetException.Kind.INVALID) {
+    // Another attempt may have settled on another way.
+    var entry = wayOf(target).orElse(null);
+    if (entry == null || failure.kind() == NetException.Kind.INVALID) {
       return failure;
     }
     var causes = Stream.concat(entry.skipped.stream(), Stream.of(failure.getMessage())).toList();
@@ -178,7 +195,7 @@ public final class Directory {
    * proxies.
    */
   public Optional<String> settle(Target target) {
-    var skipped = wayOf(target).orElseThrow().skipped;
+    var skipped = wayOf(target).map(entry -> entry.skipped).orElse(List.of());
     entries.replaceAll(
         first -> {
           var kept = first;
@@ -197,10 +214,14 @@ public final class Directory {
         : Optional.of(String.join("; ", skipped) + "; connecting " + way + " instead");
   }
 
-  /** After {@link #refresh}, waits until there is a target. */
-  public void awaitLookup() throws InterruptedException {
+  /** Looks up the names, and waits until there is a target, but at most for the timeout. */
+  public void awaitLookup(Duration timeout) throws InterruptedException {
     if (targets().isEmpty()) {
-      apply(results.take());
+      ways().forEach(this::resolve);
+      var result = results.poll(timeout.toNanos(), TimeUnit.NANOSECONDS);
+      if (result != null) {
+        apply(result);
+      }
     }
   }
 
@@ -265,14 +286,20 @@ public final class Directory {
     for (var result = results.poll(); result != null; result = results.poll()) {
       apply(result);
     }
+    for (var entry : ways()) {
+      long tookMs = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - entry.lookUpAt);
+      boolean isSlow = entry.isResolving && tookMs >= PROXY_LOOK_UP_MS_MAX;
+      if (isSlow && entry.endpoint.proxy() != null && entry.targets.isEmpty()) {
+        var slow = new NetException(NetException.Kind.TIMEOUT, entry.slowLookUp(), null);
+        apply(new LookUp(entry, List.of(), slow));
+        entry.isResolving = true;
+      }
+    }
   }
 
   private void apply(LookUp result) {
     var entry = result.entry();
-    if (result.isInterim() && !entry.targets.isEmpty()) {
-      return;
-    }
-    entry.isResolving = result.isInterim();
+    entry.isResolving = false;
     if (result.failure() == null) {
       entry.targets = result.ips().stream().map(ip -> targetAt(entry, ip)).toList();
     } else if (entry.targets.stream().allMatch(target -> target.ip == null)) {

@@ -36,20 +36,23 @@ public final class Target {
     this.credentials = credentials;
   }
 
-  /** Reads the files, and returns when the node has begun to speak HTTP/2. */
-  public Connection dial(Duration timeout) throws NetException, InterruptedException {
+  /** Reads the files, and begins to connect. The listener runs when there is an outcome. */
+  public Connection dial(Network network, Duration timeout, Runnable onOutcome)
+      throws NetException {
     if (ip == null) {
       throw lookUpFailure;
     }
     var headers = credentials.headers();
-    var connection = new Connection(newChannel(), headers);
-    var status = Status.CANCELLED;
-    try {
-      status = connection.open(endpoint.proxy() == null ? timeout : tunnelTimeout(timeout));
-    } finally {
-      if (!status.isOk()) {
-        connection.close();
-      }
+    var connection = new Connection(newChannel(network), headers);
+    connection.open(endpoint.proxy() == null ? timeout : tunnelTimeout(timeout), onOutcome);
+    return connection;
+  }
+
+  /** Returns whether the node has begun to speak HTTP/2, and throws if it will not. */
+  public boolean isOpen(Connection connection) throws NetException {
+    var status = connection.outcome();
+    if (status == null) {
+      return false;
     }
     if (status.getCode() == Status.Code.DEADLINE_EXCEEDED) {
       timeoutsInRow++;
@@ -60,7 +63,7 @@ public final class Target {
       var message = endpoint.cannotConnect(Connection.describe(status));
       throw new NetException(NetException.Kind.REFUSED, message, status.getCause());
     }
-    return connection;
+    return true;
   }
 
   /** The proxy resolves the name, which may always take longer than one attempt. */
@@ -69,15 +72,15 @@ public final class Target {
     return longer.compareTo(TUNNEL_TIMEOUT_MAX) < 0 ? longer : TUNNEL_TIMEOUT_MAX;
   }
 
-  private ManagedChannel newChannel() throws NetException {
+  private ManagedChannel newChannel(Network network) throws NetException {
     try {
-      var builder = route().overrideAuthority(endpoint.node().authority());
+      var builder = network.builderOf(route()).overrideAuthority(endpoint.node().authority());
       if (endpoint.usesTls()) {
         builder.sslContext(Tls.contextFor(credentials));
       } else {
         builder.usePlaintext();
       }
-      return builder.disableRetry().maxInboundMessageSize(Integer.MAX_VALUE).build();
+      return network.build(builder);
     } catch (IllegalArgumentException e) {
       throw NetException.invalid("invalid endpoint " + endpoint.node(), e);
     }

@@ -52,9 +52,11 @@ class ConnectionTest {
 
   @TempDir Path folder;
   private Server server;
+  private final Network network = new Network(Thread::new);
 
   @AfterEach
-  void stopServer() {
+  void stopServer() throws InterruptedException {
+    network.close();
     if (server != null) {
       server.shutdownNow();
     }
@@ -111,7 +113,7 @@ class ConnectionTest {
     startTlsServer("client");
     Files.copy(folder.resolve("client.pem"), folder.resolve("ca.pem"));
     var target = target(files("ca.pem", "client.pem", "client.key"));
-    var error = assertThrows(NetException.class, () -> target.dial(PATIENCE));
+    var error = assertThrows(NetException.class, () -> dial(target, PATIENCE));
     assertEquals(NetException.Kind.REFUSED, error.kind());
     assertTrue(error.getMessage().contains("TLS handshake"), error.getMessage());
     Files.writeString(folder.resolve("ca.pem"), Files.readString(folder.resolve("server.pem")));
@@ -171,7 +173,7 @@ class ConnectionTest {
       var target =
           new Target(
               endpoint, LOOPBACK, new Credentials(false, null, null, null, null, null, null));
-      var error = assertThrows(NetException.class, () -> target.dial(Duration.ofMillis(50)));
+      var error = assertThrows(NetException.class, () -> dial(target, Duration.ofMillis(50)));
       assertEquals(NetException.Kind.TIMEOUT, error.kind());
     }
   }
@@ -187,8 +189,17 @@ class ConnectionTest {
     return directory.next();
   }
 
-  private static void call(Target target) throws NetException, InterruptedException {
-    try (var connection = target.dial(PATIENCE)) {
+  private Connection dial(Target target, Duration timeout)
+      throws NetException, InterruptedException {
+    var connection = target.dial(network, timeout, () -> {});
+    while (!target.isOpen(connection)) {
+      Thread.sleep(2);
+    }
+    return connection;
+  }
+
+  private void call(Target target) throws NetException, InterruptedException {
+    try (var connection = dial(target, PATIENCE)) {
       LockServiceGrpc.newBlockingStub(connection.channel())
           .check(CheckRequest.getDefaultInstance());
     }

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
@@ -157,8 +158,8 @@ class EndpointTest {
   void lookUpThatHasEndedAlreadyIsNotAwaited() throws NetException, InterruptedException {
     var directory = Directory.of("localhost:1", NONE);
     directory.refresh();
-    directory.awaitLookup();
-    directory.awaitLookup();
+    directory.awaitLookup(Duration.ofMinutes(2));
+    directory.awaitLookup(Duration.ofMinutes(2));
     assertEquals("localhost:1", directory.next().node());
   }
 }

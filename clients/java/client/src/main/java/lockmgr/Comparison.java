@@ -1,0 +1,203 @@
+package lockmgr;
+
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import lockmgr.LockException.Code;
+import lockmgr.v1.Lock.CancelRequest;
+import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.ListLeaseWaitersRequest;
+import lockmgr.v1.Lock.ListLocksRequest;
+import lockmgr.v1.Lock.ReleaseRequest;
+import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.VerifyRequest;
+import lockmgr.v1.Types.Demand;
+import lockmgr.v1.Types.Holder;
+
+/**
+ * Compares a lease with what the service has under it. Events may have been missed, and a node may
+ * have returned from an old copy of its data, so a live lease proves no grant. It cancels the waits
+ * that the client does not know, then releases such grants, and then verifies the locks that the
+ * service has not listed. It belongs to the loop.
+ */
+final class Comparison {
+  private static final int PAGE_SIZE = 1000;
+
+  /** What tells a wait from others, because the service does not list the id of its request. */
+  private record Wait(String task, Set<String> locks) {
+    Wait(String task, List<Demand> demands) {
+      this(task, demands.stream().map(Demand::getLock).collect(Collectors.toSet()));
+    }
+  }
+
+  private record Hold(String task, String lock) {}
+
+  private final Keeper keeper;
+  private final Lease lease;
+  private final Set<Calls.Call> calls = new HashSet<>();
+  private final Set<Wait> listedWaits = new HashSet<>();
+  private final Set<Grant> unlisted = new HashSet<>();
+
+  /** What follows when all calls have ended, or null. */
+  private Runnable next;
+
+  /** Something has stayed undecided. */
+  private boolean isDue;
+
+  Comparison(Keeper keeper, Lease lease) {
+    this.keeper = keeper;
+    this.lease = lease;
+  }
+
+  /** Replaces a comparison in progress, whose findings may be out of date. */
+  void start() {
+    calls.forEach(keeper.calls::drop);
+    calls.clear();
+    listedWaits.clear();
+    isDue = false;
+    next = this::compareLocks;
+    listWaiters("");
+  }
+
+  void onRenewal() {
+    if (isDue && calls.isEmpty()) {
+      start();
+    }
+  }
+
+  /** Asks for each lock, because a request to yield concerns only one of them. */
+  void verify(Grant grant) {
+    for (var name : grant.isHeld() ? grant.names() : List.<String>of()) {
+      send(
+          ClientMessage.newBuilder()
+              .setVerify(VerifyRequest.newBuilder().setLock(name).setToken(grant.token())),
+          response -> {
+            // After an old copy, another lease may have the same token.
+            var holder = response.getVerified().getHolder();
+            if (response.getVerified().getCurrent() && holder.getLeaseId() == lease.id) {
+              grant.onListed(name, holder);
+            } else {
+              grant.onMissing();
+            }
+          });
+    }
+  }
+
+  private void listWaiters(String page) {
+    var list =
+        ListLeaseWaitersRequest.newBuilder()
+            .setLeaseId(lease.id)
+            .setPageSize(PAGE_SIZE)
+            .setPageToken(page);
+    send(
+        ClientMessage.newBuilder().setListLeaseWaiters(list),
+        response -> {
+          var own =
+              keeper.calls.claimsUnder(lease).stream()
+                  .filter(call -> call.message.hasAcquire())
+                  .map(call -> new Wait(call.claim.getContext(), call.claim.getDemandsList()))
+                  .collect(Collectors.toSet());
+          for (var waiter : response.getLeaseWaiters().getWaitersList()) {
+            var wait = new Wait(waiter.getContext(), waiter.getDemandsList());
+            if (own.contains(wait)) {
+              // Of two equal waits, one may be unknown.
+              isDue |= !listedWaits.add(wait);
+            } else {
+              var cancel =
+                  CancelRequest.newBuilder().setListed(true).setRequestId(waiter.getRequest());
+              send(ClientMessage.newBuilder().setCancel(cancel), cancelled -> {});
+            }
+          }
+          if (!response.getLeaseWaiters().getNextPageToken().isEmpty()) {
+            listWaiters(response.getLeaseWaiters().getNextPageToken());
+          }
+        });
+  }
+
+  private void compareLocks() {
+    listedWaits.clear();
+    unlisted.clear();
+    unlisted.addAll(lease.grants.values());
+    next =
+        () -> {
+          unlisted.forEach(this::verify);
+          unlisted.clear();
+        };
+    listLocks("");
+  }
+
+  private void listLocks(String page) {
+    var list =
+        ListLocksRequest.newBuilder()
+            .setLeaseId(lease.id)
+            .setWithoutOtherHolders(true)
+            .setPageSize(PAGE_SIZE)
+            .setPageToken(page);
+    send(
+        ClientMessage.newBuilder().setListLocks(list),
+        response -> {
+          var expected = new HashSet<Hold>();
+          for (var call : keeper.calls.claimsUnder(lease)) {
+            for (var demand : call.claim.getDemandsList()) {
+              expected.add(new Hold(call.claim.getContext(), demand.getLock()));
+            }
+          }
+          for (var lock : response.getLocks().getLocksList()) {
+            lock.getHoldersList().stream()
+                .filter(holder -> holder.getLeaseId() == lease.id)
+                .forEach(holder -> onListed(lock.getName(), holder, expected));
+          }
+          if (!response.getLocks().getNextPageToken().isEmpty()) {
+            listLocks(response.getLocks().getNextPageToken());
+          }
+        });
+  }
+
+  private void onListed(String name, Holder holder, Set<Hold> expected) {
+    var grant = lease.grants.get(holder.getToken());
+    if (grant != null && grant.names().contains(name)) {
+      unlisted.remove(grant);
+      grant.onListed(name, holder);
+    } else if (grant != null || expected.contains(new Hold(holder.getContext(), name))) {
+      // Its response may be on the way, or its token is also that of a grant that is gone.
+      isDue = true;
+    } else {
+      var release =
+          ReleaseRequest.newBuilder()
+              .setLeaseId(lease.id)
+              .setToken(holder.getToken())
+              .setRequestId(Keeper.newId());
+      send(ClientMessage.newBuilder().setRelease(release), released -> {});
+    }
+  }
+
+  private void send(ClientMessage.Builder message, Consumer<ServerMessage> onResponse) {
+    boolean isList = message.hasListLeaseWaiters() || message.hasListLocks();
+    var call = new Calls.Call[1];
+    BiConsumer<ServerMessage, LockException> onEnd =
+        (response, error) -> {
+          // A release under a lost lease would skip the lock-delay.
+          if (!keeper.isOpen() || !lease.isValid()) {
+            return;
+          }
+          if (error == null) {
+            onResponse.accept(response);
+          } else {
+            // An old node has no list of waiters, and a client may lack the right to list.
+            isDue |= !isList || error.code() != Code.UNSUPPORTED && error.code() != Code.FORBIDDEN;
+          }
+          calls.remove(call[0]);
+          if (calls.isEmpty() && next != null) {
+            var step = next;
+            next = null;
+            step.run();
+          }
+        };
+    call[0] = new Calls.Call(message.build(), lease.cluster, onEnd);
+    calls.add(call[0]);
+    keeper.calls.start(call[0]);
+  }
+}

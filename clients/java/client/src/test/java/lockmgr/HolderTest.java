@@ -1,0 +1,239 @@
+package lockmgr;
+
+import static lockmgr.NodeTestBase.assertFails;
+import static lockmgr.NodeTestBase.until;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.grpc.Status;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
+import lockmgr.LockException.Code;
+import lockmgr.internal.net.Credentials;
+import lockmgr.internal.net.Directory;
+import lockmgr.internal.net.NetException;
+import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Types;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** What a holder can rely on, in cases that a real node or JVM does not produce on demand. */
+@Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class HolderTest {
+  private static final Predicate<ClientMessage> HELLO = ClientMessage::hasHello;
+  private static final Predicate<ClientMessage> RENEW = ClientMessage::hasRenew;
+  private static final Predicate<ClientMessage> LIST = ClientMessage::hasListLocks;
+
+  private final List<Thread> threads = new CopyOnWriteArrayList<>();
+  private volatile boolean hasThreads = true;
+  private FakeService service;
+  private Keeper keeper;
+  private volatile LockClient client;
+
+  @BeforeEach
+  void startService() throws IOException {
+    service = new FakeService();
+  }
+
+  @AfterEach
+  void stop() {
+    hasThreads = true;
+    service.holdsBack = message -> false;
+    if (client != null) {
+      client.close();
+    }
+    service.close();
+  }
+
+  /** Renewals and attempts are frequent, and nothing times out. */
+  private LockClient connect() throws NetException {
+    var none = new Credentials(false, null, null, null, null, null, null);
+    var workers =
+        new Workers(
+            task -> {
+              if (!hasThreads) {
+                throw new OutOfMemoryError("unable to create native thread");
+              }
+              var thread = new Thread(task);
+              threads.add(thread);
+              return thread;
+            });
+    var settings = new Settings("holder", "", 300, 600_000, 600_000, 600_000);
+    keeper = new Keeper(settings, Directory.of(service.endpoint(), none), workers);
+    client = Client.connect(keeper);
+    return client;
+  }
+
+  private void awaitRenewals(int count) throws InterruptedException {
+    service.await(RENEW, service.calls(RENEW).size() + count);
+  }
+
+  private static ServerMessage.Builder listing(String lock, long token, String task) {
+    var response = ServerMessage.newBuilder();
+    var holder = Types.Holder.newBuilder().setLeaseId(FakeService.LEASE).setToken(token);
+    response.getLocksBuilder().addLocksBuilder().setName(lock).addHolders(holder.setContext(task));
+    return response;
+  }
+
+  @Test
+  void atMostEightAttemptsAreOpenAndTheFirstWelcomeClosesTheOthers() throws Exception {
+    service.holdsBack = HELLO;
+    var connecting = new FutureTask<>(this::connect);
+    new Thread(connecting).start();
+    service.await(HELLO, 8);
+    Thread.sleep(400);
+    assertEquals(8, service.calls(HELLO).size());
+    service.respond(service.await(HELLO, 3));
+    connecting.get().acquire("a");
+    until(() -> service.endedSessions.get() == 7);
+    assertEquals(service.await(HELLO, 3).stream(), service.await(RENEW, 1).stream());
+  }
+
+  @Test
+  void lockThatIsGoneAfterANewTermIsLostWithoutANewConnection() throws Exception {
+    var lock = connect().acquire("a");
+    awaitRenewals(2);
+    assertEquals(List.of(), service.calls(LIST));
+    service.term++;
+    assertTrue(lock.awaitEnd(NodeTestBase.LONG));
+    var error = assertFails(Code.LOST, lock::throwIfLost);
+    assertEquals("lost the lock \"a\" (forced): the service no longer has it", error.getMessage());
+    var acquire = service.await(ClientMessage::hasAcquire, 1);
+    assertEquals(acquire.stream(), service.await(LIST, 1).stream());
+  }
+
+  @Test
+  void comparisonSparesAGrantWhoseResponseIsOnItsWay() throws Exception {
+    service.holdsBack = LIST.or(ClientMessage::hasAcquire);
+    var pending = connect().acquireAsync(LockRequest.of("a").task("task"));
+    service.await(ClientMessage::hasAcquire, 1);
+    service.term++;
+    service.await(LIST, 1).respond(listing("a", 1, "task"));
+    service.await(LIST, 2).respond(listing("a", 2, "unknown"));
+    assertEquals(2, service.await(ClientMessage::hasRelease, 1).message().getRelease().getToken());
+    // Its request was open at the change, so it is verified.
+    service.respond(service.await(ClientMessage::hasAcquire, 1));
+    assertTrue(pending.get().awaitEnd(NodeTestBase.LONG));
+  }
+
+  @Test
+  void failedComparisonCostsNoLockAndIsRepeated() throws Exception {
+    service.holdsBack = LIST.or(ClientMessage::hasVerify);
+    var lock = connect().acquire("a");
+    service.term++;
+    var forbidden = ServerMessage.newBuilder();
+    forbidden.getErrorBuilder().setCode(Status.Code.PERMISSION_DENIED.value());
+    service.await(LIST, 1).respond(forbidden);
+    service.await(ClientMessage::hasVerify, 1).respond(forbidden);
+    service.await(LIST, 2);
+    assertTrue(lock.isHeld());
+  }
+
+  @Test
+  void requestToYieldMayOvertakeItsGrant() throws Exception {
+    service.holdsBack = ClientMessage::hasAcquire;
+    var pending = connect().acquireAsync("a");
+    var acquire = service.await(ClientMessage::hasAcquire, 1);
+    var events = ServerMessage.newBuilder();
+    events
+        .getEventsBuilder()
+        .addEventsBuilder()
+        .setKind(Types.EventKind.EVENT_KIND_YIELD_ASKED)
+        .setLeaseId(FakeService.LEASE)
+        .setToken(1)
+        .setLock("a")
+        .setText("deploy")
+        .setSpanMs(5);
+    service.calls(HELLO).stream()
+        .filter(hello -> hello.stream() == acquire.stream())
+        .forEach(hello -> hello.respond(events));
+    service.respond(acquire);
+    var asked = new CompletableFuture<YieldAsked>();
+    pending.get().onYield(asked::complete);
+    assertEquals(new YieldAsked("a", "deploy", Duration.ofMillis(5)), asked.get());
+  }
+
+  @Test
+  void stepWithoutMemoryIsRepeatedAndRenewalsContinue() throws Exception {
+    service.holdsBack = LIST;
+    var lock = connect().acquire("a");
+    var attempts = new AtomicInteger();
+    keeper.loop.post(
+        () -> {
+          if (attempts.incrementAndGet() < 3) {
+            throw new OutOfMemoryError("thrown by a test");
+          }
+        });
+    until(() -> attempts.get() == 3);
+    awaitRenewals(2);
+    assertTrue(lock.isHeld());
+  }
+
+  @Test
+  void lossInterruptsTheHolderAlthoughNoThreadIsFree() throws Exception {
+    var blocked = new CountDownLatch(1);
+    var told = new CompletableFuture<LossReason>();
+    connect();
+    LockClient.Action<RuntimeException> work =
+        lock -> {
+          lock.onLost(told::complete);
+          hasThreads = false;
+          for (int n = threads.size(); n > 0; n--) {
+            keeper.workers.callBack(() -> awaitQuietly(blocked));
+          }
+          service.usableMs = 1;
+          new CountDownLatch(1).await();
+        };
+    var error = assertFails(Code.LOST, () -> client.withLock("a", work));
+    hasThreads = true;
+    assertEquals(error.lossReason(), Optional.of(told.get()));
+    blocked.countDown();
+  }
+
+  private static void awaitQuietly(CountDownLatch latch) {
+    try {
+      latch.await();
+    } catch (InterruptedException unexpected) {
+      throw new AssertionError(unexpected);
+    }
+  }
+
+  @Test
+  void clockGoesOnWhileTheHeapIsFull() {
+    var clock =
+        new Clock(
+            () -> 5,
+            () -> {
+              throw new OutOfMemoryError("thrown by a test");
+            });
+    assertEquals(5, clock.read());
+  }
+
+  @Test
+  void closeFromAListenerReturnsWhenAllOtherThreadsHaveEnded() throws Exception {
+    var alive = new CompletableFuture<List<Thread>>();
+    var lock = connect().acquire("a");
+    lock.onLost(
+        reason -> {
+          long startedAt = Clock.now();
+          client.close();
+          // A pause of the process may use up the bounded wait.
+          boolean isLate = Clock.now() - startedAt >= 2000;
+          var others = threads.stream().filter(it -> it.isAlive() && it != Thread.currentThread());
+          alive.complete(isLate ? List.of() : others.toList());
+        });
+    service.term++;
+    assertEquals(List.of(), alive.get());
+  }
+}
