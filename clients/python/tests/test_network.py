@@ -67,6 +67,7 @@ class Case(unittest.TestCase):
         others = {name: value for name, value in os.environ.items() if not re.search("(?i)_proxy$|^(GRPC|SSL)_", name)}
         self.enterContext(patch.dict(os.environ, others, clear=True, TEST_NAMES=str(self.folder / "names")))
         self.enterContext(patch("sys.path", [str(Path(__file__).parent / "resolver"), *sys.path]))
+        self.enterContext(patch("lockmgr._process._KEEPER", "keeper_with_names"))
         self.set_names({"locks.example.com": ["127.0.0.1"], "other.test": ["127.0.0.1"]})
 
     def set_names(self, names: dict[str, list[str]]) -> None:

@@ -6,10 +6,14 @@
 import _socket
 import errno
 import os
+import re
+import shutil
 import signal
 import sys
 import tempfile
 from contextlib import closing, suppress
+from importlib.util import find_spec
+from pathlib import Path
 from typing import IO
 
 from ._deadlines import Deadlines
@@ -18,16 +22,20 @@ from ._errors import LockError
 if os.name == "posix":
     import posix
 
+_KEEPER = "lockmgr._keeper"
+_PACKAGES = ("lockmgr", "grpc", "google.protobuf", "psutil", "typing_extensions")
+
 
 class KeeperProcess:
     def __init__(self) -> None:
-        if os.name != "posix" or not sys.executable or getattr(sys, "frozen", False):
-            raise LockError("UNSUPPORTED", "lockmgr needs a POSIX system, and a Python interpreter in sys.executable")
+        if os.name != "posix":
+            raise LockError("UNSUPPORTED", "lockmgr needs a POSIX system")
+        self.interpreter = _interpreter()
         self._is_reaped = False
         try:
             self._start()
         except OSError as error:
-            raise LockError("INTERNAL", f"cannot start the keeper process ({sys.executable}): {error}") from error
+            raise LockError("INTERNAL", f"cannot start the keeper process ({self.interpreter}): {error}") from error
 
     def _start(self) -> None:
         _open_standard_streams()
@@ -36,7 +44,7 @@ class KeeperProcess:
         try:
             with closing(other_end), _new_memory() as memory:
                 self.deadlines = Deadlines(memory.fileno())
-                self._pid = _spawn(other_end.fileno(), memory.fileno())
+                self._pid = _spawn(self.interpreter, other_end.fileno(), memory.fileno())
         except BaseException:
             self.socket.close()
             raise
@@ -65,12 +73,46 @@ def _open_standard_streams() -> None:
             os.set_inheritable(os.open(os.devnull, os.O_RDWR), True)
 
 
-def _spawn(link: int, memory: int) -> int:
+def _interpreter() -> str:
+    """In a host that embeds Python, `sys.executable` is the host (uWSGI), or any Python in the PATH (mod_wsgi)."""
+    if getattr(sys, "frozen", False):
+        remedy = "run it with a Python interpreter in sys.executable, and with lockmgr installed as a package"
+        raise LockError("UNSUPPORTED", f"a frozen program cannot start the keeper process of lockmgr: {remedy}")
+    version = f"{sys.version_info.major}.{sys.version_info.minor}"
+    program = f"{'pypy' if sys.implementation.name == 'pypy' else 'python'}{version}{sys.abiflags}"
+    installed = [os.path.join(prefix, "bin", program) for prefix in (sys.exec_prefix, sys.base_exec_prefix)]
+    named = shutil.which(sys.executable or "") or ""
+    match = re.search(r"(?:python|pypy)(\d\.\d+)?", os.path.basename(named and os.path.realpath(named)), re.IGNORECASE)
+    given = [named] if match and match[1] in (None, version) else []
+    # Only the command line of an interpreter fills `orig_argv`.
+    for candidate in given + installed if sys.orig_argv else installed + given:
+        if shutil.which(candidate):
+            return candidate
+    raise LockError(
+        "UNSUPPORTED",
+        f"lockmgr needs an interpreter for its keeper process, but {sys.executable!r} is not Python {version}, and "
+        f"{installed[0]} does not exist: set sys.executable to the path of {program} before you connect",
+    )
+
+
+def _module_path() -> str:
+    """That of the program, and the folders of packages that it finds by an import hook, as in an editable install."""
+    folders = [*map(str, sys.path)]
+    for name in _PACKAGES:
+        with suppress(ImportError, ValueError, IndexError):  # The keeper reports a package that is missing.
+            if (spec := find_spec(name)) and spec.origin and spec.has_location:
+                depth = name.count(".") + (spec.submodule_search_locations is not None)
+                folders.append(str(Path(spec.origin).parents[depth]))
+    return os.pathsep.join(dict.fromkeys(folders))
+
+
+def _spawn(interpreter: str, link: int, memory: int) -> int:
     inherited = max(memory + 1, 3)  # Only a copy with another number is inheritable on all systems.
-    return posix.posix_spawnp(
-        sys.executable,
-        [sys.executable, "-P", "-m", "lockmgr._keeper", str(os.getpid()), str(inherited)],
-        {"GRPC_VERBOSITY": "NONE", **os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))},
+    return posix.posix_spawn(
+        interpreter,
+        # Without `site`, no agent gets into the keeper through sitecustomize, usercustomize or a .pth file.
+        [interpreter, "-S", "-P", "-m", _KEEPER, str(os.getpid()), str(inherited)],
+        {"GRPC_VERBOSITY": "NONE", **os.environ, "PYTHONPATH": _module_path()},
         file_actions=[
             (os.POSIX_SPAWN_DUP2, link, 0),
             (os.POSIX_SPAWN_DUP2, memory, inherited),

@@ -3,7 +3,6 @@
 import _thread
 import contextvars
 import importlib
-import importlib.util
 import itertools
 import logging
 import os
@@ -13,6 +12,7 @@ import time
 import uuid
 from typing import Any
 
+sys.modules["opentelemetry"] = None  # type: ignore[assignment]  # The client works where this cannot be imported.
 library, before_patch = sys.argv[1:]
 green: Any = importlib.import_module(library)
 native_thread = _thread.get_native_id()
@@ -81,7 +81,6 @@ with client.observe(name + "-election") as leaders:
         leadership.proclaim("b")
         assert client.verify(leadership.name, leadership.token)
     assert result_of(observer) == [None, "a", "b", None]
-assert importlib.util.find_spec("opentelemetry") is None, "this program also shows that the client works without it"
 
 with client.lock(name) as held:
     if (child := os.fork()) == 0:

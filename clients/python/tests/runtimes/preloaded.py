@@ -1,4 +1,4 @@
-"""An application for gunicorn and Celery. The master process makes the client, and holds a lock when it forks."""
+"""An application for forking servers. The master process makes the client, and holds a lock when it forks."""
 
 import json
 import os

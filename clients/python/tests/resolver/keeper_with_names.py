@@ -1,7 +1,8 @@
-"""Gives a keeper the names in the JSON file TEST_NAMES, after TEST_NAMES_DELAY seconds. Other names do not exist."""
+"""A keeper with the names in the JSON file TEST_NAMES, after TEST_NAMES_DELAY seconds. Other names do not exist."""
 
 import json
 import os
+import runpy
 import socket
 import time
 from pathlib import Path
@@ -19,3 +20,4 @@ def look_up_in_file(host: str, *args: Any, **options: Any) -> Any:
 
 
 socket.getaddrinfo = look_up_in_file  # type: ignore[assignment]
+runpy.run_module("lockmgr._keeper", run_name="__main__")
