@@ -4,13 +4,15 @@ Each command runs in its own thread with the blocking client, or with the argume
 """
 
 import asyncio
+import contextvars
 import ctypes
 import json
+import logging
 import os
 import re
 import sys
 from collections.abc import Iterator
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
 from threading import Event, Thread
 from typing import Any
@@ -41,7 +43,17 @@ def connect_options(command: Json) -> Json:
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 
 
+class BrokenHandler(logging.Handler):
+    """Log handlers are the only callbacks of the client."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        raise SystemExit("a broken callback")
+
+
 def lock_options(command: Json) -> Json:
+    if command.get("hasBrokenCallbacks"):
+        logging.getLogger("lockmgr").addHandler(BrokenHandler())
+        logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
     return {"names": names, **options(command, "shared limit permits wait priority lock_delay hold_at_least metadata")}
 
@@ -65,6 +77,8 @@ def shown(result: object) -> Json:
         case lockmgr.LockError():
             details = {key: value for key in ("reason", "holder") if (value := result.details.get(key))}
             return {"error": result.code, "message": result.message, **details}
+        case lockmgr.YieldRequest():
+            return {"yielding": {**fields(result, "lock reason"), "graceMs": round(result.grace * 1000)}}
         case "ended":
             return {"ended": True}
     raise ValueError(f"unknown result {result}")
@@ -115,6 +129,17 @@ class Threads:
         else:
             write(command, response)
 
+    def run_workers(self, command: Json) -> None:
+        def work(name: str) -> None:
+            with self.client.lock(name):
+                pass
+
+        if workers := command.get("workers"):
+            with ThreadPoolExecutor(workers["count"]) as pool:
+                names = [workers["name"]] * workers["count"]
+                for future in [pool.submit(contextvars.copy_context().run, work, name) for name in names]:
+                    future.result()
+
     def execute(self, command: Json) -> Json:
         number = command["id"]
         match command["op"]:
@@ -125,6 +150,7 @@ class Threads:
                     self.client.lock(cancel=self.cancels[number], **lock_options(command)) as outer,
                     self.client.lock(command["nested"]) if "nested" in command else nullcontext(outer) as lock,
                 ):
+                    self.run_workers(command)
                     self.locks[number], self.blocks[number] = lock, (leave := Event(), Future())
                     write(command, {"token": lock.token})
                     leave.wait()
@@ -139,9 +165,12 @@ class Threads:
             case "lost":
                 self.locks[command["lock"]].wait_lost()
                 return {"reason": self.locks[command["lock"]].loss_reason}
+            case "asked":
+                return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
                 given = options(command, "name value wait")
                 self.locks[number] = self.client.campaign(cancel=self.cancels[number], **given)
+                self.run_workers(command)
                 return {"token": self.locks[number].token}
             case "proclaim":
                 self.locks[command["lock"]].proclaim(command["value"])
@@ -198,6 +227,14 @@ class Tasks:
             write(command, response)
         return response
 
+    async def run_workers(self, command: Json) -> None:
+        async def work(name: str) -> None:
+            async with self.client.lock(name):
+                pass
+
+        if workers := command.get("workers"):
+            await asyncio.gather(*(work(workers["name"]) for _ in range(workers["count"])))
+
     async def execute(self, command: Json) -> Json:
         number = command["id"]
         match command["op"]:
@@ -208,6 +245,7 @@ class Tasks:
                     self.client.lock(**lock_options(command)) as outer,
                     self.client.lock(command["nested"]) if "nested" in command else nullcontext(outer) as lock,
                 ):
+                    await self.run_workers(command)
                     self.locks[number], self.blocks[number] = lock, asyncio.Event()
                     write(command, {"token": lock.token})
                     try:
@@ -225,8 +263,11 @@ class Tasks:
             case "lost":
                 await self.locks[command["lock"]].wait_lost()
                 return {"reason": self.locks[command["lock"]].loss_reason}
+            case "asked":
+                return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
                 self.locks[number] = await self.client.campaign(**options(command, "name value wait"))
+                await self.run_workers(command)
                 return {"token": self.locks[number].token}
             case "proclaim":
                 await self.locks[command["lock"]].proclaim(command["value"])

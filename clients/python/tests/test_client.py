@@ -10,8 +10,10 @@ import functools
 import gc
 import itertools
 import json
+import logging
 import os
 import pickle
+import re
 import signal
 import subprocess
 import sys
@@ -24,6 +26,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from datetime import datetime
 from threading import Event, Timer
 from typing import Any
 from unittest.mock import patch
@@ -337,8 +340,52 @@ class Processes(Case):
         until(lambda: not self.is_held())
         self.assertTrue(lock.lost)
 
+    def test_a_log_filter_that_raises_and_a_full_memory_end_no_thread(self) -> None:
+        self.start("""
+            import json, logging
+            client.acquire(name)
+            sys.stderr = sys.stdout
+            logging.getLogger("lockmgr").setLevel("DEBUG")
+            logging.getLogger("lockmgr").addFilter(lambda record: "waiting" in record.msg and sys.exit())
+            loads, json.loads = json.loads, lambda _: (setattr(json, "loads", loads), bytes(1 << 60))
+            try: client.acquire(name, wait=0.01)
+            except lockmgr.LockError as error: print(error.code)
+        """)
+        self.expect(f"lockmgr: waiting for '{self.name}': number 1 in line (logging this has failed: SystemExit())")
+        self.expect("WAIT_TIMEOUT")
+
+    def test_a_thread_that_cannot_start_is_named_and_leaves_no_keeper(self) -> None:
+        failing = patch("lockmgr._link.start_native_thread", side_effect=RuntimeError("can't start new thread"))
+        with failing, self.raises("INTERNAL", "cannot start the two threads"):
+            self.connect()
+        self.assertEqual(psutil.Process().children(), [])
+
+    def test_close_names_all_locks_of_a_keeper_that_hangs_and_counts_the_minimum_hold_in(self) -> None:
+        client, names = self.connect(), [f"{self.name}/{number}" for number in range(128)]
+        client.acquire(names[:64])
+        client.acquire(names[64:], hold_at_least=7200)
+        [keeper] = psutil.Process().children()
+        keeper.suspend()
+        with patch("lockmgr._link._CLOSE_MAX", 0.01), self.assertLogs("lockmgr", logging.WARNING) as logs:
+            client.close()
+            until(lambda: len(logs.output) == 64)
+        self.assertCountEqual(re.findall('"(.*?)"', "".join(logs.output)), names)
+        ends = [datetime.fromisoformat(end).timestamp() for end in re.findall(r"until (\S+Z)", "".join(logs.output))]
+        self.assertEqual([end > time.time() + 3600 for end in ends], [False] * 32 + [True] * 32)
+
 
 class Blocks(Case):
+    def test_a_wait_for_a_request_to_yield_ends_with_the_timeout_the_request_or_the_lock(self) -> None:
+        client = self.connect()
+        with client.lock(self.name) as lock:
+            self.assertIsNone(lock.wait_yield_asked(0.01))
+            self.http(":yield", b'{"reason": "deploy", "graceMs": 2500}')
+            asked = lockmgr.YieldRequest(lock=self.name, reason="deploy", grace=2.5)
+            self.assertEqual((lock.wait_yield_asked(), lock.yield_asked), (asked, asked))
+        lock = client.acquire(self.name)
+        Timer(0.01, lock.release).start()
+        self.assertIsNone(lock.wait_yield_asked())
+
     def test_an_exception_of_the_block_releases_the_lock_and_is_not_hidden_by_a_loss(self) -> None:
         client = self.connect()
         with self.assertRaises(KeyError), client.lock(self.name) as lock:
@@ -407,7 +454,7 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
     async def test_a_task_deadlocks_with_itself_but_the_tasks_that_it_starts_wait_in_line(self) -> None:
         client = self.connect()
         async with client.lock_async(self.name) as lock:
-            with self.raises("DEADLOCK"):
+            with self.raises("DEADLOCK", "not reentrant.*`context`"):
                 await self.hold(client)
             others = asyncio.gather(self.hold(client), self.hold(client))
             await asyncio.to_thread(until, lambda: others.done() or self.waiters() == 2)
@@ -449,6 +496,16 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
     async def test_a_loss_cancels_the_block(self) -> None:
         with self.raises("LOST", "force-released"):
             async with self.connect().lock_async(self.name):
+                self.http(":forceRelease", b'{"reason": "stuck"}')
+                await asyncio.sleep(PATIENCE)
+                self.fail("the block was not cancelled")
+
+    async def test_a_loss_cancels_the_block_after_an_error_in_the_wait_for_it(self) -> None:
+        lock = self.connect().lock_async(self.name)
+        with self.raises("LOST"):
+            async with lock:
+                with patch("lockmgr._lock.AsyncLock.wait_lost", side_effect=MemoryError) as failing:
+                    await asyncio.to_thread(until, lambda: failing.called)
                 self.http(":forceRelease", b'{"reason": "stuck"}')
                 await asyncio.sleep(PATIENCE)
                 self.fail("the block was not cancelled")

@@ -100,6 +100,8 @@ export const pythonChecks = {
       const { grpc, http } = at(sites, 0);
       await runTests("test_client", { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
     }),
+  "the keeper overlaps its attempts, and compares its lease with a simulated service": () =>
+    runTests("test_keeper", {}),
   "names, proxies and certificate authorities work": (endpoint: string) => {
     const { node, certificate } = protect(temporaryDirectory());
     return withCluster({ size: 1, env: node }, ({ sites }) =>
@@ -110,7 +112,7 @@ export const pythonChecks = {
       }),
     );
   },
-  "it runs under gevent, eventlet, gunicorn and Celery, and without a writable directory": async (endpoint: string) => {
+  "it runs under gevent, eventlet, gunicorn, uWSGI, Celery and agents, and read-only": async (endpoint: string) => {
     const tools = requirementsIn(join(folder, "requirements-runtimes.txt"));
     const found = await pythonEnvironment("python-runtimes", [
       ...tools,

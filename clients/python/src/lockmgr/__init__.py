@@ -9,12 +9,13 @@ from ._client import Client, connect
 from ._errors import ErrorCode, LockError, LossReason
 from ._lock import AsyncLeadership, AsyncLock, Leadership, Lock
 from ._options import VERSION, CampaignOptions, Demand, LockOptions, Tls
-from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding
+from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding, YieldRequest
 from ._watch import AsyncWatch, Watch
 
 __version__ = VERSION
 __all__ = [
     "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client", "Delay", "Demand",
     "ErrorCode", "EventKind", "Holder", "Leader", "Leadership", "Lock", "LockError", "LockEvent", "LockInfo",
-    "LockOptions", "LossReason", "Mode", "Tls", "Verdict", "Watch", "Yielding", "connect", "connect_async",
+    "LockOptions", "LossReason", "Mode", "Tls", "Verdict", "Watch", "YieldRequest", "Yielding", "connect",
+    "connect_async",
 ]  # fmt: skip

@@ -9,25 +9,32 @@ import atexit
 import itertools
 import json
 import logging
+import math
 import os
 import sys
 from _queue import Empty, SimpleQueue
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, NoReturn, Self
+from datetime import UTC, datetime, timedelta
+from typing import Any, NoReturn, Self, TypeVar
 
+from ._clock import now
 from ._errors import Ending, LockError
 from ._green import Hub, current_hub, is_patched, start_native_thread
 from ._options import DAY, Settings
 from ._process import KeeperProcess
 from ._trace import traceparent
 
+Result = TypeVar("Result")
+
 _logger = logging.getLogger("lockmgr")
 _links: set["Link"] = set()
 _numbers = itertools.count()
 _CLOSE_MAX = 10
 """The keeper gives up much earlier, unless it hangs."""
+_WARNINGS_MAX = 100
+"""If `close` leaves more locks behind, a warning names several."""
 
 
 class Stage:
@@ -81,14 +88,15 @@ class Stage:
 
 
 class Call:
-    """A command, and the three messages that the keeper sends about it. A message implies the earlier ones.
+    """A command, and the messages that the keeper sends about it. A message implies the earlier ones.
 
     `with` ends the call on any exception, such as KeyboardInterrupt or CancelledError.
     """
 
     def __init__(self, link: "Link") -> None:
         self.link, self.number = link, next(_numbers)
-        self.granted, self.ended, self.done = Stage(), Stage(), Stage()
+        self.granted, self.asked, self.ended, self.done = Stage(), Stage(), Stage(), Stage()
+        self.yield_request: tuple[str, str, int] | None = None
         self.is_seen = False
         """Whether the program has the grant. Otherwise the keeper cancels it, which also ends its minimum hold."""
         self.endings: list[Ending] = []
@@ -122,7 +130,10 @@ class Call:
         return message
 
     def receive(self, message: dict[str, Any]) -> None:
-        for name, stage in (("granted", self.granted), ("ended", self.ended), ("done", self.done)):
+        if message["type"] == "asked":
+            self.yield_request = message["request"]
+        stages = {"granted": self.granted, "asked": self.asked, "ended": self.ended, "done": self.done}
+        for name, stage in stages.items():
             stage.reach(message)
             if name == message["type"]:
                 return
@@ -148,8 +159,15 @@ class Link:
         self._socket, self.deadlines = self._process.socket, self._process.deadlines
         _links.add(self)
         self.send(**vars(settings))
-        start_native_thread(self._write)
-        start_native_thread(self._read)
+        try:
+            start_native_thread(self._write)
+            start_native_thread(self._read)
+        except (RuntimeError, MemoryError) as error:
+            _links.remove(self)
+            self._outbox.put(None)
+            self._process.kill()
+            self._process.wait()
+            raise LockError("INTERNAL", f"cannot start the two threads of a client: {error!r}") from error
 
     @property
     def error(self) -> LockError | None:
@@ -195,10 +213,14 @@ class Link:
     def join(self, wait: Callable[[Stage, float], object] = Stage.wait) -> None:
         if self._pid == os.getpid() and not wait(self._finished, _CLOSE_MAX):
             self._process.kill()
+            wait(self._finished, 1)
+        if self._pid == os.getpid():
+            self._write_records()  # At the exit, no hub does it.
 
     async def join_async(self) -> None:
         if self._pid == os.getpid() and not await self._finished.wait_async(_CLOSE_MAX):
             self._process.kill()
+            await self._finished.wait_async(1)
 
     def disown(self) -> None:
         """Leaves the keeper and the locks to the parent, in the child of a fork."""
@@ -207,22 +229,24 @@ class Link:
         self._socket.close()
 
     def _write(self) -> None:
-        with suppress(ConnectionError):  # The reader reports the end of the keeper.
-            while line := self._outbox.get():
+        with suppress(OSError):  # The reader reports the end of the keeper.
+            while line := _despite_full_memory(self._outbox.get):
                 self._socket.sendall(line)
         self._written.reach({"type": "done"})
 
     def _read(self) -> None:
-        unread = b""
-        with suppress(ConnectionError):
-            while chunk := self._socket.recv(65_536):
-                *lines, unread = (unread + chunk).split(b"\n")
-                for line in lines:
-                    self._receive(json.loads(line))
+        unread = bytearray()
+        with suppress(OSError):
+            while chunk := _despite_full_memory(self._socket.recv, 65_536):
+                _despite_full_memory(unread.extend, chunk)
+                while message := _despite_full_memory(_take_message, unread):
+                    _despite_full_memory(self._receive, message)
         ending = self._process.wait()
         if not self._error:
-            self._error = LockError("INTERNAL", f"the keeper process ({sys.executable}) {ending}")
+            self._error = LockError("INTERNAL", f"the keeper process ({self._process.interpreter}) {ending}")
             self._log(logging.ERROR, self._error.message)
+        else:
+            self._warn_of_open_grants()
         for number in list(self._calls):
             self._receive({"type": "done", "number": number, "error": self._error.args})
         self._outbox.put(None)
@@ -231,28 +255,69 @@ class Link:
         self._socket.close()
         self._finished.reach({"type": "done"})
 
+    def _warn_of_open_grants(self) -> None:
+        """A renewal may have arrived without its response, so the lease counts from now."""
+        grants = [call.granted.message for call in self._calls.copy().values() if "names" in call.granted.message]
+        locks = sorted(
+            (max(self.settings.ttl + grant["lock_delay"], grant["hold_end"] - now()), name)
+            for grant in grants
+            for name in grant["names"]
+        )
+        size = math.ceil(len(locks) / _WARNINGS_MAX) or 1
+        for part in (locks[start : start + size] for start in range(0, len(locks), size)):
+            names = ", ".join(json.dumps(name, ensure_ascii=False) for _, name in part)
+            end = datetime.now(UTC) + timedelta(seconds=part[-1][0])
+            until = end.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+            what = f"{'lock' if len(part) == 1 else 'locks'} {names} may stay held until {until}"
+            self._log(logging.WARNING, f"{what}: the client was closed, and the service has not confirmed the release")
+
     def _log(self, level: int, text: str) -> None:
         """After a patch, log handlers have green mutexes and sockets, which only work in the hub of the program."""
         self._records.append((level, text))
         if not is_patched():
-            self._write_records()
+            self._write_records(BaseException)
         elif self._hub:
             self._hub.spawn(self._write_records)
 
-    def _write_records(self) -> None:
+    def _write_records(self, survived: type[BaseException] = Exception) -> None:
+        """Handlers and filters are code of the program. Outside the threads of the link, Ctrl-C must get through."""
         with suppress(IndexError):
             while True:
-                _logger.log(*self._records.popleft())
+                level, text = self._records.popleft()
+                try:
+                    _logger.log(level, text)
+                except survived as error:
+                    with suppress(Exception):
+                        print(f"lockmgr: {text} (logging this has failed: {error!r})", file=sys.stderr)
 
     def _receive(self, message: dict[str, Any]) -> None:
+        """May be repeated."""
         if message["type"] == "log":
             self._log(message["level"], message["text"])
-        elif message["type"] == "done":
-            self._calls.pop(message["number"]).receive(message)
-            if self._is_abandoned:
-                self.abandon()
-        else:
-            self._calls[message["number"]].receive(message)
+        elif call := self._calls.get(message["number"]):
+            call.receive(message)
+            if message["type"] == "done":
+                del self._calls[call.number]
+                if self._is_abandoned:
+                    self.abandon()
+
+
+def _despite_full_memory(step: Callable[..., Result], *arguments: object) -> Result:
+    """Another thread may fill the memory for a moment."""
+    while True:
+        try:
+            return step(*arguments)
+        except MemoryError:
+            with suppress(MemoryError):
+                Stage().wait_natively(0.05)
+
+
+def _take_message(unread: bytearray) -> Any:
+    """Removes the first line if it is complete."""
+    end = unread.find(b"\n") + 1
+    message = json.loads(unread[:end]) if end else None
+    del unread[:end]
+    return message
 
 
 class _Exit:

@@ -3,7 +3,7 @@
 import asyncio
 import math
 from collections.abc import AsyncIterator, Iterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from types import TracebackType
 from typing import Any, Literal, Self
 
@@ -12,12 +12,13 @@ from ._errors import Ending, LockError, LossReason
 from ._link import Call
 from ._options import Metadata, metadata_in
 from ._trace import traceparent
+from ._views import YieldRequest
 
 _EXPLANATIONS: dict[LossReason, str] = {
     "expired": "its lease was not renewed in time",
     "unreachable": "its lease could not be renewed, because the service did not respond",
     "revoked": "its lease was revoked, or the service no longer has it",
-    "forced": "it was force-released, or another request has released it with its token",
+    "forced": "it was force-released, another request has released it with its token, or the service no longer has it",
     "closed": "the client was closed, its keeper process ended, or this process was forked from the holder",
 }
 
@@ -71,6 +72,14 @@ class BaseLock:
         """Becomes true before the service can let the lock expire."""
         return self.loss_reason is not None
 
+    @property
+    def yield_asked(self) -> YieldRequest | None:
+        """The last request to release the lock, if there was one. The lock stays held."""
+        if self._call.yield_request is None:
+            return None
+        lock, reason, grace_ms = self._call.yield_request
+        return YieldRequest(lock=lock, reason=reason, grace=grace_ms / 1000)
+
     def raise_if_lost(self) -> None:
         """Raises LOST if the lock was lost, and NOT_HELD if it was released."""
         if reason := self.loss_reason:
@@ -104,6 +113,13 @@ class Lock(BaseLock):
         for seconds in self._sleeps(timeout):
             self._call.ended.wait(seconds)
         return not self.remaining
+
+    def wait_yield_asked(self, timeout: float | None = None) -> YieldRequest | None:
+        """Sleeps until the holder is asked to yield or the lock ends, for at most `timeout` seconds."""
+        for seconds in self._sleeps(timeout):
+            if self._call.asked.wait(seconds):
+                break
+        return self.yield_asked
 
     def proclaim(self, value: Metadata) -> None:
         """Changes the metadata that other clients see, which in an election is the value of the leader."""
@@ -140,6 +156,13 @@ class AsyncLock(BaseLock):
         for seconds in self._sleeps(timeout):
             await self._call.ended.wait_async(seconds)
         return not self.remaining
+
+    async def wait_yield_asked(self, timeout: float | None = None) -> YieldRequest | None:
+        """Sleeps until the holder is asked to yield or the lock ends, for at most `timeout` seconds."""
+        for seconds in self._sleeps(timeout):
+            if await self._call.asked.wait_async(seconds):
+                break
+        return self.yield_asked
 
     async def proclaim(self, value: Metadata) -> None:
         """Changes the metadata that other clients see, which in an election is the value of the leader."""
@@ -184,9 +207,13 @@ class AsyncLock(BaseLock):
             self.raise_if_lost()
 
     async def _expire_when_lost(self, scope: asyncio.Timeout) -> None:
-        await self.wait_lost()
-        if self.lost:
-            scope.reschedule(0)
+        while True:
+            with suppress(Exception):  # Such as a lack of memory. The block must still learn of a loss.
+                await self.wait_lost()
+                if self.lost:
+                    scope.reschedule(0)
+                return
+            await asyncio.sleep(RESUME_CHECK)
 
 
 class Leadership(Lock):

@@ -23,6 +23,15 @@ class Yielding:
 
 
 @dataclass(frozen=True, kw_only=True)
+class YieldRequest:
+    """The holder is asked to release `lock` within `grace` seconds."""
+
+    lock: str
+    reason: str
+    grace: float
+
+
+@dataclass(frozen=True, kw_only=True)
 class Holder:
     """A holder of a lock."""
 

@@ -24,7 +24,9 @@ class Feed(Call):
 
     def receive(self, message: dict[str, Any]) -> None:
         if message["type"] == "items":
-            self.items.extend(message["items"])
+            while items := message["items"]:  # After a MemoryError, the link repeats this call.
+                self.items.append(items[0])
+                del items[0]
         else:
             super().receive(message)
         self._wake_readers()

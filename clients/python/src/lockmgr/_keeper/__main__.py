@@ -21,7 +21,8 @@ from .._clock import EventLoop
 from .._deadlines import Deadlines
 from .._options import Settings
 from .requests import Requests
-from .session import Session, logger
+from .session import Session
+from .tasks import logger
 
 _DESCRIPTORS = "/proc/self/fd" if sys.platform == "linux" else "/dev/fd"
 
@@ -32,7 +33,8 @@ class LogForwarder(logging.Handler):
         self._post = post
 
     def emit(self, record: logging.LogRecord) -> None:
-        self._post(type="log", level=record.levelno, text=record.getMessage())
+        with suppress(MemoryError):
+            self._post(type="log", level=record.levelno, text=record.getMessage())
 
 
 def follow(program: psutil.Process) -> None:
@@ -59,14 +61,17 @@ async def main(program: psutil.Process, deadlines: Deadlines) -> None:
     logger.addHandler(LogForwarder(post))
     logger.setLevel(logging.DEBUG)
     settings = Settings(**json.loads(await read_line()))
-    # An unexpected exception in any task ends the process, and the program then treats its locks as lost.
+    # If a message to or from the program fails, the process ends, and the program treats its locks as lost.
     async with asyncio.TaskGroup() as tasks:
         session = Session(settings, program.pid, deadlines, tasks, lambda: follow(program))
         requests = Requests(session, tasks, post)
-        tasks.create_task(session.run())
+        tasks.create_task(session.dialer.run())
         while (command := json.loads(await read_line()))["type"] != "close":
             requests.receive(command)
         await requests.close(set(command["seen"]))
+        writer.transport.set_write_buffer_limits(0)
+        with suppress(ConnectionError):
+            await writer.drain()
         os._exit(0)
 
 

@@ -3,6 +3,7 @@
 import codecs
 import re
 import ssl
+import uuid
 from pathlib import Path
 from urllib.parse import quote
 
@@ -99,6 +100,10 @@ def _is_utf16(content: bytes) -> bool:
     return content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
+def new_request_id() -> str:
+    return uuid.uuid4().hex
+
+
 def service_error(status: int, message: str, reason: str) -> LockError:
     return LockError(_BY_REASON.get(reason) or _BY_STATUS.get(status, "INTERNAL"), message, {"service_reason": reason})
 
@@ -127,6 +132,10 @@ def is_slow_consumer(error: LockError) -> bool:
 
 def is_lease_gone(error: LockError) -> bool:
     return error.details.get("service_reason") in ("lease-unknown", "lease-ended")
+
+
+def is_grant_gone(error: LockError) -> bool:
+    return error.code in ("STALE_TOKEN", "NOT_HELD", "NOT_FOUND")
 
 
 def is_unroutable(error: LockError) -> bool:

@@ -1,13 +1,24 @@
 """One lease and its grants. It is lost for good when its deadline passes. Sends nothing."""
 
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from .._clock import now
 from .._deadlines import Deadlines
 from .._errors import LossReason
 
-_EARLY_LOSSES_MAX = 10_000
+_EARLY_EVENTS_MAX = 10_000
+
+
+@dataclass
+class Claim:
+    """A request that is open, or whose cancellation is. The service may have a waiter or a grant for it."""
+
+    context: str
+    names: list[str]
+    is_doubted: bool = False
+    """Whether the connection or the leader has changed since it was sent."""
 
 
 @dataclass
@@ -21,6 +32,9 @@ class Grant:
     lost: asyncio.Future[LossReason] = field(default_factory=asyncio.Future)
     is_ended: bool = False
     """Whether the program has ended it."""
+    asked: dict[str, tuple[str, int]] = field(default_factory=dict)
+    """For each lock, the reason and the grace in milliseconds of the last request to yield."""
+    on_asked: Callable[[str], None] = lambda _: None
 
 
 class Lease:
@@ -31,11 +45,15 @@ class Lease:
         self.revision = 0
         """All events up to this revision have arrived; 0 if events may have been missed."""
         self.grants: dict[int, Grant] = {}
+        self.claims: dict[str, Claim] = {}
+        """By request id."""
+        self.releasing: set[int] = set()
         self.lost: asyncio.Future[LossReason] = asyncio.Future()
         self._deadline = deadline
         self._deadlines = deadlines
         self._expected_loss: LossReason = "expired"
         self._early_losses: dict[int, LossReason] = {}
+        self._early_yields: dict[int, dict[str, tuple[str, int]]] = {}
         self._watch_deadline()
 
     def is_alive(self) -> bool:
@@ -56,6 +74,7 @@ class Lease:
 
     def add(self, grant: Grant) -> None:
         self.grants[grant.token] = grant
+        grant.asked = self._early_yields.pop(grant.token, {})
         self._deadlines.write(grant.slot, self._deadline, self._expected_loss)
         if reason := self._early_losses.pop(grant.token, None):
             self.lose_grant(grant.token, reason)
@@ -75,11 +94,20 @@ class Lease:
         grant = self.grants.get(token)
         if grant is None:  # The event has overtaken the response with the grant, or follows an own release.
             self._early_losses[token] = reason
-            if len(self._early_losses) > _EARLY_LOSSES_MAX:
+            if len(self._early_losses) > _EARLY_EVENTS_MAX:
                 del self._early_losses[next(iter(self._early_losses))]
         elif not grant.lost.done():
             self._deadlines.write(grant.slot, 0, reason)
             grant.lost.set_result(reason)
+
+    def ask_to_yield(self, token: int, name: str, reason: str, grace_ms: int) -> None:
+        if grant := self.grants.get(token):
+            grant.asked[name] = reason, grace_ms
+            grant.on_asked(name)
+        else:
+            self._early_yields.setdefault(token, {})[name] = reason, grace_ms
+            if len(self._early_yields) > _EARLY_EVENTS_MAX:
+                del self._early_yields[next(iter(self._early_yields))]
 
     def _update(self, deadline: float, expected_loss: LossReason) -> None:
         if self.is_alive():

@@ -8,8 +8,10 @@ from google.protobuf.message import Message
 
 from .._errors import LockError
 from ..v1 import lock_pb2 as wire
+from .connection import new_request_id
 from .lease import Grant, Lease
-from .session import Caller, Session, new_request_id, race
+from .session import Caller, Session
+from .tasks import race
 
 
 async def check(session: Session, command: dict[str, Any]) -> dict[str, Any]:
@@ -52,7 +54,8 @@ async def _ask(session: Session, cluster: int | None, caller: Caller, **payload:
         async with asyncio.timeout(timeout):
             return await race(session.call(cluster, caller, **payload), session.until_rejected())
     except TimeoutError:
-        raise session.outage() or caller.error or LockError("NO_QUORUM", f"no response within {timeout:g}s") from None
+        cause = session.dialer.outage() or caller.error
+        raise cause or LockError("NO_QUORUM", f"no response within {timeout:g}s") from None
 
 
 def _fields_of(response: Message) -> dict[str, Any]:

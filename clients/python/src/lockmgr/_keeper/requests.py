@@ -7,7 +7,6 @@ import asyncio
 import functools
 import math
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, NoReturn
 
@@ -18,9 +17,10 @@ from .._options import DAY
 from ..v1 import lock_pb2 as wire
 from ..v1 import types_pb2 as types
 from . import queries
-from .connection import is_lease_gone
-from .lease import Grant, Lease
-from .session import Caller, Session, first, logger, new_request_id, race
+from .connection import is_grant_gone, is_lease_gone, new_request_id
+from .lease import Claim, Grant, Lease
+from .session import Caller, Session
+from .tasks import as_lock_error, first, logger, race
 from .watch import Watch
 
 _WAITING_MAX = 9_000
@@ -77,6 +77,9 @@ class Requests:
         self._grants: dict[int, tuple[Lease, Grant]] = {}
         self._watches: dict[int, Watch] = {}
         self._free_slots = list(range(SLOTS))
+        self._is_closing = False
+        self._unconfirmed: dict[int, str] = {}
+        """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
 
     def receive(self, command: dict[str, Any]) -> None:
         number = command["number"]
@@ -93,14 +96,18 @@ class Requests:
 
     async def close(self, seen: set[int]) -> None:
         """Releases the locks before it revokes the lease, because a revocation would start their lock delays."""
+        self._is_closing = True
         for number in self._open:
             self._end(number, End(number in seen, None))
-        with suppress(TimeoutError):
-            async with asyncio.timeout(min(self._session.settings.request_timeout, 1 if self._session.outage() else 3)):
-                await asyncio.gather(*(task for task, _ in self._open.values()))
-                await asyncio.gather(*self._calls)
-                if self._session.lease:
-                    await self._revoke(self._session.lease)
+        limit = min(self._session.settings.request_timeout, 1 if self._session.dialer.outage() else 3)
+        await first(self._tasks.create_task(self._let_go()), timeout=limit)
+
+    async def _let_go(self) -> None:
+        await asyncio.gather(*(task for task, _ in self._open.values()))
+        await asyncio.gather(*self._calls)
+        if self._session.lease and not isinstance(await self._revoke(self._session.lease), LockError):
+            for number, ending in self._unconfirmed.items():
+                self._post(type="done", number=number, ending=ending)
 
     def _end(self, number: int, end: End) -> None:
         if number in self._open and not (ended := self._open[number][1]).done():
@@ -109,9 +116,13 @@ class Requests:
     async def _run(self, command: dict[str, Any], ended: Ended) -> None:
         number = command["number"]
         try:
-            self._post(type="done", number=number, **await self._execute(command, ended))
-        except LockError as error:
-            self._post(type="done", number=number, error=error.args)
+            result = await self._execute(command, ended)
+        except Exception as error:
+            if number in self._grants:  # The program could not release it. The end of the keeper lets it expire.
+                raise
+            result = {"error": as_lock_error(error).args}
+        if number not in self._unconfirmed:
+            self._post(type="done", number=number, **result)
         del self._open[number]
         self._watches.pop(number, None)
 
@@ -144,8 +155,8 @@ class Requests:
         limit = now() + (timeout or 10)
         connected = self._tasks.create_task(self._session.live_lease())
         while not await first(connected, ended, timeout=0.05):
-            error = self._session.outage() or self._session.routes.silence_error(timeout or 10)
-            is_refused = self._session.refused_at and (timeout is None or error.code != "UNREACHABLE")
+            error = self._session.dialer.outage() or self._session.dialer.routes.silence_error(timeout or 10)
+            is_refused = self._session.dialer.refused_at and (timeout is None or error.code != "UNREACHABLE")
             if is_refused or now() > limit:
                 raise error
 
@@ -162,11 +173,11 @@ class Requests:
     async def _overdue(self, request: Request) -> LockError:
         """Returns when the request has taken too long. WAIT_TIMEOUT needs proof that the service still works."""
         session, probe = self._session, None
-        if await first(rejection := session.rejection, timeout=request.wait + _WAIT_MARGIN):
+        if await first(rejection := session.dialer.rejection, timeout=request.wait + _WAIT_MARGIN):
             return rejection.result()
         try:
             while now() < request.started + request.wait + session.settings.request_timeout:
-                if session.refused_at > request.started or (request.wait and session.outage()):
+                if session.dialer.refused_at > request.started or (request.wait and session.dialer.outage()):
                     break
                 if request.wait and isinstance(request.progress, LockError):
                     break
@@ -179,17 +190,21 @@ class Requests:
             if probe:
                 probe.cancel()
         error = request.progress if isinstance(request.progress, LockError) else None
-        return session.outage() or error or LockError("NO_QUORUM", f"no response for {request.names[0]!r} in time")
+        return (
+            session.dialer.outage() or error or LockError("NO_QUORUM", f"no response for {request.names[0]!r} in time")
+        )
 
     async def _attempts(self, request: Request) -> tuple[Lease, Grant]:
         while True:
             lease, request_id = await self._session.live_lease(), new_request_id()
+            claim = lease.claims[request_id] = Claim(request.fields["context"], request.names)
             response = await self._attempt(request, lease, request_id)
             if response is None or response.wait_ended.reason == wire.WAIT_END_LEASE_ENDED:
                 lease.set_ended()
             elif response.HasField("granted"):
                 grant = Grant(request.names, response.granted.token, request_id, self._free_slots.pop())
                 lease.add(grant)
+                self._session.comparison.on_grant(claim, grant)
                 self._session.origins.note_grant(lease.cluster, grant.token, lease.id, is_own=True)
                 return lease, grant
             elif response.wait_ended.reason != wire.WAIT_END_TIMEOUT:
@@ -216,7 +231,10 @@ class Requests:
         finally:
             call.cancel()
             if response is None:  # Even after an error, an earlier attempt may have taken effect.
-                self._start_call(lease, request.traceparent, cancel=identity)
+                cancel = self._start_call(lease, request.traceparent, cancel=identity)
+                cancel.add_done_callback(lambda _: lease.claims.pop(request_id))
+            else:
+                del lease.claims[request_id]
         return response
 
     async def _hold(self, number: int, request: Request, lease: Lease, grant: Grant, ended: Ended) -> str:
@@ -224,7 +242,11 @@ class Requests:
         names, token = grant.names, grant.token
         self._grants[number] = lease, grant
         terms = {"names": names, "token": token, "lease_id": lease.id, "metadata": request.fields["metadata"]}
-        self._post(type="granted", number=number, slot=grant.slot, **terms)
+        delay, hold = request.fields["lock_delay_ms"] / 1000, request.fields["hold_at_least_ms"] / 1000
+        self._post(type="granted", number=number, slot=grant.slot, lock_delay=delay, hold_end=now() + hold, **terms)
+        grant.on_asked = lambda name: self._post(type="asked", number=number, request=[name, *grant.asked[name]])
+        for name in grant.asked:
+            grant.on_asked(name)
         await first(grant.lost, ended)
         self._post(type="ended", number=number)
         if grant.lost.done():
@@ -243,14 +265,15 @@ class Requests:
         # A force-released grant is released, too: it may have other locks.
         fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
         release = self._start_call(lease, traceparent, release=fields)
+        lease.releasing.add(token)
+        release.add_done_callback(lambda _: lease.releasing.remove(token))
         await first(release, lease.lost)
-        if grant.lost.done():
-            return grant.lost.result()
-        if not release.done():
-            return "revoked" if lease.lost.result() == "revoked" else "released"
-        if isinstance(response := release.result(), LockError):
-            return "forced" if response.code == "STALE_TOKEN" else "expired"
-        return "forced" if response.released.already_released else _LOSSES.get(response.released.how, "released")
+        ending = _ending_of(grant, lease, release)
+        outcome = release.result() if release.done() else None
+        is_confirmed = is_grant_gone(outcome) if isinstance(outcome, LockError) else outcome or ending == "revoked"
+        if self._is_closing and not is_confirmed:
+            self._unconfirmed[number] = ending
+        return ending
 
     def _revoke(self, lease: Lease) -> asyncio.Task[wire.ServerMessage | LockError]:
         return self._start_call(lease, revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})
@@ -263,9 +286,9 @@ class Requests:
         async def call() -> wire.ServerMessage | LockError:
             try:
                 return await self._session.call(lease.cluster, Caller(traceparent, accepts_overload=False), **payload)
-            except LockError as error:
+            except Exception as error:
                 logger.debug("%s failed: %s", *payload, error)
-                return error
+                return as_lock_error(error)
 
         task = self._tasks.create_task(call())
         self._calls.add(task)
@@ -277,6 +300,16 @@ async def _until(ended: Ended) -> NoReturn:
     """The program only reads the error of a command that it has not ended itself."""
     await first(ended)
     raise LockError("CLOSED", "the client is closed")
+
+
+def _ending_of(grant: Grant, lease: Lease, release: asyncio.Task[wire.ServerMessage | LockError]) -> str:
+    if grant.lost.done():
+        return grant.lost.result()
+    if not release.done():
+        return "revoked" if lease.lost.result() == "revoked" else "released"
+    if isinstance(response := release.result(), LockError):
+        return "forced" if response.code == "STALE_TOKEN" else "expired"
+    return "forced" if response.released.already_released else _LOSSES.get(response.released.how, "released")
 
 
 def _blocked_error(blocker: types.Obstacle) -> LockError:
@@ -300,6 +333,8 @@ def _refusal(response: wire.AcquireResponse, name: str) -> LockError:
             waits = response.deadlock.cycle
             cycle = [f"{wait.waiter.owner} (task {wait.waiter.context}) waits for {wait.lock!r}" for wait in waits]
             message = f"waiting for {name!r} would close a cycle: {', '.join(cycle)}"
+            if len(waits) == 1:
+                message += "; locks are not reentrant: pass the lock on, or give independent work its own `context`"
             return LockError("DEADLOCK", message, {"lock": name, "cycle": cycle})
         case "grant_ended":
             reason = _LOSSES.get(response.grant_ended.how, "forced")

@@ -82,7 +82,7 @@ class Name:
         found: list[str] = []
         try:
             found = await asyncio.wrap_future(self._thread.submit(_addresses_of, self._host))
-        except (OSError, ValueError) as error:
+        except Exception as error:  # Also a thread that cannot start.
             self.problem, self.overdue_at = f"cannot resolve the name {self._host}: {error}", 0
         if is_loopback(self._host):  # Such a name may get a token without TLS, whatever a name server says (RFC 6761).
             found = [address for address in found if is_loopback(address)] or ["127.0.0.1", "::1"]

@@ -1,15 +1,14 @@
 """Keeps one session and its lease alive across all endpoints, and resends open calls on every new stream."""
 
 import asyncio
+import functools
 import itertools
-import logging
 import random
 import socket
-import uuid
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, NoReturn, TypeAlias, TypeVar
+from typing import Any, NoReturn, TypeAlias
 
 import grpc
 
@@ -20,17 +19,16 @@ from .._options import VERSION, Settings, metadata_in
 from ..v1 import lock_pb2 as wire
 from ..v1 import types_pb2 as types
 from . import connection
+from .comparison import Comparison
+from .dialer import Attempt, Dialer
 from .lease import Lease
 from .origins import Origins
-from .routes import Route, Routes
+from .tasks import back_off, first, logger, race
 
-logger = logging.getLogger("lockmgr")
 Stream: TypeAlias = "grpc.aio.StreamStreamCall[Any, wire.SessionResponse]"
 Inbox = asyncio.Queue[wire.ServerMessage | None]
 """The responses to one message, and None when its stream has ended."""
-Result = TypeVar("Result")
 
-_TUNNEL_LIMIT_MAX = 20
 _LEASE_LOSSES: dict[int, LossReason] = {types.EVENT_KIND_EXPIRED: "expired", types.EVENT_KIND_REVOKED: "revoked"}
 
 
@@ -46,43 +44,17 @@ class Caller:
     """The latest error after which the call was retried."""
 
 
-def new_request_id() -> str:
-    return uuid.uuid4().hex
-
-
-async def first(*futures: asyncio.Future[Any], timeout: float | None = None) -> bool:
-    """Waits until one of the futures is done, and cancels none of them. Returns False after the timeout."""
-    done, _ = await asyncio.wait(futures, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
-    return bool(done)
-
-
-async def race(*coroutines: Coroutine[Any, Any, Result]) -> Result:
-    """Returns or raises as the first of them that ends, after it has cancelled the others."""
-    tasks = [asyncio.create_task(coroutine) for coroutine in coroutines]
-    try:
-        await first(*tasks)
-        return next(task for task in tasks if task.done()).result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-
-
-def _back_off(attempts: int, most: float) -> float:
-    return min(0.05 * 2.0 ** min(attempts, 10), most, 2) * random.uniform(0.5, 1)
-
-
 class Session:
+    comparison: Comparison
+    """Of `lease`."""
+
     def __init__(
         self, settings: Settings, pid: int, deadlines: Deadlines, tasks: asyncio.TaskGroup, follow: Callable[[], None]
     ) -> None:
         """`follow` returns only when the program runs. It is called before every renewal."""
         self.settings = settings
         self.lease: Lease | None = None
-        self.refused_at = 0.0
-        """When the last round began in which all endpoints refused the session."""
-        self.rejection: asyncio.Future[LockError] = asyncio.Future()
-        """The next time that the service rejects a client whose lease is lost, for example because of its token."""
+        self.dialer = Dialer(settings, self._use, lambda: self.lease)
         self._deadlines, self._tasks, self._follow = deadlines, tasks, follow
         host = socket.gethostname()
         about = metadata_in({"host": host, "pid": pid, "version": VERSION})
@@ -97,31 +69,9 @@ class Session:
         self.cluster = 0
         """Counts how often the service was another cluster than before."""
         self._up = asyncio.Event()
-        self.routes = Routes(settings)
-        self._errors: dict[Route, LockError] = {}
-        self._response_limit = min(max(settings.ttl / 4, 0.4), 3)
-        self._tunnel_limits: dict[Route, float] = {}
-        self._has_connected = False
-        """Whether the current attempt has reached a node, if it has a proxy or follows one."""
-        self._failed_rounds = 0
         self._ids = itertools.count(1)
         self._calls: dict[int, Inbox] = {}
         self._outbox: asyncio.Queue[wire.ClientMessage] = asyncio.Queue()
-
-    def outage(self) -> LockError | None:
-        """Why there is no session. A node that responds says most, then a name without an address."""
-        ranks = {
-            route: (error.code == "UNREACHABLE", route.address is not None, connection.is_unroutable(error))
-            for route, error in self._errors.items()
-        }
-        if not ranks:
-            return None
-        # The error of a direct connection is shown together with those of the proxies.
-        route = min(ranks, key=lambda route: (ranks[route][0], bool(route.way.cause), ranks[route]))
-        error, causes = self._errors[route], self.routes.causes(route)
-        if causes and error.code == "UNREACHABLE":
-            return LockError("UNREACHABLE", "; ".join([*causes, error.message]))
-        return error
 
     async def live_lease(self) -> Lease:
         while not (self._up.is_set() and self.lease and self.lease.is_alive()):
@@ -130,7 +80,7 @@ class Session:
         return self.lease
 
     async def until_rejected(self) -> NoReturn:
-        await first(rejection := self.rejection)
+        await first(rejection := self.dialer.rejection)
         raise LockError(*rejection.result().args)
 
     async def reach(self, cluster: int | None) -> bool:
@@ -152,7 +102,7 @@ class Session:
                 outbox.put_nowait(wire.ClientMessage(id=next(self._ids), forget=number))
 
     async def back_off(self, failures: int) -> None:
-        await asyncio.sleep(_back_off(failures, self.settings.ttl / 10))
+        await asyncio.sleep(back_off(failures, self.settings.ttl))
 
     async def call(self, cluster: int | None, caller: Caller | None = None, **payload: Any) -> wire.ServerMessage:
         """Sends a message until it has a response or a lasting error.
@@ -180,46 +130,20 @@ class Session:
             await self.back_off(failures)
             failures += 1
 
-    async def run(self) -> None:
-        while True:
-            started = now()
-            async for route in self.routes.round():
-                self._has_connected = False
-                error = await self._use(route, route.address) if route.address else self.routes.lookup_error(route)
-                if error.code == "UNREACHABLE" and not self._has_connected:
-                    self.routes.fail(route, error)
-                is_news = self.lease and not self._errors
-                logger.log(logging.WARNING if is_news else logging.DEBUG, "not connected: %s", error.message)
-                self._errors[route] = error
-                current = self.routes.current()
-                self._errors = {key: each for key, each in self._errors.items() if key in current or key == route}
-                if self.lease:
-                    self.lease.set_unreachable()
-            if all(map(self._has_refused, self.settings.endpoints)):
-                self.refused_at = started
-                # While the lease lives, there is time to replace a token or a certificate.
-                cause = self.outage() or error
-                if cause.code != "UNREACHABLE" and not (self.lease and self.lease.is_alive()):
-                    self.rejection.set_result(cause)
-                    self.rejection = asyncio.Future()
-            await self.routes.pause(_back_off(self._failed_rounds, self.settings.ttl / 10))
-            self._failed_rounds += 1
-
-    def _has_refused(self, endpoint: str) -> bool:
-        """Whether all addresses of the endpoint that this machine can use have refused the session."""
-        errors = [self._errors.get(route) for route in self.routes.current() if route.endpoint == endpoint]
-        usable = [error for error in errors if not (error and connection.is_unroutable(error))]
-        return bool(usable) and all(error and connection.is_refusal(error) for error in usable)
-
-    async def _use(self, route: Route, address: str) -> LockError:
+    async def _use(self, attempt: Attempt, address: str) -> LockError:
         """Stays with one node until it fails. A lost lease and missed events only need a different hello."""
         while True:
             self._follow()
+            hello = wire.Hello()
             try:
-                await self._serve(route, address)
+                async with connection.open_channel(attempt.route, address, self.settings) as channel:
+                    await self.dialer.open_tunnel(attempt, channel)
+                    hello, sent = self._hello()
+                    await self._serve(attempt, channel, hello, sent)
             except LockError as error:
                 if connection.is_lease_gone(error):
-                    self._opening.request_id = ""
+                    if hello.open.request_id == self._opening.request_id:  # Another attempt may have a newer one.
+                        self._opening.request_id = ""
                     if self.lease:
                         self.lease.set_ended()
                 elif self.lease and error.code == "REVISION_GONE":
@@ -227,53 +151,42 @@ class Session:
                 else:
                     return error
 
-    async def _serve(self, route: Route, address: str) -> None:
+    async def _serve(self, attempt: Attempt, channel: grpc.aio.Channel, hello: wire.Hello, sent: float) -> None:
         """Runs one stream. Returns when the lease is lost, and raises when the stream fails."""
-        async with connection.open_channel(route, address, self.settings) as channel:
-            if route.proxy or self.routes.causes(route):
-                await self._open_tunnel(route, channel)
-                self._has_connected = channel.get_state() == grpc.ChannelConnectivity.READY
-                if self._has_connected and (warning := self.routes.settle(route)):
-                    logger.warning("%s", warning)
-            stream: Stream = channel.stream_stream(
-                "/lockmgr.v1.LockService/Session",
-                wire.SessionRequest.SerializeToString,
-                wire.SessionResponse.FromString,
-            )(metadata=connection.authorization(self.settings))
-            hello, sent = self._hello()
-            self._outbox = asyncio.Queue()
-            self._outbox.put_nowait(wire.ClientMessage(id=(hello_id := next(self._ids)), hello=hello))
-            welcomed: asyncio.Future[Lease] = asyncio.Future()
-            reading = asyncio.create_task(self._read(stream, hello_id, sent, welcomed))
-            renewing = asyncio.create_task(self._renew(sent, welcomed))
-            writing = self._tasks.create_task(self._write(stream))
-            try:
-                await first(reading, renewing)
-                await (reading if reading.done() else renewing)
-            except grpc.aio.AioRpcError as error:
-                raise connection.stream_error(route, error) from None
-            except TimeoutError:
-                if not welcomed.done() and channel.get_state() == grpc.ChannelConnectivity.READY:
-                    raise LockError("NO_QUORUM", f"{route} responds, but has no leader or no quorum") from None
-                raise LockError("UNREACHABLE", f"{route} does not respond") from None
-            finally:
-                self._up.clear()
-                for task in (reading, renewing, writing):
-                    task.cancel()
-                for inbox in self._calls.values():
-                    inbox.put_nowait(None)
-
-    async def _open_tunnel(self, route: Route, channel: grpc.aio.Channel) -> None:
-        """Returns when the proxy has responded. Its own look-up may be slow, so each timeout doubles the next limit."""
-        limit = self._tunnel_limits.get(route, self._response_limit)
-        pending = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
+        route, resumed = attempt.route, self.lease if hello.lease_id else None
+        stream: Stream = channel.stream_stream(
+            "/lockmgr.v1.LockService/Session",
+            wire.SessionRequest.SerializeToString,
+            wire.SessionResponse.FromString,
+        )(metadata=connection.authorization(self.settings))
+        greeting = wire.ClientMessage(id=next(self._ids), hello=hello)
+        messages = None
         try:
-            async with asyncio.timeout(limit):
-                while (state := channel.get_state(try_to_connect=True)) in pending:
-                    await channel.wait_for_state_change(state)
+            async with asyncio.timeout(self.dialer.response_limit):
+                messages = await race(_greet(stream, greeting))  # In another task, gRPC cannot hide a cancellation.
+            if resumed is None or resumed.is_alive():
+                with self._serving(attempt):
+                    lease = self._welcome(messages[0].welcome, resumed, sent)
+                    reading = self._read(stream, greeting.id, lease, messages[1:])
+                    await race(reading, self._renew(lease, sent), self._write(stream))
+        except grpc.aio.AioRpcError as error:
+            raise connection.stream_error(route, error) from None
         except TimeoutError:
-            self._tunnel_limits[route] = min(2 * limit, _TUNNEL_LIMIT_MAX)
+            if messages is None and channel.get_state() == grpc.ChannelConnectivity.READY:
+                raise LockError("NO_QUORUM", f"{route} responds, but has no leader or no quorum") from None
             raise LockError("UNREACHABLE", f"{route} does not respond") from None
+
+    @contextmanager
+    def _serving(self, attempt: Attempt) -> Iterator[None]:
+        self._outbox = asyncio.Queue()
+        end = self.dialer.begin_session(attempt)
+        try:
+            yield
+        finally:
+            end.set_result(None)
+            self._up.clear()
+            for inbox in self._calls.values():
+                inbox.put_nowait(None)
 
     def _hello(self) -> tuple[wire.Hello, float]:
         """Returns the first message of a stream, and the time from which the deadline of its lease counts."""
@@ -282,50 +195,46 @@ class Session:
             return wire.Hello(lease_id=self.lease.id, after_revision=self.lease.revision, cluster_uid=uid), moment
         # The response to an old request would be a lease with little time left.
         if not self._opening.request_id or moment - self._opening_sent > self.settings.ttl / 2:
-            self._opening.request_id, self._opening_sent = new_request_id(), moment
+            self._opening.request_id, self._opening_sent = connection.new_request_id(), moment
         return wire.Hello(open=self._opening, cluster_uid=uid), self._opening_sent
 
     async def _write(self, stream: Stream) -> None:
-        with suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The reader reports the end of the stream.
-            while True:
-                await stream.write(wire.SessionRequest(messages=[await self._outbox.get()]))
+        while True:
+            await _send(stream, await self._outbox.get())
 
-    async def _read(self, stream: Stream, hello_id: int, sent: float, welcomed: asyncio.Future[Lease]) -> None:
-        async for response in stream:
-            for message in response.messages:
-                if message.HasField("welcome"):
-                    welcomed.set_result(self._welcome(message.welcome, sent))
-                elif message.HasField("events") and message.id == hello_id:
-                    self._apply(message.events, welcomed.result())
+    async def _read(self, stream: Stream, hello_id: int, lease: Lease, messages: Sequence[wire.ServerMessage]) -> None:
+        while True:
+            for message in messages:
+                if message.HasField("events") and message.id == hello_id:
+                    self._apply(message.events, lease)
                 elif message.HasField("ping"):
                     self._outbox.put_nowait(wire.ClientMessage(pong=wire.Pong()))
                 elif inbox := self._calls.get(message.id):
                     inbox.put_nowait(message)
                     if message.WhichOneof("message") not in ("queued", "events"):
                         del self._calls[message.id]
-        raise LockError("UNREACHABLE", "the node closed the session")
+            messages = await _receive(stream)
 
-    def _welcome(self, welcome: wire.Welcome, sent: float) -> Lease:
+    def _welcome(self, welcome: wire.Welcome, lease: Lease | None, sent: float) -> Lease:
+        """`lease` is the one that the hello has resumed."""
         deadline = sent + welcome.lease.usable_ms / 1000
         if welcome.cluster_uid:  # A node of release 9e4d005c does not name its cluster.
             if self._cluster_uid not in ("", welcome.cluster_uid):
                 self.cluster += 1
             self._cluster_uid = welcome.cluster_uid
-        if self.lease and not self._opening.request_id:
-            self.lease.extend(deadline)
+        if lease:
+            lease.extend(deadline)
+            self.comparison.on_renewal(welcome.term, is_new_connection=True)
         else:
-            self._opening.request_id = ""
-            self.lease = Lease(welcome.lease.lease_id, deadline, self._deadlines, self.cluster)
-        if not self.lease.revision:
-            self.lease.revision = welcome.revision
-            for grant in self.lease.grants.values():
-                for name in grant.names:
-                    self._tasks.create_task(self._verify(self.lease, name, grant.token))
-        logger.info("connected to %s with lease %d", welcome.node_id, self.lease.id)
-        self._errors.clear()
-        self._failed_rounds = 0
+            lease = Lease(welcome.lease.lease_id, deadline, self._deadlines, self.cluster)
+            self.comparison = Comparison(lease, welcome.term, functools.partial(self.call, lease.cluster))
+            comparing = self._tasks.create_task(self.comparison.run())
+            lease.lost.add_done_callback(lambda _: comparing.cancel())
+            self.lease, self._opening.request_id = lease, ""
+        lease.revision = lease.revision or welcome.revision
+        logger.info("connected to %s with lease %d", welcome.node_id, lease.id)
         self._up.set()
-        return self.lease
+        return lease
 
     def _apply(self, page: wire.WatchResponse, lease: Lease) -> None:
         for event in page.events:
@@ -334,23 +243,16 @@ class Session:
                 lease.lose_grant(event.token, "forced")
             elif event.kind == types.EVENT_KIND_RELEASED:
                 lease.on_released(event.token)
+            elif event.kind == types.EVENT_KIND_YIELD_ASKED:
+                lease.ask_to_yield(event.token, event.lock, event.text, event.span_ms)
             elif event.kind in _LEASE_LOSSES:
                 lease.lose(_LEASE_LOSSES[event.kind])
-        lease.revision = max(lease.revision, page.revision)
+        # Not the maximum: a service that has returned from an old copy uses revisions again.
+        lease.revision = page.revision or lease.revision
 
-    async def _verify(self, lease: Lease, name: str, token: int) -> None:
-        try:
-            if not (await self.call(lease.cluster, verify={"lock": name, "token": token})).verified.current:
-                lease.lose_grant(token, "forced")
-        except LockError as error:
-            logger.warning("cannot verify %r after missed events: %s", name, error.message)
-
-    async def _renew(self, sent: float, welcomed: asyncio.Future[Lease]) -> None:
+    async def _renew(self, lease: Lease, sent: float) -> None:
         """Renews the lease until it is lost. Renewals are also the keepalive: a node that hangs is a TimeoutError."""
         ttl = self.settings.ttl
-        if not await first(welcomed, timeout=self._response_limit):
-            raise TimeoutError
-        lease = welcomed.result()
         while True:
             await first(lease.lost, timeout=sent + min(ttl / 3, 5) * random.uniform(0.9, 1) - now())
             self._follow()
@@ -358,5 +260,26 @@ class Session:
                 return
             sent = now()
             async with asyncio.timeout(min(max(ttl / 6, 0.3), 3)):
-                response = await self.call(lease.cluster, renew={"lease_id": lease.id})
-            lease.extend(sent + response.renewed.usable_ms / 1000)
+                renewed = (await self.call(lease.cluster, renew={"lease_id": lease.id})).renewed
+            lease.extend(sent + renewed.usable_ms / 1000)
+            self.comparison.on_renewal(renewed.term)
+
+
+async def _send(stream: Stream, message: wire.ClientMessage) -> None:
+    with suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The reader reports the end of the stream.
+        await stream.write(wire.SessionRequest(messages=[message]))
+
+
+async def _receive(stream: Stream) -> Sequence[wire.ServerMessage]:
+    response = await stream.read()
+    if not isinstance(response, wire.SessionResponse):
+        raise LockError("UNREACHABLE", "the node closed the session")
+    return response.messages
+
+
+async def _greet(stream: Stream, hello: wire.ClientMessage) -> list[wire.ServerMessage]:
+    """Returns the welcome, and the messages that have arrived with it."""
+    await _send(stream, hello)
+    while True:
+        if messages := [*itertools.dropwhile(lambda one: not one.HasField("welcome"), await _receive(stream))]:
+            return messages

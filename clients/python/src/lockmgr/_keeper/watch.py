@@ -16,7 +16,8 @@ from ..v1 import types_pb2 as types
 from . import connection
 from .leaders import Leaders
 from .origins import Kind
-from .session import Inbox, Session, race
+from .session import Inbox, Session
+from .tasks import race
 
 BUFFERED_MAX = 10_000
 _PAGE_MAX = 256

@@ -1,0 +1,219 @@
+"""The keeper in this process, with a service that does what a real node cannot be made to do."""
+
+import asyncio
+import logging
+import os
+import tempfile
+import unittest
+from collections.abc import AsyncIterator, Callable
+from typing import Any
+from unittest.mock import patch
+
+import grpc
+
+from lockmgr._deadlines import Deadlines
+from lockmgr._keeper.comparison import CALLS_MAX
+from lockmgr._keeper.requests import Requests
+from lockmgr._keeper.session import Session
+from lockmgr._options import request_in, settings_in
+from lockmgr.v1 import lock_pb2 as wire
+
+PATIENCE = 150
+LEASE = {"lease_id": 1, "usable_ms": 300_000}
+
+
+class Service:
+    """Responds to the kinds of messages in `responses`, and leaves the others to the test."""
+
+    def __init__(self) -> None:
+        self.term = 1
+        self.streams: dict[str, asyncio.Queue[wire.ServerMessage]] = {}
+        self.received: list[tuple[str, wire.ClientMessage]] = []
+        self.responses: dict[str, Callable[[Any], dict[str, Any]]] = {
+            "hello": lambda _: {"welcome": {"lease": LEASE, "term": self.term}},
+            "renew": lambda _: {"renewed": {"usable_ms": LEASE["usable_ms"], "term": self.term}},
+            "list_lease_waiters": lambda _: {"lease_waiters": {}},
+            "list_locks": lambda _: {"locks": {}},
+            "verify": lambda _: {"verified": {"current": False}},
+            "release": lambda _: {"released": {}},
+        }
+
+    async def serve(self, requests: AsyncIterator[wire.SessionRequest], context: Any) -> AsyncIterator[Any]:
+        async def read() -> None:
+            async for request in requests:
+                for message in request.messages:
+                    self.received.append((peer, message))
+                    if (kind := message.WhichOneof("message")) in self.responses:
+                        self.respond(message, **self.responses[kind](getattr(message, kind)))
+
+        outbox = self.streams[peer := context.peer()] = asyncio.Queue()
+        reading = asyncio.create_task(read())
+        try:
+            while True:
+                yield wire.SessionResponse(messages=[await outbox.get()])
+        finally:
+            reading.cancel()
+            del self.streams[peer]
+
+    def respond(self, message: wire.ClientMessage, **response: Any) -> None:
+        [peer] = [peer for peer, each in self.received if each is message]
+        self.streams[peer].put_nowait(wire.ServerMessage(id=message.id, **response))
+
+    def all(self, kind: str) -> list[wire.ClientMessage]:
+        return [message for _, message in self.received if message.HasField(kind)]
+
+
+class Case(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.enterContext(patch.object(logging.getLogger("lockmgr"), "handlers", [logging.NullHandler()]))
+        self.enterContext(patch("random.uniform", return_value=0.002))  # Renewals and retries are frequent.
+        self.service, server = Service(), grpc.aio.server()
+        method: Any = grpc.stream_stream_rpc_method_handler(
+            self.service.serve, wire.SessionRequest.FromString, wire.SessionResponse.SerializeToString
+        )
+        server.add_generic_rpc_handlers(
+            [grpc.method_handlers_generic_handler("lockmgr.v1.LockService", {"Session": method})]
+        )
+        endpoint = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        await server.start()
+        self.addAsyncCleanup(server.stop, None)
+        with tempfile.TemporaryFile() as memory:
+            self.deadlines = Deadlines(memory.fileno())
+        settings = settings_in(endpoint, None, 300, None, None, PATIENCE, False, None, None)
+        tasks: Any = asyncio
+        self.errors: list[Exception] = []
+        self.session = Session(settings, os.getpid(), self.deadlines, tasks, self.follow)
+        self.session.dialer.response_limit = PATIENCE
+        self.posted: list[dict[str, Any]] = []
+        self.requests = Requests(self.session, tasks, lambda **message: self.posted.append(message))
+
+    def follow(self) -> None:
+        if self.errors:
+            raise self.errors.pop()
+
+    def start(self) -> None:
+        async def stop() -> None:
+            running.cancel()
+            self.session.dialer._close(lambda _: True)
+            await self.until(lambda: not self.service.streams)
+
+        running = asyncio.create_task(self.session.dialer.run())
+        self.addAsyncCleanup(stop)
+
+    async def until(self, condition: Callable[[], object]) -> None:
+        async with asyncio.timeout(PATIENCE):
+            while not condition():
+                await asyncio.sleep(0.005)
+
+    async def until_more(self, kind: str, count: int = 1) -> wire.ClientMessage:
+        goal = len(self.service.all(kind)) + count
+        await self.until(lambda: len(self.service.all(kind)) >= goal)
+        return self.service.all(kind)[-1]
+
+    async def request(self, *names: str) -> wire.ClientMessage:
+        number, request = len(self.service.all("acquire")), request_in(names, {}, "task")
+        self.requests.receive(
+            {"type": "acquire", "number": number, "request": request, "wait": None, "traceparent": None}
+        )
+        return await self.until_more("acquire")
+
+    async def grant(self, request: wire.ClientMessage, token: int) -> Callable[[], str | None]:
+        """Returns a function that gives the reason of the loss, as the program reads it."""
+        self.service.respond(request, acquired={"granted": {"token": token}})
+        await self.until(lambda: any(message.get("token") == token for message in self.posted))
+        [slot] = [message["slot"] for message in self.posted if message.get("token") == token]
+        return lambda: None if self.deadlines.read(slot)[0] else self.deadlines.read(slot)[1]
+
+
+class Attempts(Case):
+    async def test_eight_attempts_are_open_at_most_for_one_lease_and_the_first_welcome_closes_the_others(self) -> None:
+        welcome = self.service.responses.pop("hello")
+        self.enterContext(patch.object(self.session.dialer, "_interval", return_value=0.001))
+        self.start()
+        await self.until_more("hello", 8)
+        await asyncio.sleep(0.1)  # Time for a ninth.
+        hellos = self.service.all("hello")
+        self.assertEqual((len(hellos), len(self.service.streams)), (8, 8))
+        self.assertEqual(len({message.hello.open.request_id for message in hellos}), 1)
+        self.service.respond(hellos[2], **welcome(None))
+        await self.until(lambda: len(self.service.streams) == 1 and self.service.all("renew"))
+
+    async def test_an_unexpected_error_ends_neither_the_renewals_nor_the_attempts(self) -> None:
+        self.start()
+        loss = await self.grant(await self.request("a"), 1)
+        self.service.responses["verify"] = lambda _: {"verified": {"current": True}}
+        self.errors += [MemoryError(), OSError(), RuntimeError()]
+        await self.until(lambda: not self.errors)
+        await self.until_more("renew", 2)
+        self.assertIsNone(loss())
+
+
+def held(name: str, token: int, lease_id: int = 1, **more: object) -> dict[str, object]:
+    return {"name": name, "holders": [{"token": token, "lease_id": lease_id, "context": "task", **more}]}
+
+
+class Comparisons(Case):
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.start()
+
+    async def test_after_a_new_term_a_lock_is_lost_unless_it_is_on_a_page_or_verified(self) -> None:
+        names = ["listed", "verified", "gone", "of another lease"]
+        losses = [await self.grant(await self.request(name), token) for token, name in enumerate(names, 1)]
+        pages = {"": {"next_page_token": "next"}, "next": {"locks": [held("listed", 1), held(names[3], 4, 2)]}}
+        verdicts = {2: {"current": True}, 4: {"current": True, "holder": {"lease_id": 2}}}
+        self.service.responses["list_locks"] = lambda request: {"locks": pages[request.page_token]}
+        self.service.responses["verify"] = lambda request: {"verified": verdicts.get(request.token, {})}
+        self.service.term += 1
+        await self.until(lambda: losses[2]() and losses[3]())
+        self.assertEqual([loss() for loss in losses], [None, None, "forced", "forced"])
+        self.assertEqual(self.service.all("release"), [])
+
+    async def test_a_grant_that_an_open_request_may_own_is_released_only_when_it_cannot(self) -> None:
+        request = await self.request("a")
+        self.service.responses["list_locks"] = lambda _: {"locks": {"locks": [held("a", 1), held("b", 2)]}}
+        self.service.term += 1
+        await self.until_more("list_locks", 3)
+        self.assertEqual({message.release.token for message in self.service.all("release")}, {2})
+        self.service.respond(request, acquired={"held": {}})
+        await self.until(lambda: 1 in (message.release.token for message in self.service.all("release")))
+
+    async def test_a_late_grant_of_the_old_leader_is_verified(self) -> None:
+        request = await self.request("a")
+        self.service.term += 1
+        await self.until_more("list_locks")
+        await self.until_more("renew", 2)
+        await self.until(await self.grant(request, 1))
+
+    async def test_without_lists_all_locks_are_verified_a_few_at_a_time(self) -> None:
+        await self.grant(await self.request(*map(str, range(64))), 1)
+        self.service.responses["list_lease_waiters"] = lambda _: {"error": {"code": 12}}
+        self.service.responses["list_locks"] = lambda _: {"error": {"code": 7, "reason": "forbidden"}}
+        del self.service.responses["verify"]
+        self.service.term += 1
+        await self.until_more("verify", CALLS_MAX)
+        await self.until_more("renew", 2)
+        self.assertEqual(len({message.verify.lock for message in self.service.all("verify")}), CALLS_MAX)
+
+    async def test_a_failed_comparison_is_repeated_and_costs_no_lock(self) -> None:
+        loss = await self.grant(await self.request("a"), 1)
+        self.service.responses["verify"] = lambda _: {"error": {"code": 13}}
+        self.service.term += 1
+        await self.until_more("verify", 3)
+        self.assertIsNone(loss())
+
+    async def test_a_request_to_yield_counts_before_its_grant_and_without_its_event(self) -> None:
+        def asked() -> list[object]:
+            return [message["request"] for message in self.posted if message["type"] == "asked"]
+
+        request = await self.request("a")
+        event = {"kind": "EVENT_KIND_YIELD_ASKED", "lock": "a", "token": 1, "text": "early", "span_ms": 5}
+        self.service.respond(self.service.all("hello")[-1], events={"events": [event]})
+        await self.grant(request, 1)
+        self.assertEqual(asked(), [["a", "early", 5]])
+        self.service.responses["list_locks"] = lambda _: {
+            "locks": {"locks": [held("a", 1, yielding={"reason": "missed"})]}
+        }
+        self.service.term += 1
+        await self.until(lambda: asked()[1:] == [["a", "missed", 0]])
