@@ -84,7 +84,7 @@ class Case(unittest.IsolatedAsyncioTestCase):
         tasks: Any = asyncio
         self.errors: list[Exception] = []
         self.session = Session(settings, os.getpid(), self.deadlines, tasks, self.follow)
-        self.session.dialer.response_limit = PATIENCE
+        self.session.dialer.response_limit = 2 * PATIENCE
         self.posted: list[dict[str, Any]] = []
         self.requests = Requests(self.session, tasks, lambda **message: self.posted.append(message))
 

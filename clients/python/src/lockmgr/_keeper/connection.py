@@ -32,11 +32,13 @@ _OPTIONS = [
 ]
 
 
-def open_channel(route: Route, address: str, settings: Settings) -> grpc.aio.Channel:
+def open_channel(route: Route, address: str, settings: Settings, limit: float) -> grpc.aio.Channel:
     """Connects to the IP address, so gRPC resolves nothing. TLS checks the authority, which is the endpoint's name."""
     scheme, authority = route.endpoint.split("://")
     options: list[tuple[str, object]] = [
         *_OPTIONS,
+        # Even after `close`, gRPC keeps a silent socket until this timeout for connecting, by default 20 seconds.
+        ("grpc.min_reconnect_backoff_ms", round(1000 * (limit + 1))),
         ("grpc.default_authority", authority),
         ("grpc.enable_http_proxy", int(route.proxy is not None)),
     ]

@@ -88,19 +88,22 @@ class Dialer:
         self._session_end = asyncio.Future()
         return self._session_end
 
+    def connect_limit(self, route: Route) -> float:
+        return self._tunnel_limits.get(route, self.response_limit)
+
     async def open_tunnel(self, attempt: Attempt, channel: grpc.aio.Channel) -> None:
         """Returns when the proxy has responded. Its own look-up may be slow, so each timeout doubles the next limit."""
         route = attempt.route
         if not (route.proxy or self.routes.causes(route)):
             return
-        limit = self._tunnel_limits.get(route, self.response_limit)
+        limit = self.connect_limit(route)
         pending = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
         try:
             async with asyncio.timeout(limit):
                 while (state := channel.get_state(try_to_connect=True)) in pending:
                     await channel.wait_for_state_change(state)
         except TimeoutError:
-            self._tunnel_limits[route] = max(min(2 * limit, _TUNNEL_LIMIT_MAX), self._tunnel_limits.get(route, 0))
+            self._tunnel_limits[route] = max(min(2 * limit, _TUNNEL_LIMIT_MAX), self.connect_limit(route))
             raise LockError("UNREACHABLE", f"{route} does not respond") from None
         if state == grpc.ChannelConnectivity.READY:
             attempt.has_connected = True

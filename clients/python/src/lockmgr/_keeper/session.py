@@ -134,9 +134,9 @@ class Session:
         """Stays with one node until it fails. A lost lease and missed events only need a different hello."""
         while True:
             self._follow()
-            hello = wire.Hello()
+            hello, limit = wire.Hello(), self.dialer.connect_limit(attempt.route)
             try:
-                async with connection.open_channel(attempt.route, address, self.settings) as channel:
+                async with connection.open_channel(attempt.route, address, self.settings, limit) as channel:
                     await self.dialer.open_tunnel(attempt, channel)
                     hello, sent = self._hello()
                     await self._serve(attempt, channel, hello, sent)
