@@ -82,7 +82,7 @@ class BuildTest {
   void missingProviderIsNoOutage() {
     for (var cause :
         List.of(
-            new ServiceConfigurationError("io.grpc.NameResolverProvider: not found"),
+            new ServiceConfigurationError("io.grpc.LoadBalancerProvider: not found"),
             new IllegalStateException("Could not find policy 'pick_first'"),
             new IllegalArgumentException("Could not find a NameResolverProvider for dns:///a"))) {
       var error = Errors.unexpected("cannot connect", new RuntimeException(cause));
