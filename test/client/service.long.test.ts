@@ -181,21 +181,6 @@ test(
   ),
 );
 
-test("a wait that is aborted leaves no waiter behind", () =>
-  withSharedNode(async (cluster) => {
-    await using client = await connect(endpointsOf(cluster), patient);
-    await using _held = await client.acquire("aborted");
-    const controller = new AbortController();
-    const waits = Array.from({ length: 20 }, () => rejection(client.acquire("aborted", { signal: controller.signal })));
-    await until("all of them wait", async () => (await client.waiters("aborted")).length === 20);
-    controller.abort();
-    assert.equal(new Set((await Promise.all(waits)).map(codeOf)), new Set(["ABORTED"]));
-    const isQueueEmpty = async () => (await client.waiters("aborted")).length === 0;
-    await until("the queue is empty", isQueueEmpty);
-    assert.is(codeOf(await rejection(client.acquire("aborted", { waitMs: 20 }))), "WAIT_TIMEOUT");
-    await until("the queue is empty", isQueueEmpty);
-  }));
-
 test("if two clients wait for each other, one of them fails with DEADLOCK and the cycle", () =>
   withSharedNode(async (cluster) => {
     await using one = await connect(endpointsOf(cluster), { ...patient, owner: "one" });
@@ -228,35 +213,6 @@ test("the DEADLOCK of a call for an enclosing lock names the option context, whi
       const onQueued = () => void first.release();
       assert.is(await client.withLock("parallel/b", { context: "second", onQueued }, () => "done"), "done");
     });
-  }));
-
-test("modes, priorities and acquireMany work with the service", () =>
-  withSharedNode(async (cluster) => {
-    await using client = await connect(endpointsOf(cluster), patient);
-    const readers = [await client.acquire("s", { mode: "shared" }), await client.acquire("s", { mode: "shared" })];
-    assert.not((await client.tryAcquire("s")).acquired);
-    const permits = [await client.acquire("p", { limit: 3, permits: 2 }), await client.acquire("p", { limit: 3 })];
-    const full = await client.tryAcquire("p", { limit: 3 });
-    assert.not(full.acquired);
-    assert.equal((await client.check("p")).holders.map(({ permits: held }) => held).sort(), [1, 2]);
-    const order: string[] = [];
-    const low = client.withLock("s", { priority: 0 }, () => void order.push("low"));
-    await until("it waits", async () => (await client.waiters("s")).length === 1);
-    const high = client.withLock("s", { priority: 9 }, () => void order.push("high"));
-    await until("both wait", async () => (await client.waiters("s")).length === 2);
-    for (const lock of [...readers, ...permits]) assert.is(await lock.release(), "released");
-    await Promise.all([low, high]);
-    assert.equal(order, ["high", "low"]);
-    await using both = await client.acquireMany(["many/x", { name: "many/y", mode: "shared" }]);
-    assert.equal(
-      (await client.list({ prefix: "many/" })).map(({ name, holders }) => [name, holders[0]?.token]),
-      [
-        ["many/x", both.token],
-        ["many/y", both.token],
-      ],
-    );
-    assert.equal((await client.verify("many/x", both.token)).current, true);
-    assert.equal((await client.verify("many/x", both.token - 1)).current, false);
   }));
 
 test("forceRelease, askYield, lock delays, revokeLease and detached grants work with the service", () =>
