@@ -61,7 +61,7 @@ function bundleInterface(format, name) {
     format,
     external: [`./${client}/*.cjs`],
     plugins: [{ name: "errors", setup: ({ onResolve }) => onResolve({ filter: /\/errors\.cjs$/ }, () => errors) }],
-    inject: [`${client}/real-timers.js`],
+    inject: [`${client}/threads/real-timers.js`],
   });
 }
 

@@ -6,7 +6,7 @@ import { writeSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
 import { isatty } from "node:tty";
 import { getHeapStatistics } from "node:v8";
-import { wallTime } from "./actors/scalars.ts";
+import { wallTime } from "./actors/core/scalars.ts";
 import { accessWarnings, protectionOf } from "./config/addresses.ts";
 import { type OwnProcess, readSettings, type SettingsToCheck } from "./config/parse.ts";
 import type { Settings } from "./config/settings.ts";

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { channels } from "../src/actors/topology.ts";
+import { channels } from "../src/actors/core/topology.ts";
 import { root } from "../tools/releases.ts";
 
 const read = (path: string): string => readFileSync(join(root, path), "utf8");

@@ -10,7 +10,7 @@ import {
   SessionRequest,
   WatchRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { frame } from "../../test/cluster/raw-http2.ts";
+import { frame } from "../../test/cluster/clients/raw-http2.ts";
 
 export interface Target {
   /** "host:port" */

@@ -8,9 +8,9 @@ import {
   OpenLeaseResponse,
   ReleaseRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { at, leaderOf, startCluster } from "../../test/cluster/cluster.ts";
-import { startLinked } from "../../test/cluster/links.ts";
-import { acquireRequest, under } from "../../test/cluster/native-calls.ts";
+import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
+import { at, leaderOf, startCluster } from "../../test/cluster/nodes/cluster.ts";
+import { startLinked } from "../../test/cluster/nodes/links.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { connectGrpc } from "./grpc.ts";

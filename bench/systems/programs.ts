@@ -5,7 +5,7 @@ import { accessSync, constants } from "node:fs";
 import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/cluster/node-process.ts";
+import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/cluster/nodes/node-process.ts";
 import { patienceMs } from "../../test/patience.ts";
 import type { Running } from "../system.ts";
 

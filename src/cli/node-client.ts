@@ -9,10 +9,10 @@ import {
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
+import { securityOf } from "../client/arguments/setting.ts";
 import { LockError, type LockErrorCode } from "../client/errors.cts";
 import { type NodeClient, nodeClientFor } from "../client/host/credentials.ts";
 import { connectionProblem, stillResolving } from "../client/keeper/errors.ts";
-import { securityOf } from "../client/setting.ts";
 import { hostAndPortOf } from "../system/hosts.ts";
 import { lookUp, settledWithin } from "../system/names.ts";
 import { fallbackWarning, type HttpProxy, proxyLookUpMsMax, shownWay, waysTo } from "../system/proxy.ts";

@@ -1,22 +1,8 @@
 // The client object: checks the arguments of each call and passes it to the keeper.
 
-import { acquire } from "./acquire.ts";
-import { LockError } from "./errors.cts";
-import { gettersFor } from "./getters.ts";
-import type { Attempt, Client, Held, Leadership, Lock } from "./interface.ts";
-import { unknownResponse } from "./keeper/errors.ts";
-import { acquireToWire } from "./keeper/requests.ts";
-import type { Listeners } from "./listeners.ts";
-import { type LockParts, lostError } from "./lock.ts";
-import type { AcquireSpec, Setting } from "./messages.ts";
-import { optionsIn, watchOptionsIn } from "./option-checks.ts";
-import type { ElectOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./options.ts";
-import { grantOrigins } from "./origins.ts";
-import { operatorMethods, readMethods } from "./queries.ts";
-import { refusalFrom } from "./refusals.ts";
-import { finishWork } from "./returned-work.ts";
-import type { Tasks } from "./tasks.ts";
-import type { Trace } from "./telemetry.ts";
+import type { Attempt, Client, Held, Leadership, Lock } from "./api/interface.ts";
+import type { ElectOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./api/options.ts";
+import { optionsIn, watchOptionsIn } from "./arguments/option-checks.ts";
 import {
   booleanIn,
   demandsOf,
@@ -27,9 +13,23 @@ import {
   specOf,
   ttlIn,
   watchFilterIn,
-} from "./validation.ts";
-import { observe, watch } from "./watch.ts";
-import { closedError, toError } from "./worker.ts";
+} from "./arguments/validation.ts";
+import { LockError } from "./errors.cts";
+import { unknownResponse } from "./keeper/errors.ts";
+import { acquireToWire } from "./keeper/requests.ts";
+import { acquire } from "./locks/acquire.ts";
+import { gettersFor } from "./locks/getters.ts";
+import type { Listeners } from "./locks/listeners.ts";
+import { type LockParts, lostError } from "./locks/lock.ts";
+import { refusalFrom } from "./locks/refusals.ts";
+import { finishWork } from "./locks/returned-work.ts";
+import type { Tasks } from "./locks/tasks.ts";
+import { grantOrigins } from "./queries/origins.ts";
+import { operatorMethods, readMethods } from "./queries/queries.ts";
+import { observe, watch } from "./queries/watch.ts";
+import type { Trace } from "./telemetry.ts";
+import type { AcquireSpec, Setting } from "./threads/messages.ts";
+import { closedError, toError } from "./threads/worker.ts";
 
 /** What the methods of a client use. */
 export interface Parts extends LockParts {

@@ -2,21 +2,21 @@
 
 import { warnOfFallback } from "../system/proxy-warning.ts";
 import { workingDirectoryProblem } from "../system/working-directory.ts";
-import { onAbort } from "./abort.ts";
+import type { Client } from "./api/interface.ts";
+import type { ConnectOptions } from "./api/options.ts";
+import { connectOptionsIn } from "./arguments/option-checks.ts";
+import { settingOf } from "./arguments/setting.ts";
+import { booleanIn, wholeIn } from "./arguments/validation.ts";
 import { newClient, type Parts } from "./client.ts";
 import { formatDuration } from "./durations.ts";
 import { LockError } from "./errors.cts";
-import { HeldLocks } from "./held-locks.ts";
-import type { Client } from "./interface.ts";
-import { Listeners } from "./listeners.ts";
-import type { ErrorData, LeftLock } from "./messages.ts";
-import { connectOptionsIn } from "./option-checks.ts";
-import type { ConnectOptions } from "./options.ts";
-import { settingOf } from "./setting.ts";
-import { Tasks } from "./tasks.ts";
+import { onAbort } from "./locks/abort.ts";
+import { HeldLocks } from "./locks/held-locks.ts";
+import { Listeners } from "./locks/listeners.ts";
+import { Tasks } from "./locks/tasks.ts";
 import { newLog, newWarn, trace, traceparent } from "./telemetry.ts";
-import { booleanIn, wholeIn } from "./validation.ts";
-import { abortedError, newLink, toError } from "./worker.ts";
+import type { ErrorData, LeftLock } from "./threads/messages.ts";
+import { abortedError, newLink, toError } from "./threads/worker.ts";
 
 /**
  * Connects to the service. `endpoints` are the nodes as `host:port`: a list, or a string with commas.

@@ -2,7 +2,7 @@
 // load the gRPC library into the keeper and into the program's thread. A test compares them.
 
 import type * as wire from "../transport/generated/lockmgr/v1/types.ts";
-import type { Demand, Ending, EventKind, Mode } from "./views.ts";
+import type { Demand, Ending, EventKind, Mode } from "./api/views.ts";
 
 /** The word of each number. 0 means unspecified. */
 type Words<Word> = readonly [undefined, ...Word[]];

@@ -1,7 +1,7 @@
 // The error class of the SDK and its closed set of codes. This is CommonJS, so that `import` and `require` return the
 // same class and `instanceof` always works.
 
-import type { Blocker, BlockingDelay, Wait } from "./views.ts" with { "resolution-mode": "import" };
+import type { Blocker, BlockingDelay, Wait } from "./api/views.ts" with { "resolution-mode": "import" };
 
 /**
  * Why a call failed.

@@ -1,7 +1,5 @@
 // The public API of the SDK. Start with `connect`.
 
-export { connect } from "./connect.ts";
-export { LockError, type LockErrorCode, type LockErrorDetails, type LossReason } from "./errors.cts";
 export type {
   Attempt,
   Client,
@@ -11,7 +9,7 @@ export type {
   Leadership,
   Lock,
   LockState,
-} from "./interface.ts";
+} from "./api/interface.ts";
 export type {
   AskOptions,
   ConnectOptions,
@@ -37,7 +35,7 @@ export type {
   WatchWish,
   WithLockOptions,
   YieldOptions,
-} from "./options.ts";
+} from "./api/options.ts";
 export type {
   Blocker,
   BlockingDelay,
@@ -58,4 +56,6 @@ export type {
   WaitGraph,
   YieldAsked,
   Yielding,
-} from "./views.ts";
+} from "./api/views.ts";
+export { connect } from "./connect.ts";
+export { LockError, type LockErrorCode, type LockErrorDetails, type LossReason } from "./errors.cts";

@@ -1,8 +1,8 @@
 // What a client reports about itself: log messages, and spans for OpenTelemetry if the program has set it up.
 
 import type { ContextManager, Span, SpanStatusCode, TraceFlags, TracerProvider } from "@opentelemetry/api";
+import type { Logger } from "./api/options.ts";
 import { LockError } from "./errors.cts";
-import type { Logger } from "./options.ts";
 import { version } from "./version.ts";
 
 /** The message is only made if the logger has this level. */

@@ -2,7 +2,7 @@
 // throws.
 
 import { isIP } from "node:net";
-import { type RegionId, regionId } from "../actors/scalars.ts";
+import { type RegionId, regionId } from "../actors/core/scalars.ts";
 import type { Address } from "./settings.ts";
 
 /** A type of value: a description of the accepted texts, and their parser. A problem is printed after "NAME: ". */

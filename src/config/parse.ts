@@ -2,10 +2,10 @@
 // is frozen. Everything that depends on the process, such as its environment, is an argument.
 
 import { existsSync } from "node:fs";
-import { retention } from "../actors/config.ts";
-import { counterAt } from "../actors/counters.ts";
-import { formatLevel } from "../actors/members.ts";
-import { memberId, millis, type NodeId, regionId, type WallTime } from "../actors/scalars.ts";
+import { retention } from "../actors/core/config.ts";
+import { memberId, millis, type NodeId, regionId, type WallTime } from "../actors/core/scalars.ts";
+import { formatLevel } from "../actors/formats/members.ts";
+import { counterAt } from "../actors/rules/counters.ts";
 import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
 import { addressIn, path, unquoted } from "./kinds.ts";

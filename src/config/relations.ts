@@ -1,6 +1,6 @@
 // Rules between settings, for values that are valid by themselves but not together.
 
-import { type RegionId, regionId, regionsMax, votersMax } from "../actors/scalars.ts";
+import { type RegionId, regionId, regionsMax, votersMax } from "../actors/core/scalars.ts";
 import { addressText } from "./kinds.ts";
 import { otherNodes, otherRegions, ownRegion } from "./shared-lists.ts";
 import type { Values, Variable } from "./table.ts";

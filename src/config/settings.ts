@@ -1,8 +1,8 @@
 // The settings of a node. They are parsed once from flags and environment, validated as a whole, and frozen. Pure
 // actors receive only `config`; the rest is for code that opens sockets and files.
 
-import type { Config } from "../actors/config.ts";
-import type { Millis, NodeId, RegionId } from "../actors/scalars.ts";
+import type { Config } from "../actors/core/config.ts";
+import type { Millis, NodeId, RegionId } from "../actors/core/scalars.ts";
 
 /** An address to listen on or to connect to. */
 export interface Address {

@@ -1,9 +1,9 @@
 // Measures how long the lock actor takes to apply log entries. A pure actor reads no clock, so its host does: once for
 // each batch of entries, and once for each further slice of a batch that does not fit into one turn of the event loop.
 
-import type { Behaviour } from "../actors/actor.ts";
 import { emptyHistogram, type Histogram, record } from "../actors/collections/histogram.ts";
-import type { Instant } from "../actors/scalars.ts";
+import type { Behaviour } from "../actors/core/actor.ts";
+import type { Instant } from "../actors/core/scalars.ts";
 
 /** The same actor, which also reports `applyDurations`. `now` is the clock that the host passes to `receive`. */
 export const withApplyTiming = <State>(

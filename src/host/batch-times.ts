@@ -4,10 +4,10 @@
 // The key is the attempt number in a command. It grows with every command that the gateway proposes, so a request is in
 // the first batch whose last attempt is not below its own.
 
-import type { Behaviour } from "../actors/actor.ts";
-import type { Entry } from "../actors/messages.ts";
+import type { Behaviour } from "../actors/core/actor.ts";
+import type { Entry } from "../actors/core/messages.ts";
+import { type Instant, instant } from "../actors/core/scalars.ts";
 import type { RaftState } from "../actors/raft/state.ts";
-import { type Instant, instant } from "../actors/scalars.ts";
 import { unsealed } from "./codec/replication.ts";
 
 /** A leader flushes one batch at a time, so this covers seconds even with the fastest disks. */

@@ -3,7 +3,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, wrap } from "comlink";
-import type { Inspection } from "../actors/actor.ts";
+import type { Inspection } from "../actors/core/actor.ts";
 import type { Settings } from "../config/settings.ts";
 import type { HostedActor, PlacedThread } from "./placement.ts";
 import type { Discovery } from "./restart.ts";

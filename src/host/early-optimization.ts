@@ -2,7 +2,7 @@
 // stay slow for minutes. A node that starts or is idle keeps the default, because compiling takes time and memory.
 
 import { setFlagsFromString } from "node:v8";
-import type { Behaviour } from "../actors/actor.ts";
+import type { Behaviour } from "../actors/core/actor.ts";
 
 /** A node has work when it has applied this many batches of entries. */
 export const busyBatches = 100;

@@ -2,9 +2,9 @@
 // files and promises, and it can send messages at any time.
 
 import type { Logger } from "pino";
-import type { Inbox, Inspection, Timeout } from "../actors/actor.ts";
-import type { ActorName, Channels } from "../actors/messages.ts";
-import type { Instant } from "../actors/scalars.ts";
+import type { Inbox, Inspection, Timeout } from "../actors/core/actor.ts";
+import type { ActorName, Channels } from "../actors/core/messages.ts";
+import type { Instant } from "../actors/core/scalars.ts";
 import type { Settings } from "../config/settings.ts";
 
 /**

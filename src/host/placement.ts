@@ -1,7 +1,7 @@
 // The thread of each actor. Actors that exchange messages for every request and never compute for long share a thread.
 // Actors that may block, or that must not be delayed, have their own.
 
-import type { ActorName } from "../actors/messages.ts";
+import type { ActorName } from "../actors/core/messages.ts";
 import type { Settings } from "../config/settings.ts";
 
 /** An actor on a worker thread: every actor except the supervisor, which is the main thread. */

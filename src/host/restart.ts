@@ -1,7 +1,7 @@
 // What a node can learn from a cluster that contradicts the way in which it has started. Its threads then end, and
 // start again in the same process.
 
-import type { RegionId } from "../actors/scalars.ts";
+import type { RegionId } from "../actors/core/scalars.ts";
 import type { Settings } from "../config/settings.ts";
 
 export type Discovery =

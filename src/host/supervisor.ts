@@ -4,7 +4,7 @@
 
 import { writeSync } from "node:fs";
 import type { Logger } from "pino";
-import { between, type Instant } from "../actors/scalars.ts";
+import { between, type Instant } from "../actors/core/scalars.ts";
 import type { Settings } from "../config/settings.ts";
 import type { StartProblem } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";

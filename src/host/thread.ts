@@ -4,11 +4,11 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { Logger } from "pino";
-import type { Behaviour, Effect, Inbox, Inspection, Timeout } from "../actors/actor.ts";
-import type { Config } from "../actors/config.ts";
-import type { ActorName, Timers } from "../actors/messages.ts";
-import type { Instant } from "../actors/scalars.ts";
-import { mayLinger } from "../actors/topology.ts";
+import type { Behaviour, Effect, Inbox, Inspection, Timeout } from "../actors/core/actor.ts";
+import type { Config } from "../actors/core/config.ts";
+import type { ActorName, Timers } from "../actors/core/messages.ts";
+import type { Instant } from "../actors/core/scalars.ts";
+import { mayLinger } from "../actors/core/topology.ts";
 import type { Settings } from "../config/settings.ts";
 import { codecOf } from "./codec/channels.ts";
 import type { ActorContext, IoActor, IoMessage, StartIoActor } from "./io-actor.ts";

@@ -2,7 +2,7 @@
 // Postponing a timer therefore only changes its deadline: the system timer fires too early, and is then set again for
 // the rest of the time. A timer never expires before its deadline.
 
-import { after, between, type Instant, instant, type Millis, type WallTime, wallTime } from "../actors/scalars.ts";
+import { after, between, type Instant, instant, type Millis, type WallTime, wallTime } from "../actors/core/scalars.ts";
 
 /** The machine's monotonic clock. It is the same in all threads of a process, unlike `performance.now()`. */
 export function now(): Instant {

@@ -5,9 +5,9 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import type { RegionId } from "../actors/core/scalars.ts";
+import { emptySlice } from "../actors/formats/records.ts";
 import { hasOnlyFirstEntries } from "../actors/raft/log.ts";
-import { emptySlice } from "../actors/records.ts";
-import type { RegionId } from "../actors/scalars.ts";
 import { table } from "../config/table.ts";
 import { exitCodes, StartError } from "../host/io-actor.ts";
 import { readBackup } from "./backup/format.ts";

@@ -3,7 +3,7 @@
 
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
-import { isAtLimit } from "../actors/limits.ts";
+import { isAtLimit } from "../actors/rules/limits.ts";
 
 /** Above this share, disk space is low. */
 const shareMax = 0.8;

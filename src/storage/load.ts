@@ -1,9 +1,9 @@
 // Reads and verifies all data of a node at its start: the log, and every chunk of the snapshot. A node with damaged
 // data does not start, because it could break its vote or lose committed entries.
 
-import type { Entry, HardState, SnapshotPosition } from "../actors/messages.ts";
-import { emptySlice } from "../actors/records.ts";
-import { term } from "../actors/scalars.ts";
+import type { Entry, HardState, SnapshotPosition } from "../actors/core/messages.ts";
+import { term } from "../actors/core/scalars.ts";
+import { emptySlice } from "../actors/formats/records.ts";
 import { MalformedError, UnknownKindError } from "../host/codec/errors.ts";
 import { position } from "../host/codec/replication.ts";
 import { decode, integer, record } from "../host/codec/schema.ts";

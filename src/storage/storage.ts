@@ -3,11 +3,11 @@
 // the next one (group commit). A failed commit stops the node, because the contents of the page cache are unknown after
 // a failed flush.
 
-import type { Inspection } from "../actors/actor.ts";
 import { emptyHistogram, record } from "../actors/collections/histogram.ts";
-import { invariant } from "../actors/invariant.ts";
-import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../actors/messages.ts";
-import { type LogIndex, logIndex, wallTime } from "../actors/scalars.ts";
+import type { Inspection } from "../actors/core/actor.ts";
+import { invariant } from "../actors/core/invariant.ts";
+import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../actors/core/messages.ts";
+import { type LogIndex, logIndex, wallTime } from "../actors/core/scalars.ts";
 import type { ActorContext, IoActor, IoMessage } from "../host/io-actor.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { Change, StorageDatabase } from "./database.ts";

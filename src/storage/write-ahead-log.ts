@@ -15,9 +15,9 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { invariant } from "../actors/invariant.ts";
-import type { Entry, HardState } from "../actors/messages.ts";
-import { type LogIndex, logIndex } from "../actors/scalars.ts";
+import { invariant } from "../actors/core/invariant.ts";
+import type { Entry, HardState } from "../actors/core/messages.ts";
+import { type LogIndex, logIndex } from "../actors/core/scalars.ts";
 import { MalformedError, UnknownKindError } from "../host/codec/errors.ts";
 import { entry, hardState } from "../host/codec/replication.ts";
 import { decode, encode, flag, integer, list, record } from "../host/codec/schema.ts";

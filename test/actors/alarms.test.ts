@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { delayAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../../src/actors/alarms.ts";
-import { fencingToken, requestId } from "../../src/actors/scalars.ts";
+import { fencingToken, requestId } from "../../src/actors/core/scalars.ts";
+import { delayAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../../src/actors/rules/alarms.ts";
 
 const test = suite("actors/alarms");
 

@@ -1,8 +1,8 @@
 // The configuration of a node under test: one region with one member, and limits that no test reaches. Each test sets
 // the values that it needs.
 
-import { type ClusterConfig, type Config, type NodeConfig, retention } from "../../src/actors/config.ts";
-import { millis, nodeId, regionId } from "../../src/actors/scalars.ts";
+import { type ClusterConfig, type Config, type NodeConfig, retention } from "../../src/actors/core/config.ts";
+import { millis, nodeId, regionId } from "../../src/actors/core/scalars.ts";
 
 const cluster: ClusterConfig = {
   clusterId: "test",

@@ -2,6 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { type NodeId, nodeId, type RegionId, regionId } from "../../src/actors/core/scalars.ts";
 import {
   type Electorate,
   initialElectorate,
@@ -9,8 +10,7 @@ import {
   isQuorum,
   reachedByMajority,
   reachedByQuorum,
-} from "../../src/actors/electorate.ts";
-import { type NodeId, nodeId, type RegionId, regionId } from "../../src/actors/scalars.ts";
+} from "../../src/actors/rules/electorate.ts";
 import { fc } from "../fast-check.ts";
 
 const test = suite("actors/electorate");

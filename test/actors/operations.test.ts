@@ -2,8 +2,14 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { formatLevel } from "../../src/actors/members.ts";
-import { isSameOperation, levelOf, type Operation, operation, operationRows } from "../../src/actors/operations.ts";
+import { formatLevel } from "../../src/actors/formats/members.ts";
+import {
+  isSameOperation,
+  levelOf,
+  type Operation,
+  operation,
+  operationRows,
+} from "../../src/actors/formats/operations.ts";
 import { fc } from "../fast-check.ts";
 import { valuesByRow } from "../host/codec/arbitraries.ts";
 

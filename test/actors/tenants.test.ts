@@ -4,25 +4,25 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../src/actors/actor.ts";
 import { fifoSize, takeAll } from "../../src/actors/collections/fifo.ts";
-import { retention } from "../../src/actors/config.ts";
-import { gateway } from "../../src/actors/gateway/receive.ts";
-import { lease } from "../../src/actors/lease/receive.ts";
-import { deadlocksKept } from "../../src/actors/lock/local-queries.ts";
-import { lock } from "../../src/actors/lock/receive.ts";
-import { payerOfEvent } from "../../src/actors/lock/rules/event-shares.ts";
-import { noWatching } from "../../src/actors/lock/watch/watches.ts";
-import { formatLevel } from "../../src/actors/members.ts";
-import type { ActorName, Command } from "../../src/actors/messages.ts";
+import type { Effect } from "../../src/actors/core/actor.ts";
+import { retention } from "../../src/actors/core/config.ts";
+import type { ActorName, Command } from "../../src/actors/core/messages.ts";
+import { instant, leaseId, logIndex, requestId } from "../../src/actors/core/scalars.ts";
+import { formatLevel } from "../../src/actors/formats/members.ts";
 import {
   type Operation,
   operation,
   operationRows,
   type Result,
   type WatchOptions,
-} from "../../src/actors/operations.ts";
-import { instant, leaseId, logIndex, requestId } from "../../src/actors/scalars.ts";
+} from "../../src/actors/formats/operations.ts";
+import { gateway } from "../../src/actors/gateway/receive.ts";
+import { lease } from "../../src/actors/lease/receive.ts";
+import { deadlocksKept } from "../../src/actors/lock/local-queries.ts";
+import { lock } from "../../src/actors/lock/receive.ts";
+import { payerOfEvent } from "../../src/actors/lock/rules/event-shares.ts";
+import { noWatching } from "../../src/actors/lock/watch/watches.ts";
 import { type Identity, identityOf, rights } from "../../src/transport/security/access-file.ts";
 import { isMissing, permit } from "../../src/transport/security/permits.ts";
 import { fc } from "../fast-check.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 
 const test = suite("bench");

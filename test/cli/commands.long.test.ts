@@ -1,8 +1,8 @@
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { type Cluster, startCluster, until } from "../cluster/cluster.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
-import { freePort } from "../cluster/ports.ts";
+import { type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import { suite } from "../suite.ts";
 import { command, endCommands, startCommand } from "./commands.ts";
 

@@ -2,7 +2,7 @@
 
 import { hostname, userInfo } from "node:os";
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../cluster/cluster.ts";
+import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
 import { suite } from "../suite.ts";
 import { endCommands, startCommand } from "./commands.ts";
 

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, startSites, until } from "../cluster/cluster.ts";
-import { mountSmallDisks } from "../cluster/full-disk.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { at, startSites, until } from "../cluster/nodes/cluster.ts";
+import { mountSmallDisks } from "../cluster/nodes/full-disk.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 import { command } from "./commands.ts";
 

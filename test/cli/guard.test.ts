@@ -9,8 +9,8 @@ import * as assert from "uvu/assert";
 import { nowNs } from "../../src/cli/run/deadline.ts";
 import { type Guard, type Outcome, startGuard } from "../../src/cli/run/guard.ts";
 import { type Setup, type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
-import { until } from "../cluster/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
+import { until } from "../cluster/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { patienceMs } from "../patience.ts";
 import { type CommandLog, newCommandLog, parentOf, runs } from "./command-log.ts";
 

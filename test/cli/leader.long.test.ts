@@ -1,7 +1,7 @@
 // `lockmgr leader transfer` on three real nodes.
 
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../cluster/cluster.ts";
+import { at, leaderOf, others, until, withCluster } from "../cluster/nodes/cluster.ts";
 import { suite } from "../suite.ts";
 import { command } from "./commands.ts";
 

@@ -1,8 +1,8 @@
 // `lockmgr log-level` and its HTTP route, with a real node.
 
 import * as assert from "uvu/assert";
-import { authorizationOf, startWithAccess } from "../cluster/access-clients.ts";
-import { at, until } from "../cluster/cluster.ts";
+import { authorizationOf, startWithAccess } from "../cluster/access/access-clients.ts";
+import { at, until } from "../cluster/nodes/cluster.ts";
 import { suite } from "../suite.ts";
 import { command } from "./commands.ts";
 

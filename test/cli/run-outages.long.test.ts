@@ -3,8 +3,8 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
-import { at, type Cluster, startCluster, until } from "../cluster/cluster.ts";
-import { startProxy, type TcpProxy } from "../cluster/tcp-proxy.ts";
+import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
+import { startProxy, type TcpProxy } from "../cluster/nodes/tcp-proxy.ts";
 import { suite } from "../suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 

@@ -12,8 +12,8 @@ import { ClusterServiceService } from "../../src/transport/generated/lockmgr/v1/
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as StatusService } from "../../src/transport/generated/lowkey/v1/lock.ts";
 import { withFake } from "../client/fake-service.ts";
-import { until } from "../cluster/cluster.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { until } from "../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { newAuthority, writeCertificates } from "../transport/security/certificates.ts";
 import { command, startCommand } from "./commands.ts";
 

@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, until } from "../cluster/cluster.ts";
-import { isReady, planSites, type Site, temporaryDirectory } from "../cluster/node-process.ts";
+import { at, until } from "../cluster/nodes/cluster.ts";
+import { isReady, planSites, type Site, temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 

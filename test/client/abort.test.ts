@@ -3,7 +3,7 @@
 import { getEventListeners } from "node:events";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { onAbort } from "../../src/client/abort.ts";
+import { onAbort } from "../../src/client/locks/abort.ts";
 
 const test = suite("client/abort");
 

@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
+import { settingOf } from "../../src/client/arguments/setting.ts";
 import { threadSource } from "../../src/client/host/thread.bundle.cjs";
-import type { FromKeeper } from "../../src/client/messages.ts";
-import { settingOf } from "../../src/client/setting.ts";
+import type { FromKeeper } from "../../src/client/threads/messages.ts";
 import { suite } from "../suite.ts";
 import { withFake } from "./fake-service.ts";
 import { withProgram } from "./program.ts";

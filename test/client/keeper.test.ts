@@ -2,13 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { LockOptions } from "../../src/client/api/options.ts";
+import { settingOf } from "../../src/client/arguments/setting.ts";
+import { demandsOf, specOf } from "../../src/client/arguments/validation.ts";
 import { endings, eventKinds, modes, waitEnds } from "../../src/client/enums.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
 import { type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
-import type { ClientPayload, FromKeeper, ServerPayload } from "../../src/client/messages.ts";
-import type { LockOptions } from "../../src/client/options.ts";
-import { settingOf } from "../../src/client/setting.ts";
-import { demandsOf, specOf } from "../../src/client/validation.ts";
+import type { ClientPayload, FromKeeper, ServerPayload } from "../../src/client/threads/messages.ts";
 import { type ClientMessage, WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import {
   Ending,

@@ -16,8 +16,8 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../cluster/node-process.ts";
-import { freePort } from "../cluster/ports.ts";
+} from "../cluster/nodes/node-process.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 import { newAuthority } from "../transport/security/certificates.ts";

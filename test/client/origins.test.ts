@@ -2,8 +2,8 @@
 
 import * as assert from "uvu/assert";
 import { type Client, connect, type DetachedGrant, type LockError } from "../../src/client/index.ts";
-import type { FromKeeper } from "../../src/client/messages.ts";
-import { Origins, rememberedMin } from "../../src/client/origins.ts";
+import { Origins, rememberedMin } from "../../src/client/queries/origins.ts";
+import type { FromKeeper } from "../../src/client/threads/messages.ts";
 import { EventKind, Holder, Waiter } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { suite } from "../suite.ts";
 import { type FakeService, rejection } from "./fake-service.ts";

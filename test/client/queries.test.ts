@@ -1,10 +1,10 @@
 // The error codes of calls that do not acquire locks, and messages that cross on the way.
 
 import * as assert from "uvu/assert";
-import { acquire } from "../../src/client/acquire.ts";
-import { HeldLocks } from "../../src/client/held-locks.ts";
-import type { LockOptions } from "../../src/client/options.ts";
-import type { CallMessage } from "../../src/client/worker.ts";
+import type { LockOptions } from "../../src/client/api/options.ts";
+import { acquire } from "../../src/client/locks/acquire.ts";
+import { HeldLocks } from "../../src/client/locks/held-locks.ts";
+import type { CallMessage } from "../../src/client/threads/worker.ts";
 import { suite } from "../suite.ts";
 import { rejection } from "./fake-service.ts";
 import { patient } from "./time.ts";

@@ -7,7 +7,7 @@ import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises"
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
-import { type Cover, finishWork } from "../../src/client/returned-work.ts";
+import { type Cover, finishWork } from "../../src/client/locks/returned-work.ts";
 import { suite } from "../suite.ts";
 import { rejection, withFake } from "./fake-service.ts";
 import { patient } from "./time.ts";

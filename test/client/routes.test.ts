@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { settingOf } from "../../src/client/arguments/setting.ts";
 import { stillResolving } from "../../src/client/keeper/errors.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
 import { type Effect, type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
-import { settingOf } from "../../src/client/setting.ts";
 
 const test = suite("routes");
 

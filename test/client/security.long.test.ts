@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { ServerCredentials, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 import { type Authority, newAuthority } from "../transport/security/certificates.ts";
 import { aborted, rejection, withFake } from "./fake-service.ts";

@@ -5,7 +5,7 @@ import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Client, connect, type LockError, type LockEvent } from "../../src/client/index.ts";
-import { at, type Cluster, startCluster, until, withCluster, withLogsOnFailure } from "../cluster/cluster.ts";
+import { at, type Cluster, startCluster, until, withCluster, withLogsOnFailure } from "../cluster/nodes/cluster.ts";
 import { suite } from "../suite.ts";
 import { aborted, rejection } from "./fake-service.ts";
 import { withProgram } from "./program.ts";

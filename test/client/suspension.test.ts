@@ -3,7 +3,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import * as assert from "uvu/assert";
-import { nowMs } from "../../src/client/monotonic.ts";
+import { nowMs } from "../../src/client/threads/monotonic.ts";
 import { suite } from "../suite.ts";
 import { aborted } from "./fake-service.ts";
 import { patient } from "./time.ts";

@@ -2,11 +2,11 @@
 
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
+import type { ConnectOptions, WatchFilter } from "../../src/client/api/options.ts";
+import { connectOptionsIn, optionsIn } from "../../src/client/arguments/option-checks.ts";
+import { settingOf, usesTls } from "../../src/client/arguments/setting.ts";
+import { demandOf, demandsOf, specOf, watchFilterIn, wholeIn } from "../../src/client/arguments/validation.ts";
 import { LockError } from "../../src/client/errors.cts";
-import { connectOptionsIn, optionsIn } from "../../src/client/option-checks.ts";
-import type { ConnectOptions, WatchFilter } from "../../src/client/options.ts";
-import { settingOf, usesTls } from "../../src/client/setting.ts";
-import { demandOf, demandsOf, specOf, watchFilterIn, wholeIn } from "../../src/client/validation.ts";
 import { version } from "../../src/client/version.ts";
 import { suite } from "../suite.ts";
 

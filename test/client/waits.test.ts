@@ -9,7 +9,7 @@ import type { LockError } from "../../src/client/index.ts";
 import { connect } from "../../src/client/index.ts";
 import { WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
-import { at, withCluster } from "../cluster/cluster.ts";
+import { at, withCluster } from "../cluster/nodes/cluster.ts";
 import { suite } from "../suite.ts";
 import { type FakeService, rejection } from "./fake-service.ts";
 import { patient, undisturbed } from "./time.ts";

@@ -1,7 +1,7 @@
 // Parses settings like a process of version 1.2.3 with a heap of 10⁹ bytes. Only paths with "existing" exist.
 
 import * as assert from "uvu/assert";
-import { wallTime } from "../../src/actors/scalars.ts";
+import { wallTime } from "../../src/actors/core/scalars.ts";
 import { type OwnProcess, readSettings, type SettingsResult } from "../../src/config/parse.ts";
 import type { Settings } from "../../src/config/settings.ts";
 import type { retired, Variable } from "../../src/config/table.ts";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { wallTime } from "../../src/actors/scalars.ts";
+import { wallTime } from "../../src/actors/core/scalars.ts";
 import { readSettings } from "../../src/config/parse.ts";
 import { addressFlags, flagOf, otherFlags, table, variables } from "../../src/config/table.ts";
 import { fc } from "../fast-check.ts";

@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt } from "../../src/actors/counters.ts";
-import { wallTime } from "../../src/actors/scalars.ts";
+import { wallTime } from "../../src/actors/core/scalars.ts";
+import { counterAt } from "../../src/actors/rules/counters.ts";
 import type { Settings } from "../../src/config/settings.ts";
 import { flagOf, type Variable, variables } from "../../src/config/table.ts";
 import { type Environment, settingsOf } from "./builders.ts";

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { freePort } from "../cluster/ports.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import { type RunResult, root, run } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 import { newAuthority } from "../transport/security/certificates.ts";

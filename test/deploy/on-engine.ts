@@ -5,7 +5,7 @@ import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
 import { createHash, randomUUID } from "node:crypto";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { runPage } from "../docs/run-page.ts";
 import { runFetching } from "../interop/fetching.ts";
 import type { Report } from "../interop/report.ts";

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../cluster/ports.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import { root } from "../interop/run.ts";
 
 /** Writes the files that the config map provides in /etc/lockmgr. */

@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
-import { freePort } from "../cluster/ports.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import type { Report } from "../interop/report.ts";
 import { isInstalled, root, run } from "../interop/run.ts";
 import { newAuthority } from "../transport/security/certificates.ts";

@@ -2,7 +2,7 @@
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { isInstalled, root } from "../interop/run.ts";
 import { type Block, blocksOf, isShown, type Step, stepsOf } from "./page.ts";
 import { compilePrograms } from "./programs.ts";

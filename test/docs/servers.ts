@@ -5,8 +5,8 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { isReady } from "../cluster/node-process.ts";
-import { isFree } from "../cluster/ports.ts";
+import { isReady } from "../cluster/nodes/node-process.ts";
+import { isFree } from "../cluster/nodes/ports.ts";
 import { root } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 

@@ -1,14 +1,14 @@
 // The actors that are explored: the behaviours that ship, and raft without PreVote. PreVote only prevents needless
 // elections. Safety must not depend on it, and without it more situations are reachable in fewer steps.
 
-import type { Behaviour } from "../../src/actors/actor.ts";
+import type { Behaviour } from "../../src/actors/core/actor.ts";
+import type { ActorName } from "../../src/actors/core/messages.ts";
 import { gateway } from "../../src/actors/gateway/receive.ts";
 import { lease } from "../../src/actors/lease/receive.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
-import type { ActorName } from "../../src/actors/messages.ts";
 import { raft } from "../../src/actors/raft/receive.ts";
 import type { RaftState } from "../../src/actors/raft/state.ts";
-import type { AnyEffect } from "../sim/node.ts";
+import type { AnyEffect } from "../sim/machines/node.ts";
 import type { Actor, Actors } from "./node.ts";
 
 /** Hides the type of the state. */

@@ -1,7 +1,6 @@
 // The clients of a configuration. Each follows a script, one call at a time, and relies on its responses for as long as
 // a careful client may. What clients rely on must be true.
 
-import type { Operation, Result } from "../../src/actors/operations.ts";
 import {
   type FencingToken,
   leaseId,
@@ -10,8 +9,9 @@ import {
   type NodeId,
   requestId,
   wallTime,
-} from "../../src/actors/scalars.ts";
-import { check } from "../sim/observer.ts";
+} from "../../src/actors/core/scalars.ts";
+import type { Operation, Result } from "../../src/actors/formats/operations.ts";
+import { check } from "../sim/checkers/observer.ts";
 import { type ClientState, type History, type Hold, highestTerm, withClient } from "./history.ts";
 import type { NodeEvent } from "./node.ts";
 

@@ -1,7 +1,7 @@
 // The small clusters to explore: their regions, the calls of clients, the initial state, and which faults may occur.
 
-import type { MemberChange } from "../../src/actors/operations.ts";
-import { type NodeId, nodeId, regionId } from "../../src/actors/scalars.ts";
+import { type NodeId, nodeId, regionId } from "../../src/actors/core/scalars.ts";
+import type { MemberChange } from "../../src/actors/formats/operations.ts";
 import { campaignAtOnce, shipped } from "./actors.ts";
 import type { Script } from "./clients.ts";
 import type { Configuration, Prelude } from "./preparation.ts";

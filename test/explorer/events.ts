@@ -1,9 +1,9 @@
 // The events that may happen next in a state, within the bounds, and their descriptions.
 
-import type { ActorName, RaftMessage } from "../../src/actors/messages.ts";
-import type { MemberChange } from "../../src/actors/operations.ts";
-import { type NodeId, requestId } from "../../src/actors/scalars.ts";
-import { says } from "../sim/raft-rules.ts";
+import type { ActorName, RaftMessage } from "../../src/actors/core/messages.ts";
+import { type NodeId, requestId } from "../../src/actors/core/scalars.ts";
+import type { MemberChange } from "../../src/actors/formats/operations.ts";
+import { says } from "../sim/checkers/raft-rules.ts";
 import { isPossible, nextStep } from "./clients.ts";
 import { raftOf } from "./node.ts";
 import { itemOf } from "./plain.ts";

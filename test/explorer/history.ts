@@ -2,8 +2,8 @@
 // client. They are part of the state: two executions that lead to equal nodes are different states if the nodes have
 // made different promises.
 
-import type { NodeId } from "../../src/actors/scalars.ts";
-import type { Content } from "../sim/raft-rules.ts";
+import type { NodeId } from "../../src/actors/core/scalars.ts";
+import type { Content } from "../sim/checkers/raft-rules.ts";
 
 /** A lock as its client sees it. */
 export interface Hold {

@@ -1,7 +1,7 @@
 // `npm run explore`: searches configurations for a broken rule, or follows one trace.
 
 import { InvalidArgumentError, Option } from "commander";
-import { atLeast, command } from "../sim/command-line.ts";
+import { atLeast, command } from "../sim/command/command-line.ts";
 import { configurations } from "./configurations.ts";
 import { type Configuration, prepare } from "./preparation.ts";
 import { explore, type Found, retrace } from "./search.ts";

@@ -2,15 +2,22 @@
 // and then delivers all internal messages in the order in which they were sent, except those on slow channels. It
 // returns the facts that the rules need.
 
-import type { Config } from "../../src/actors/config.ts";
-import type { Electorate } from "../../src/actors/electorate.ts";
-import type { ActorName, Channels, Entry, HardState, RaftToLock, RaftToStorage } from "../../src/actors/messages.ts";
+import type { Config } from "../../src/actors/core/config.ts";
+import type {
+  ActorName,
+  Channels,
+  Entry,
+  HardState,
+  RaftToLock,
+  RaftToStorage,
+} from "../../src/actors/core/messages.ts";
+import { type Instant, logIndex, type NodeId, term } from "../../src/actors/core/scalars.ts";
 import type { RaftState } from "../../src/actors/raft/state.ts";
-import { type Instant, logIndex, type NodeId, term } from "../../src/actors/scalars.ts";
-import { type DiskContents, emptyContents, introductionOf, load, writeAll } from "../sim/disk-contents.ts";
-import type { Cargo } from "../sim/network.ts";
-import type { AnyEffect } from "../sim/node.ts";
-import { Violation } from "../sim/observer.ts";
+import type { Electorate } from "../../src/actors/rules/electorate.ts";
+import { Violation } from "../sim/checkers/observer.ts";
+import { type DiskContents, emptyContents, introductionOf, load, writeAll } from "../sim/machines/disk-contents.ts";
+import type { Cargo } from "../sim/machines/network.ts";
+import type { AnyEffect } from "../sim/machines/node.ts";
 import { copyState } from "./plain.ts";
 
 /** A behaviour whose state is stored separately, so that it can be copied. */

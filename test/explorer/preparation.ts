@@ -1,9 +1,9 @@
 // Builds the cluster of a configuration and brings it to the state in which the exploration begins.
 
-import { type Config, retention } from "../../src/actors/config.ts";
-import type { Electorate } from "../../src/actors/electorate.ts";
-import type { MemberChange } from "../../src/actors/operations.ts";
-import { millis, type NodeId, nodeId, regionId } from "../../src/actors/scalars.ts";
+import { type Config, retention } from "../../src/actors/core/config.ts";
+import { millis, type NodeId, nodeId, regionId } from "../../src/actors/core/scalars.ts";
+import type { MemberChange } from "../../src/actors/formats/operations.ts";
+import type { Electorate } from "../../src/actors/rules/electorate.ts";
 import type { Script } from "./clients.ts";
 import { eventsOf, follow } from "./events.ts";
 import type { Actors, Host } from "./node.ts";

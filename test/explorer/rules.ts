@@ -1,13 +1,13 @@
-// Checks every state of the explorer: by the rules that it shares with the simulator (test/sim/raft-rules.ts), and by
+// Checks every state of the explorer: by the rules that it shares with the simulator (test/sim/checkers/raft-rules.ts), and by
 // those that need whole logs and tables. Each function takes a fact and the history, and returns the new history.
 
+import type { Entry, LockToLease, RaftToLock, RequestResult } from "../../src/actors/core/messages.ts";
+import type { NodeId } from "../../src/actors/core/scalars.ts";
 import type { LeaseState } from "../../src/actors/lease/state.ts";
 import type { LockState } from "../../src/actors/lock/state.ts";
 import { countAhead } from "../../src/actors/lock/table/queue-table.ts";
-import type { Entry, LockToLease, RaftToLock, RequestResult } from "../../src/actors/messages.ts";
-import type { NodeId } from "../../src/actors/scalars.ts";
-import { isQuorum, votersOf } from "../sim/electorate.ts";
-import { check } from "../sim/observer.ts";
+import { isQuorum, votersOf } from "../sim/checkers/electorate.ts";
+import { check } from "../sim/checkers/observer.ts";
 import {
   checkApplied,
   checkDeparture,
@@ -16,7 +16,7 @@ import {
   checkQuorumsMeet,
   isSameEntry,
   says,
-} from "../sim/raft-rules.ts";
+} from "../sim/checkers/raft-rules.ts";
 import type { History } from "./history.ts";
 import { type Fact, type NodeState, raftOf } from "./node.ts";
 

@@ -1,7 +1,7 @@
 // A breadth-first search through all states within the bounds. Each state is visited once, so the first broken rule has
 // a shortest trace.
 
-import { Violation } from "../sim/observer.ts";
+import { Violation } from "../sim/checkers/observer.ts";
 import { describe, type Event, eventsOf, follow } from "./events.ts";
 import { raftOf } from "./node.ts";
 import { keyOf, nodeAt, type System, type World } from "./world.ts";

@@ -2,10 +2,10 @@
 // rules need, and how much of the bounds is used. Equal parts are stored once and identified by a number. The effect of
 // an event on a node is computed once, however many states of the cluster contain it.
 
-import type { RaftMessage, RaftToLock, RequestResult } from "../../src/actors/messages.ts";
-import type { MemberChange, Result } from "../../src/actors/operations.ts";
-import type { NodeId } from "../../src/actors/scalars.ts";
-import type { Cargo } from "../sim/network.ts";
+import type { RaftMessage, RaftToLock, RequestResult } from "../../src/actors/core/messages.ts";
+import type { NodeId } from "../../src/actors/core/scalars.ts";
+import type { MemberChange, Result } from "../../src/actors/formats/operations.ts";
+import type { Cargo } from "../sim/machines/network.ts";
 import { answered, type Script, type Spans, startCall } from "./clients.ts";
 import { emptyHistory, forgetBeliefs, type History, withClient } from "./history.ts";
 import { ageNode, blankNode, type Fact, type Host, type NodeEvent, type NodeState, raftOf, stepNode } from "./node.ts";

@@ -3,8 +3,8 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { countOf, sumMsOf } from "../../src/actors/collections/histogram.ts";
+import { instant, logIndex, term } from "../../src/actors/core/scalars.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
-import { instant, logIndex, term } from "../../src/actors/scalars.ts";
 import { withApplyTiming } from "../../src/host/apply-timing.ts";
 import { config } from "../actors/lock/build.ts";
 

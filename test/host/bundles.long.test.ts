@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { threadsOf } from "../../src/host/placement.ts";
-import { launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/node-process.ts";
+import { launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 
 const test = suite("host/bundles");

@@ -1,7 +1,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { instant } from "../../src/actors/core/scalars.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
-import { instant } from "../../src/actors/scalars.ts";
 import { busyBatches, whenBusy } from "../../src/host/early-optimization.ts";
 import { replica } from "../actors/lock/build.ts";
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { freePort } from "../cluster/ports.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 
 const program = fileURLToPath(new URL("../../src/main.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "lockmgr-main-"));

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { actorNames, channels } from "../../src/actors/topology.ts";
+import { actorNames, channels } from "../../src/actors/core/topology.ts";
 import { mergeInspections } from "../../src/host/control.ts";
 import { threadsOf } from "../../src/host/placement.ts";
 import { connectThreads } from "../../src/host/spawn.ts";

@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Settings } from "../../src/config/settings.ts";
-import { until } from "../cluster/cluster.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { until } from "../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 
 interface ToyNode {
   readonly process: ChildProcess;

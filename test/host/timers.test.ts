@@ -1,6 +1,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Instant, instant, millis } from "../../src/actors/scalars.ts";
+import { type Instant, instant, millis } from "../../src/actors/core/scalars.ts";
 import { createTimers, now } from "../../src/host/timers.ts";
 
 /** Timers with a manual clock. */

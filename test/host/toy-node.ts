@@ -1,7 +1,7 @@
 // The main thread of a toy node, which runs as a separate process. Its argument is the placement.
 
 import { writeSync } from "node:fs";
-import { instant } from "../../src/actors/scalars.ts";
+import { instant } from "../../src/actors/core/scalars.ts";
 import { openLog } from "../../src/host/logger.ts";
 import { runNode, type Timing } from "../../src/host/supervisor.ts";
 import { patienceMs } from "../patience.ts";

@@ -1,6 +1,6 @@
 // Settings of a toy node, for tests of the host.
 
-import { millis, regionId } from "../../src/actors/scalars.ts";
+import { millis, regionId } from "../../src/actors/core/scalars.ts";
 import type { Settings } from "../../src/config/settings.ts";
 import { newBatchTimes } from "../../src/host/batch-times.ts";
 import { patienceMs } from "../patience.ts";

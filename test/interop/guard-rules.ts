@@ -22,7 +22,7 @@ import {
 } from "../../src/client/guards/index.cts";
 import { keyIndexesOf } from "../../src/client/guards/redis-keys.cts";
 import { buildRelease } from "../../tools/releases.ts";
-import { until } from "../cluster/cluster.ts";
+import { until } from "../cluster/nodes/cluster.ts";
 import { patienceMs } from "../patience.ts";
 import type { Report } from "./report.ts";
 

@@ -7,8 +7,8 @@
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
 //   npm run interop -- released LANGUAGE the programs and clients of the releases in one language
 
-import { at, withCluster } from "../cluster/cluster.ts";
-import type { Site } from "../cluster/node-process.ts";
+import { at, withCluster } from "../cluster/nodes/cluster.ts";
+import type { Site } from "../cluster/nodes/node-process.ts";
 import { runPage } from "../docs/run-page.ts";
 import { runReleased } from "../released/programs/languages.ts";
 import { runAllLanguages, runClient, runNetworks } from "./clients/languages.ts";

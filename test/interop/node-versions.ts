@@ -5,8 +5,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { exitCodes } from "../../src/cli/exit.ts";
-import { at, startCluster } from "../cluster/cluster.ts";
-import { joining } from "../cluster/members.ts";
+import { at, startCluster } from "../cluster/nodes/cluster.ts";
+import { joining } from "../cluster/nodes/members.ts";
 import {
   kill,
   launch,
@@ -15,7 +15,7 @@ import {
   removeDirectory,
   temporaryDirectory,
   untilReady,
-} from "../cluster/node-process.ts";
+} from "../cluster/nodes/node-process.ts";
 import { patienceMs } from "../patience.ts";
 import { cachedFolder, installOnce } from "./cache.ts";
 import { fetchStep } from "./fetching.ts";

@@ -6,8 +6,8 @@ import { chownSync, mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
-import { freePort } from "../cluster/ports.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { run } from "./run.ts";
 

@@ -2,9 +2,9 @@
 // nodes with TLS and an access file.
 
 import { join } from "node:path";
-import { at, type ClusterOptions, withCluster } from "../cluster/cluster.ts";
-import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/node-process.ts";
-import { isFree } from "../cluster/ports.ts";
+import { at, type ClusterOptions, withCluster } from "../cluster/nodes/cluster.ts";
+import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
+import { isFree } from "../cluster/nodes/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { buildOnce } from "./cache.ts";
 import { protect } from "./protection.ts";

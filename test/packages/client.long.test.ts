@@ -11,7 +11,7 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../cluster/node-process.ts";
+} from "../cluster/nodes/node-process.ts";
 import { root } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync
 import { join } from "node:path";
 import { build, type Format } from "esbuild";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { cachedFolder, installOnce } from "../interop/cache.ts";
 import { fetchStep } from "../interop/fetching.ts";
 import { root } from "../interop/run.ts";

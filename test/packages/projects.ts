@@ -3,7 +3,7 @@
 import { cpSync, existsSync, lstatSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { root, run } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 

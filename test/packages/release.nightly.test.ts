@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 import { startCentral } from "./central.ts";
 import { printedAfterGoGet, printedAfterReplace, repository } from "./go-programs.ts";

@@ -4,7 +4,7 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, withCluster } from "../cluster/cluster.ts";
+import { at, withCluster } from "../cluster/nodes/cluster.ts";
 import { root } from "../interop/run.ts";
 import { suite } from "../suite.ts";
 import { attempt, freshClone, must } from "./projects.ts";

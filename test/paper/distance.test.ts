@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { nodeId } from "../../src/actors/scalars.ts";
-import { slowDown } from "../sim/network.ts";
-import { runUntil } from "../sim/schedule.ts";
+import { nodeId } from "../../src/actors/core/scalars.ts";
+import { slowDown } from "../sim/machines/network.ts";
+import { runUntil } from "../sim/machines/schedule.ts";
 import { crash, type Group, group, member, role, step, termOf } from "./group.ts";
 import { acquire } from "./messages.ts";
 

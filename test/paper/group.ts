@@ -2,19 +2,19 @@
 // test decides when a message arrives and, with `flushesOnDemand`, when a disk flushes. The nodes may be in several
 // regions.
 
-import type { Config } from "../../src/actors/config.ts";
+import type { Config } from "../../src/actors/core/config.ts";
+import type { Channels, Command, RaftMessage, RaftToGateway } from "../../src/actors/core/messages.ts";
+import { nodeId, regionId, requestId, term } from "../../src/actors/core/scalars.ts";
+import type { Result } from "../../src/actors/formats/operations.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
 import type { LockState } from "../../src/actors/lock/state.ts";
-import type { Channels, Command, RaftMessage, RaftToGateway } from "../../src/actors/messages.ts";
-import type { Result } from "../../src/actors/operations.ts";
 import { raft } from "../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../src/actors/raft/state.ts";
-import { nodeId, regionId, requestId, term } from "../../src/actors/scalars.ts";
 import { config, entries, type Message } from "../actors/raft/build.ts";
-import type { DiskContents } from "../sim/disk-contents.ts";
-import * as manual from "../sim/manual-cluster.ts";
-import { hosting, post, type SimNode } from "../sim/node.ts";
-import { createRandom } from "../sim/random.ts";
+import type { DiskContents } from "../sim/machines/disk-contents.ts";
+import * as manual from "../sim/machines/manual-cluster.ts";
+import { hosting, post, type SimNode } from "../sim/machines/node.ts";
+import { createRandom } from "../sim/plans/random.ts";
 
 type RaftInput = Parameters<typeof raft.receive>[1];
 type Timer = Extract<RaftEffect, { type: "setTimer" }>;

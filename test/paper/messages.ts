@@ -1,7 +1,7 @@
 // Builds a request of a client, and messages that only the tests of the thesis need.
 
-import type { Command, RaftMessage } from "../../src/actors/messages.ts";
-import { logIndex, millis, requestId, term, wallTime } from "../../src/actors/scalars.ts";
+import type { Command, RaftMessage } from "../../src/actors/core/messages.ts";
+import { logIndex, millis, requestId, term, wallTime } from "../../src/actors/core/scalars.ts";
 import { appendResponse, type Message } from "../actors/raft/build.ts";
 
 export const acquire = (name: string, request = name): Extract<Command, { type: "write" }> => ({

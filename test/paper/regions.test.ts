@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Command } from "../../src/actors/messages.ts";
-import { nodeId, regionId } from "../../src/actors/scalars.ts";
+import type { Command } from "../../src/actors/core/messages.ts";
+import { nodeId, regionId } from "../../src/actors/core/scalars.ts";
 import { appendRequest, confirm, preVoteRequest, preVoteResponse } from "../actors/raft/build.ts";
-import { introductionOf } from "../sim/disk-contents.ts";
+import { introductionOf } from "../sim/machines/disk-contents.ts";
 import {
   applied,
   campaign,

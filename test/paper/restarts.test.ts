@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, term } from "../../src/actors/scalars.ts";
+import { logIndex, term } from "../../src/actors/core/scalars.ts";
 import { appendRequest, voteRequest, voteResponse } from "../actors/raft/build.ts";
 import {
   applied,

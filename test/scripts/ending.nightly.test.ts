@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { removeDirectory, temporaryDirectory } from "../cluster/node-process.ts";
-import { freePort, isFree } from "../cluster/ports.ts";
+import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { freePort, isFree } from "../cluster/nodes/ports.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 

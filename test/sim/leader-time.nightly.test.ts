@@ -1,8 +1,8 @@
 // Whole clusters with leader time under faults, in every mode.
 
 import { suite } from "uvu";
-import { passingWithLeaderTime } from "./leader-time.ts";
-import { modes } from "./seed-job.ts";
+import { modes } from "./command/seed-job.ts";
+import { passingWithLeaderTime } from "./plans/leader-time.ts";
 
 const test = suite("sim/leader-time nightly");
 

@@ -1,7 +1,7 @@
 // A few whole clusters with leader time under faults. `leader-time.nightly.test.ts` runs every mode.
 
 import { suite } from "uvu";
-import { passingWithLeaderTime } from "./leader-time.ts";
+import { passingWithLeaderTime } from "./plans/leader-time.ts";
 
 const test = suite("sim/leader-time");
 

@@ -1,8 +1,8 @@
 // The assertion of the tests that run seeds.
 
 import * as assert from "uvu/assert";
-import { explain } from "./report.ts";
-import { addReport, type Mode, noSum, runSeed } from "./seed-job.ts";
+import { explain } from "./command/report.ts";
+import { addReport, type Mode, noSum, runSeed } from "./command/seed-job.ts";
 import type { Report } from "./simulation.ts";
 
 /** Runs a seed. If a rule is broken, fails with the last events and the command that replays them. */

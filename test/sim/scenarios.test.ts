@@ -2,12 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { millis, type NodeId } from "../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, requestTransfer, start, startAll } from "./cluster.ts";
+import { millis, type NodeId } from "../../src/actors/core/scalars.ts";
+import type { Witness } from "./checkers/observer.ts";
+import { beginWork } from "./clients/workload.ts";
+import { type Cluster, crash, diskOf, requestTransfer, start, startAll } from "./machines/cluster.ts";
+import { partition, unblockAll } from "./machines/network.ts";
 import { churn } from "./mutants/stories-raft.ts";
-import { partition, unblockAll } from "./network.ts";
-import type { Witness } from "./observer.ts";
-import { calmPlan } from "./plan.ts";
+import { calmPlan } from "./plans/plan.ts";
 import {
   acquire,
   acquireUnder,
@@ -25,7 +26,6 @@ import {
   send,
   take,
 } from "./script.ts";
-import { beginWork } from "./workload.ts";
 
 const test = suite("sim/scenarios");
 const seeds = [1, 2, 3, 4, 5];

@@ -1,7 +1,6 @@
 // Helpers for scripted scenarios: build a healthy cluster, send requests and wait for responses, let time pass, wait
 // for a leader. cluster.ts and network.ts have all other operations.
 
-import type { Operation, Result } from "../../src/actors/operations.ts";
 import {
   type FencingToken,
   type LeaseId,
@@ -9,12 +8,13 @@ import {
   millis,
   type NodeId,
   wallTime,
-} from "../../src/actors/scalars.ts";
-import { type Client, type Request, submit } from "./clients.ts";
-import { type Cluster, createCluster, startAll, type Watching } from "./cluster.ts";
-import { check } from "./observer.ts";
-import { calmPlan, type Plan } from "./plan.ts";
-import { runUntil } from "./schedule.ts";
+} from "../../src/actors/core/scalars.ts";
+import type { Operation, Result } from "../../src/actors/formats/operations.ts";
+import { check } from "./checkers/observer.ts";
+import { type Client, type Request, submit } from "./clients/clients.ts";
+import { type Cluster, createCluster, startAll, type Watching } from "./machines/cluster.ts";
+import { runUntil } from "./machines/schedule.ts";
+import { calmPlan, type Plan } from "./plans/plan.ts";
 
 /** A running cluster without clients of its own, shortly after its first election. */
 export function begin(seed: number, changes: Partial<Plan> = {}, watching: Watching = {}): Cluster {

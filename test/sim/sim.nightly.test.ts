@@ -3,15 +3,15 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { operationsOf } from "../cluster/history.ts";
-import type { Copying } from "./copy.ts";
-import { milestones } from "./milestones.ts";
+import { operationsOf } from "../cluster/history/history.ts";
+import { modes, runRecorded } from "./command/seed-job.ts";
+import { createFingerprint } from "./command/trace.ts";
+import { milestones } from "./faults/milestones.ts";
+import type { Copying } from "./machines/copy.ts";
 import { passing } from "./passing.ts";
-import { planOf, type QueueWork, queuePlan, regionalPlan } from "./plan.ts";
-import { createRandom } from "./random.ts";
-import { modes, runRecorded } from "./seed-job.ts";
+import { planOf, type QueueWork, queuePlan, regionalPlan } from "./plans/plan.ts";
+import { createRandom } from "./plans/random.ts";
 import { simulate } from "./simulation.ts";
-import { createFingerprint } from "./trace.ts";
 
 const test = suite("sim");
 

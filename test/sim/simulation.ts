@@ -1,29 +1,29 @@
 // Runs one plan. Clients work while faults occur; then all faults end, and everything must work; then the clients stop,
 // and everything must become free.
 
-import type { Membership } from "../../src/actors/members.ts";
-import type { Result } from "../../src/actors/operations.ts";
-import { millis, type NodeId, wallTime } from "../../src/actors/scalars.ts";
-import { lastCommitted } from "./checkers.ts";
-import { type Client, describe, type Request, submit } from "./clients.ts";
-import { type Cluster, configOf, createCluster, diskOf, nodeOf, startAll, type Watching } from "./cluster.ts";
-import { lastDurable } from "./disk-contents.ts";
-import type { Nemesis } from "./fault-actions.ts";
-import { unleash } from "./faults.ts";
-import { healAgainAndAgain } from "./liveness.ts";
-import { losesEntries } from "./loss-rules.ts";
-import { awaitHealing, delayFounders, loseDisks } from "./lost-disks.ts";
-import { changeMembers } from "./member-changes.ts";
-import { initialLevel } from "./node-config.ts";
-import { check, Violation } from "./observer.ts";
-import { type Plan, planOf } from "./plan.ts";
+import { millis, type NodeId, wallTime } from "../../src/actors/core/scalars.ts";
+import type { Membership } from "../../src/actors/formats/members.ts";
+import type { Result } from "../../src/actors/formats/operations.ts";
+import { lastCommitted } from "./checkers/checkers.ts";
+import { losesEntries } from "./checkers/loss-rules.ts";
+import { check, Violation } from "./checkers/observer.ts";
+import { checkRetention } from "./checkers/retention-rule.ts";
+import { type Client, describe, type Request, submit } from "./clients/clients.ts";
+import { beginWork, lockName } from "./clients/workload.ts";
+import type { Nemesis } from "./faults/fault-actions.ts";
+import { unleash } from "./faults/faults.ts";
+import { awaitHealing, delayFounders, loseDisks } from "./faults/lost-disks.ts";
+import { changeMembers } from "./faults/member-changes.ts";
+import { restoreBackups } from "./faults/restores.ts";
+import { type Cluster, configOf, createCluster, diskOf, nodeOf, startAll, type Watching } from "./machines/cluster.ts";
+import { lastDurable } from "./machines/disk-contents.ts";
+import { initialLevel } from "./machines/node-config.ts";
+import { runUntil } from "./machines/schedule.ts";
+import { healAgainAndAgain } from "./plans/liveness.ts";
+import { type Plan, planOf } from "./plans/plan.ts";
 import { checkAlarms, checkNothingLeft, checkWaitingClients } from "./queues/responses.ts";
-import { restoreBackups } from "./restores.ts";
-import { checkRetention } from "./retention-rule.ts";
-import { runUntil } from "./schedule.ts";
 import { Endpoints } from "./sdk/host.ts";
 import { beginPrograms } from "./sdk/workload.ts";
-import { beginWork, lockName } from "./workload.ts";
 
 export interface Report {
   readonly seed: number;

@@ -4,11 +4,11 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { retention } from "../../src/actors/config.ts";
+import { retention } from "../../src/actors/core/config.ts";
 import { emptyTable } from "../../src/actors/lock/table/table.ts";
 import { addToSeries, pruneSeries } from "../../src/storage/backup/series.ts";
 import { appendTable } from "../../src/storage/backup/table.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 
 const test = suite("storage/backup-series");
 

@@ -5,11 +5,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync,
 import { dirname, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt, counterOf } from "../../src/actors/counters.ts";
+import type { Command, SnapshotSlice } from "../../src/actors/core/messages.ts";
+import { fencingToken, wallTime } from "../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../src/actors/formats/records.ts";
 import type { LockState } from "../../src/actors/lock/state.ts";
-import type { Command, SnapshotSlice } from "../../src/actors/messages.ts";
-import { emptySlice } from "../../src/actors/records.ts";
-import { fencingToken, wallTime } from "../../src/actors/scalars.ts";
+import { counterAt, counterOf } from "../../src/actors/rules/counters.ts";
 import { MalformedError } from "../../src/host/codec/errors.ts";
 import { slice as sliceCodec } from "../../src/host/codec/replication.ts";
 import { encode } from "../../src/host/codec/schema.ts";

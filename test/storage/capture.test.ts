@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { emptySlice } from "../../src/actors/records.ts";
-import { logIndex, term } from "../../src/actors/scalars.ts";
+import { logIndex, term } from "../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../src/actors/formats/records.ts";
 import type { Change } from "../../src/storage/database.ts";
 import { captureSnapshots } from "../../src/storage/snapshot/capture.ts";
 import { openCatalog } from "../../src/storage/snapshot/catalog.ts";

@@ -1,6 +1,6 @@
 // Started by data-directory.test.ts: locks a data directory and kills itself.
 
-import { nodeId, regionId } from "../../src/actors/scalars.ts";
+import { nodeId, regionId } from "../../src/actors/core/scalars.ts";
 import { openDataDirectory } from "../../src/storage/data-directory.ts";
 
 const region = regionId("default");

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, nodeId, regionId, term } from "../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../src/actors/core/scalars.ts";
 import { exitCodes, StartError } from "../../src/host/io-actor.ts";
 import { type Identity, openDataDirectory, recordOtherCluster } from "../../src/storage/data-directory.ts";
 import { createLog, openLog, readLog } from "../../src/storage/write-ahead-log.ts";

@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { buildRelease } from "../../tools/releases.ts";
-import { at } from "../cluster/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../cluster/node-process.ts";
+import { at } from "../cluster/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
 import { suite } from "../suite.ts";
 
 const test = suite("storage/directory-lock");

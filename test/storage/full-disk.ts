@@ -1,8 +1,8 @@
 // Started by storage.test.ts with a limit on the size of files. It appends entries until a write fails, prints the last
 // index that was reported as durable, and exits with the same code as a node.
 
-import type { Entry } from "../../src/actors/messages.ts";
-import { logIndex, millis, requestId, term } from "../../src/actors/scalars.ts";
+import type { Entry } from "../../src/actors/core/messages.ts";
+import { logIndex, millis, requestId, term } from "../../src/actors/core/scalars.ts";
 import { exitCodes } from "../../src/host/io-actor.ts";
 import { startStorage } from "../../src/storage/start.ts";
 import { settingsOf, testContext } from "../transport/actor-context.ts";

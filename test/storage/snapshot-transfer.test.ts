@@ -3,12 +3,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { RaftMessage, SnapshotSlice } from "../../src/actors/messages.ts";
+import type { RaftMessage, SnapshotSlice } from "../../src/actors/core/messages.ts";
+import { fencingToken, logIndex, type Term, term } from "../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../src/actors/formats/records.ts";
 import { lastIndex } from "../../src/actors/raft/log.ts";
 import { raft } from "../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../src/actors/raft/state.ts";
-import { emptySlice } from "../../src/actors/records.ts";
-import { fencingToken, logIndex, type Term, term } from "../../src/actors/scalars.ts";
 import type { IoActor } from "../../src/host/io-actor.ts";
 import * as build from "../actors/raft/build.ts";
 import { sentTo } from "../actors/raft/members.ts";

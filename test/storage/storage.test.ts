@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry, HardState } from "../../src/actors/messages.ts";
-import { emptySlice } from "../../src/actors/records.ts";
-import { leaseId, logIndex, millis, nodeId, requestId, term } from "../../src/actors/scalars.ts";
+import type { Entry, HardState } from "../../src/actors/core/messages.ts";
+import { leaseId, logIndex, millis, nodeId, requestId, term } from "../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../src/actors/formats/records.ts";
 import { exitCodes, StartError } from "../../src/host/io-actor.ts";
 import { diskShareOf, isDiskLow } from "../../src/storage/disk-space.ts";
 import { readLogFile, sectorsOf, sizeOnDisk } from "../../src/storage/log-file.ts";

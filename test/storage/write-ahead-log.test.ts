@@ -5,15 +5,15 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry, HardState } from "../../src/actors/messages.ts";
-import { logIndex, nodeId, requestId, term } from "../../src/actors/scalars.ts";
+import type { Entry, HardState } from "../../src/actors/core/messages.ts";
+import { logIndex, nodeId, requestId, term } from "../../src/actors/core/scalars.ts";
 import { MalformedError } from "../../src/host/codec/errors.ts";
 import { encode } from "../../src/host/codec/schema.ts";
 import { newHardState } from "../../src/storage/load.ts";
 import { firstBatchAt, logFileBytes, readLogFile, sectorsOf } from "../../src/storage/log-file.ts";
 import { startStorage } from "../../src/storage/start.ts";
 import { createLog, type LogBatch, logBatch, openLog, readLog } from "../../src/storage/write-ahead-log.ts";
-import { createRandom, type Random } from "../sim/random.ts";
+import { createRandom, type Random } from "../sim/plans/random.ts";
 import { freshDirectory, settingsOf, testContext } from "../transport/actor-context.ts";
 
 const test = suite("storage/write-ahead-log");

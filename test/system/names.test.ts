@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { pino } from "pino";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, nodeId, regionId, term } from "../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../src/actors/core/scalars.ts";
 import { addressesInTurn, lookUp } from "../../src/system/names.ts";
 import { openLink } from "../../src/transport/peers/connection.ts";
 import { helloTo } from "../../src/transport/peers/handshake.ts";

@@ -7,7 +7,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { textFrom } from "../../src/system/text-files.ts";
 import { readAccessFile } from "../../src/transport/security/access.ts";
-import { temporaryDirectory } from "../cluster/node-process.ts";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { keySet } from "../transport/security/tokens.ts";
 
 const test = suite("system: text files");

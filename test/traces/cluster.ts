@@ -2,21 +2,21 @@
 // arrives, and every message becomes a line. Timers are not random: the first node uses the lower end of the range, the
 // last node the upper end, and the other nodes values in between.
 
-import type { Behaviour, Inspection } from "../../src/actors/actor.ts";
-import type { NodeConfig } from "../../src/actors/config.ts";
+import type { Behaviour, Inspection } from "../../src/actors/core/actor.ts";
+import type { NodeConfig } from "../../src/actors/core/config.ts";
+import type { ActorName, GatewayToClients } from "../../src/actors/core/messages.ts";
+import { millis, type NodeId, nodeId, regionId } from "../../src/actors/core/scalars.ts";
 import { gateway } from "../../src/actors/gateway/receive.ts";
 import { lease } from "../../src/actors/lease/receive.ts";
 import { lock } from "../../src/actors/lock/receive.ts";
-import type { ActorName, GatewayToClients } from "../../src/actors/messages.ts";
 import { raft } from "../../src/actors/raft/receive.ts";
-import { millis, type NodeId, nodeId, regionId } from "../../src/actors/scalars.ts";
 import { configOf } from "../actors/config.ts";
-import { type Electorate, regionOf } from "../sim/electorate.ts";
-import * as manual from "../sim/manual-cluster.ts";
-import { arrive, type Cargo, isUp } from "../sim/network.ts";
-import type { Hosting, SimNode } from "../sim/node.ts";
-import type { Witness } from "../sim/observer.ts";
-import { createRandom } from "../sim/random.ts";
+import { type Electorate, regionOf } from "../sim/checkers/electorate.ts";
+import type { Witness } from "../sim/checkers/observer.ts";
+import * as manual from "../sim/machines/manual-cluster.ts";
+import { arrive, type Cargo, isUp } from "../sim/machines/network.ts";
+import type { Hosting, SimNode } from "../sim/machines/node.ts";
+import { createRandom } from "../sim/plans/random.ts";
 import { messageText } from "./format.ts";
 
 /**

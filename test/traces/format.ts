@@ -1,8 +1,8 @@
 // Formats a message as one line of a trace: its type, then its fields as `name:value`. A log position is written as
 // index/term: 2/1 is the entry at index 2, of term 1.
 
-import type { Entry, RaftToStorage, SnapshotSlice } from "../../src/actors/messages.ts";
-import { implicitLeaseToken, type LeaseId } from "../../src/actors/scalars.ts";
+import type { Entry, RaftToStorage, SnapshotSlice } from "../../src/actors/core/messages.ts";
+import { implicitLeaseToken, type LeaseId } from "../../src/actors/core/scalars.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,14 +1,14 @@
 // Runs the script of a trace and returns it with the current output. A trace is a text file in the format of Go's
 // datadriven package: comments, then commands, each followed by `----` and its output up to the next empty line.
 
-import type { NodeConfig } from "../../src/actors/config.ts";
-import type { Operation } from "../../src/actors/operations.ts";
-import { fencingToken, leaseId, type Millis, millis, nodeId, wallTime } from "../../src/actors/scalars.ts";
-import type { DiskContents } from "../sim/disk-contents.ts";
-import { run as runActors } from "../sim/manual-cluster.ts";
-import { partition, unblockAll } from "../sim/network.ts";
-import { post } from "../sim/node.ts";
-import { runUntil } from "../sim/schedule.ts";
+import type { NodeConfig } from "../../src/actors/core/config.ts";
+import { fencingToken, leaseId, type Millis, millis, nodeId, wallTime } from "../../src/actors/core/scalars.ts";
+import type { Operation } from "../../src/actors/formats/operations.ts";
+import type { DiskContents } from "../sim/machines/disk-contents.ts";
+import { run as runActors } from "../sim/machines/manual-cluster.ts";
+import { partition, unblockAll } from "../sim/machines/network.ts";
+import { post } from "../sim/machines/node.ts";
+import { runUntil } from "../sim/machines/schedule.ts";
 import {
   type Cluster,
   crashNode,

@@ -2,7 +2,7 @@
 // nodes.
 
 import { connect, createServer, type Socket } from "node:net";
-import { logIndex, nodeId, term } from "../../src/actors/scalars.ts";
+import { logIndex, nodeId, term } from "../../src/actors/core/scalars.ts";
 import type { Settings } from "../../src/config/settings.ts";
 import { Writer } from "../../src/host/codec/bytes.ts";
 import { helloTo } from "../../src/transport/peers/handshake.ts";

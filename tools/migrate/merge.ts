@@ -5,7 +5,6 @@
 // log of a majority of a group contains every committed entry (Raft §5.4.1), so that log speaks for its region. Its
 // last entries may be uncommitted, but its node could have won the next election and committed them.
 
-import { emptySlice, type LeaseRecord, type LockRecord, type SnapshotSlice } from "../../src/actors/records.ts";
 import {
   fencingToken,
   implicitLeaseToken,
@@ -14,7 +13,8 @@ import {
   logIndex,
   requestId,
   term,
-} from "../../src/actors/scalars.ts";
+} from "../../src/actors/core/scalars.ts";
+import { emptySlice, type LeaseRecord, type LockRecord, type SnapshotSlice } from "../../src/actors/formats/records.ts";
 import { otherClusterError } from "./directories.ts";
 import type { Replica } from "./replica.ts";
 

@@ -3,7 +3,7 @@
 
 import { accessSync, constants, lstatSync, realpathSync, statSync } from "node:fs";
 import { dirname, sep } from "node:path";
-import { retention } from "../../src/actors/config.ts";
+import { retention } from "../../src/actors/core/config.ts";
 import { addSlice, finishRestoration } from "../../src/actors/lock/snapshot/snapshot.ts";
 import { emptyTable } from "../../src/actors/lock/table/table.ts";
 import { createBackup } from "../../src/storage/backup/new-file.ts";

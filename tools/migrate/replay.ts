@@ -5,7 +5,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
-import type { LeaseRecord } from "../../src/actors/records.ts";
+import type { LeaseRecord } from "../../src/actors/formats/records.ts";
 import type { OldTable, ReplayRequest, ReplayResult } from "./replica.ts";
 
 const { build, databasePath, regionId, regions, requestsRemembered }: ReplayRequest = JSON.parse(process.argv[2] ?? "");

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { chmodSync, constants, copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { DelayRecord, EndedGrant, LeaseRecord, LockRecord } from "../../src/actors/records.ts";
+import type { DelayRecord, EndedGrant, LeaseRecord, LockRecord } from "../../src/actors/formats/records.ts";
 import { exitCodes, StartError } from "../../src/host/io-actor.ts";
 import { damageError, type OldDirectory, usageError } from "./directories.ts";
 

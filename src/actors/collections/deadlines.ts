@@ -2,7 +2,7 @@
 // deadline of each key, and an entry is checked against it only when it is due. So a later deadline needs no change of
 // the heap, and renewing a lease is O(1).
 
-import type { Instant } from "../scalars.ts";
+import type { Instant } from "../core/scalars.ts";
 
 interface DeadlineEntry<Key> {
   readonly at: Instant;

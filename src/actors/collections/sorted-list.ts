@@ -2,7 +2,7 @@
 // and its position cost O(log n). Two items that compare equal are the same item, and the later one replaces the
 // earlier one.
 
-import { invariant } from "../invariant.ts";
+import { invariant } from "../core/invariant.ts";
 
 /** `Key` is the part of an item that decides its position. Change it only through the functions of this file. */
 export interface Sorted<Item extends Key, Key = Item> {

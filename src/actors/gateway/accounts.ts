@@ -4,7 +4,8 @@
 // A release, revocation or cancel passes every limit if it frees something. Only the lock table knows that, so the leader
 // asks it first if the principal has sent more of these writes than its grants and its allowance explain.
 
-import type { NodeConfig } from "../config.ts";
+import type { NodeConfig } from "../core/config.ts";
+import { between, type Instant, instant, type RequestId } from "../core/scalars.ts";
 import {
   addsState,
   isReleaseOrRenewal,
@@ -13,9 +14,8 @@ import {
   type ReleaseOrRenewal,
   type Result,
   type Write,
-} from "../operations.ts";
-import type { LocalQuotas } from "../principals.ts";
-import { between, type Instant, instant, type RequestId } from "../scalars.ts";
+} from "../formats/operations.ts";
+import type { LocalQuotas } from "../formats/principals.ts";
 
 /** Requests, and their bytes. */
 export interface Load {

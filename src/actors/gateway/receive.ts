@@ -4,7 +4,7 @@
 // Invariants: every admitted call gets exactly one final response or is cancelled. The number and size of requests in
 // progress and of waiting requests are bounded. A request from another node is never forwarded.
 
-import { type Behaviour, both, type Inbox, send } from "../actor.ts";
+import { type Behaviour, both, type Inbox, send } from "../core/actor.ts";
 import type {
   CallId,
   ClientsToGateway,
@@ -12,8 +12,7 @@ import type {
   PeersToGateway,
   RaftToGateway,
   RequestResult,
-} from "../messages.ts";
-import { isLocalQuery, isReleaseOrRenewal, isSameOperation, isWrite, mayWait, type Operation } from "../operations.ts";
+} from "../core/messages.ts";
 import {
   after,
   gatewayRequestId,
@@ -23,7 +22,15 @@ import {
   millis,
   type NodeId,
   type RequestId,
-} from "../scalars.ts";
+} from "../core/scalars.ts";
+import {
+  isLocalQuery,
+  isReleaseOrRenewal,
+  isSameOperation,
+  isWrite,
+  mayWait,
+  type Operation,
+} from "../formats/operations.ts";
 import { type Account, accountFor, accountOf, countRequest } from "./accounts.ts";
 import {
   countRefusal,

@@ -4,10 +4,10 @@
 // A response to an attempt goes to every caller that joined before that attempt. The end of a wait goes to every caller
 // that has received `queued`.
 
-import { send } from "../actor.ts";
-import type { AttemptResult, CallId, RequestResult } from "../messages.ts";
-import { isWrite, type Refusal, type Result } from "../operations.ts";
-import { between, type Instant, isGatewayRequestId, type NodeId } from "../scalars.ts";
+import { send } from "../core/actor.ts";
+import type { AttemptResult, CallId, RequestResult } from "../core/messages.ts";
+import { between, type Instant, isGatewayRequestId, type NodeId } from "../core/scalars.ts";
+import { isWrite, type Refusal, type Result } from "../formats/operations.ts";
 import { addCredit, settle } from "./accounts.ts";
 import {
   type Caller,

@@ -2,9 +2,10 @@
 // are held while no leader can be reached. A forwarded request is never forwarded again, which rules out loops.
 // Resending is safe, because the lock table deduplicates by request id.
 
-import { both, send } from "../actor.ts";
-import { chargeLevel } from "../members.ts";
-import type { Command, ForwardedRequest, Probed, Query, Renewal } from "../messages.ts";
+import { both, send } from "../core/actor.ts";
+import type { Command, ForwardedRequest, Probed, Query, Renewal } from "../core/messages.ts";
+import { between, type Instant, instant, type LogIndex, millis, type NodeId, type RequestId } from "../core/scalars.ts";
+import { chargeLevel } from "../formats/members.ts";
 import {
   addsState,
   forLevel,
@@ -16,8 +17,7 @@ import {
   mayWait,
   type Result,
   type Write,
-} from "../operations.ts";
-import { between, type Instant, instant, type LogIndex, millis, type NodeId, type RequestId } from "../scalars.ts";
+} from "../formats/operations.ts";
 import { countEntry, isTrusted, mayBeginBackup } from "./accounts.ts";
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import {

@@ -1,13 +1,13 @@
 // The state of the gateway: every request in progress, its callers, and where it was last sent. `inflight`, `waiting`
 // and their byte counts are exact sums over `pending`.
 
-import type { Effect } from "../actor.ts";
 import { type Deadlines, noDeadlines } from "../collections/deadlines.ts";
 import { LargeMap } from "../collections/large-map.ts";
-import type { Config, NodeConfig } from "../config.ts";
-import { isWithinShare } from "../limits.ts";
-import { firstLevel } from "../members.ts";
-import type { CallId, RaftToGateway } from "../messages.ts";
+import type { Effect } from "../core/actor.ts";
+import type { Config, NodeConfig } from "../core/config.ts";
+import type { CallId, RaftToGateway } from "../core/messages.ts";
+import { type Instant, instant, type LogIndex, logIndex, type NodeId, type RequestId, term } from "../core/scalars.ts";
+import { firstLevel } from "../formats/members.ts";
 import {
   addsState,
   type ClusterStatus,
@@ -19,8 +19,8 @@ import {
   type Operation,
   type Refusal,
   type Result,
-} from "../operations.ts";
-import { type Instant, instant, type LogIndex, logIndex, type NodeId, type RequestId, term } from "../scalars.ts";
+} from "../formats/operations.ts";
+import { isWithinShare } from "../rules/limits.ts";
 import { type Account, type Accounts, type Load, type Loads, mayUseLogReserve, noAccounts } from "./accounts.ts";
 
 /** The maximum number of calls whose requests wait in queues. */

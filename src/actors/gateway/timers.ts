@@ -1,9 +1,9 @@
 // The two timers of the gateway. `deadline` expires when a caller has no time left. `resend` expires when a response
 // seems to be lost; that is only a guess, so the delay doubles with every attempt. Each timer has a heap of requests.
 
-import { setTimer } from "../actor.ts";
 import { addDeadline, nextDeadline, noDeadlines, takeOverdue } from "../collections/deadlines.ts";
-import { after, between, type Instant, type Millis, millis } from "../scalars.ts";
+import { setTimer } from "../core/actor.ts";
+import { after, between, type Instant, type Millis, millis } from "../core/scalars.ts";
 import type { GatewayEffect, GatewayState, Pending } from "./state.ts";
 
 type Timer = keyof GatewayState["timers"];

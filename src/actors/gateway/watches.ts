@@ -1,9 +1,9 @@
 // Watches and backups: a client receives the events of locks until it disconnects, or the whole lock table. Every node
 // serves them from its own lock table, so the gateway only passes them on.
 
-import { send } from "../actor.ts";
-import type { BackedUp, BackUp, CallId, ClientsToGateway, Watched } from "../messages.ts";
-import type { Instant } from "../scalars.ts";
+import { send } from "../core/actor.ts";
+import type { BackedUp, BackUp, CallId, ClientsToGateway, Watched } from "../core/messages.ts";
+import type { Instant } from "../core/scalars.ts";
 import { accountFor, countRequest } from "./accounts.ts";
 import { refuseCall, rejectCall } from "./responses.ts";
 import type { GatewayEffect, GatewayState } from "./state.ts";

@@ -2,13 +2,13 @@
 // its term. Every live lease and every alarm then starts with its span, less the leader time for which it has been
 // silent. A late expiry is safe, an early one is not.
 
-import { cancelTimer, type Effect, send, setTimer } from "../actor.ts";
-import { isHoldAlarm } from "../alarms.ts";
 import { addDeadline, nextDeadline, noDeadlines, takeOverdue } from "../collections/deadlines.ts";
-import { invariant } from "../invariant.ts";
-import { type SpanId, silenceOf } from "../leader-time.ts";
-import type { AlarmId, Command } from "../messages.ts";
-import { after, between, type Instant, type LeaseId, type Millis, millis, type Term } from "../scalars.ts";
+import { cancelTimer, type Effect, send, setTimer } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { AlarmId, Command } from "../core/messages.ts";
+import { after, between, type Instant, type LeaseId, type Millis, millis, type Term } from "../core/scalars.ts";
+import { isHoldAlarm } from "../rules/alarms.ts";
+import { type SpanId, silenceOf } from "../rules/leader-time.ts";
 import {
   allowance,
   isExpiring,

@@ -2,12 +2,12 @@
 // it proposes expiries, and the log decides. On followers no timer runs. Its messages contain spans, never moments of
 // its clock.
 
-import type { Behaviour, Effect, Inbox } from "../actor.ts";
 import { noDeadlines } from "../collections/deadlines.ts";
-import { invariant } from "../invariant.ts";
-import { trackChange } from "../leader-time.ts";
-import type { LeaseChange, RequestResult } from "../messages.ts";
-import type { Instant, Term } from "../scalars.ts";
+import type { Behaviour, Effect, Inbox } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { LeaseChange, RequestResult } from "../core/messages.ts";
+import type { Instant, Term } from "../core/scalars.ts";
+import { trackChange } from "../rules/leader-time.ts";
 import {
   armTick,
   detectStall,

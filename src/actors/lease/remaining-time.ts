@@ -4,10 +4,10 @@
 // Only responses with a remaining time pass the lease actor. A copy of that time elsewhere would cost a message for
 // every renewal.
 
-import { delayAlarm, holdAlarm } from "../alarms.ts";
-import type { AlarmId } from "../messages.ts";
-import { type Blocker, type Holder, type LockView, needsRemainingTime, type Result } from "../operations.ts";
-import { type FencingToken, type LeaseId, type Millis, millis } from "../scalars.ts";
+import type { AlarmId } from "../core/messages.ts";
+import { type FencingToken, type LeaseId, type Millis, millis } from "../core/scalars.ts";
+import { type Blocker, type Holder, type LockView, needsRemainingTime, type Result } from "../formats/operations.ts";
+import { delayAlarm, holdAlarm } from "../rules/alarms.ts";
 
 /** Returns remaining times. */
 export interface TimeLeft {

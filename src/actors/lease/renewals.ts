@@ -4,12 +4,12 @@
 //
 // Only the renewal of a silent lease needs a log entry, because later leaders would count its silence against it.
 
-import { type Effect, send } from "../actor.ts";
-import { invariant } from "../invariant.ts";
-import { silenceOf } from "../leader-time.ts";
-import type { Command, LockToLease, Query, Renewal, RequestResult } from "../messages.ts";
-import { mayUse } from "../principals.ts";
-import type { Instant, LeaseId } from "../scalars.ts";
+import { type Effect, send } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Command, LockToLease, Query, Renewal, RequestResult } from "../core/messages.ts";
+import type { Instant, LeaseId } from "../core/scalars.ts";
+import { mayUse } from "../formats/principals.ts";
+import { silenceOf } from "../rules/leader-time.ts";
 import { resetDeadline } from "./expiry.ts";
 import { isExpiring, type LeaseState, type TimedLease } from "./state.ts";
 

@@ -3,11 +3,11 @@
 
 import type { Deadlines } from "../collections/deadlines.ts";
 import { LargeMap } from "../collections/large-map.ts";
-import type { Config } from "../config.ts";
-import type { LeaderTimeOwner } from "../leader-time.ts";
-import type { AlarmId, Renewal } from "../messages.ts";
-import type { LeaseId, Millis, RequestId } from "../scalars.ts";
-import { type Instant, millis, type Term, term } from "../scalars.ts";
+import type { Config } from "../core/config.ts";
+import type { AlarmId, Renewal } from "../core/messages.ts";
+import type { LeaseId, Millis, RequestId } from "../core/scalars.ts";
+import { type Instant, millis, type Term, term } from "../core/scalars.ts";
+import type { LeaderTimeOwner } from "../rules/leader-time.ts";
 
 /** A live lease. */
 export interface TimedLease {

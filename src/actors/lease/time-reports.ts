@@ -2,9 +2,9 @@
 // which is after every entry of earlier terms. A report counts only in its own term, so it precedes the start of the
 // next leader's timers. So no moment is counted twice, even if two nodes believe that they lead.
 
-import { isAnySilent } from "../leader-time.ts";
-import type { Command } from "../messages.ts";
-import { after, between, type Instant, millis, type Term } from "../scalars.ts";
+import type { Command } from "../core/messages.ts";
+import { after, between, type Instant, millis, type Term } from "../core/scalars.ts";
+import { isAnySilent } from "../rules/leader-time.ts";
 import type { LeaseState, TimeReports } from "./state.ts";
 
 /** The shortest interval between two reports. A change of leader loses the time since the last one. */

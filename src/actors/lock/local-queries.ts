@@ -3,13 +3,13 @@
 // They are for operators, who need them most when there is no leader.
 // Their outcomes may be out of date, and contain no remaining times, which only the leader knows.
 
-import { type Effect, send, setTimer } from "../actor.ts";
 import { dropOldest, fifoSize, oldest, pushLast } from "../collections/fifo.ts";
 import { sizeOf, sliceOf } from "../collections/sorted-list.ts";
-import type { CallId, WaiterRecord } from "../messages.ts";
-import type { LocalQuery, Outcome, UsageView, WaiterView } from "../operations.ts";
-import { isWithin } from "../principals.ts";
-import { between, type Instant, type LogIndex, type Millis, millis } from "../scalars.ts";
+import { type Effect, send, setTimer } from "../core/actor.ts";
+import type { CallId, WaiterRecord } from "../core/messages.ts";
+import { between, type Instant, type LogIndex, type Millis, millis } from "../core/scalars.ts";
+import type { LocalQuery, Outcome, UsageView, WaiterView } from "../formats/operations.ts";
+import { isWithin } from "../formats/principals.ts";
 import { type ChargedEvent, excessOf, payerOfEvent } from "./rules/event-shares.ts";
 import { newScan, scanSlice } from "./rules/queue-scan.ts";
 import { charactersOfCycle, charactersOfWaiter, type Examined, pageOf, waiterView } from "./rules/views.ts";

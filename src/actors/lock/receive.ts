@@ -2,15 +2,15 @@
 // Its decisions depend only on the log. One entry can affect any number of requests, so entries are applied in slices,
 // between which the other actors of the thread can run.
 
-import { type Behaviour, type Effect, type Inbox, type Inspection, send, setTimer } from "../actor.ts";
 import { dropOldest, fifoSize, oldest, pushLast } from "../collections/fifo.ts";
-import { invariant } from "../invariant.ts";
-import { captureLeaderTime, partOf } from "../leader-time.ts";
-import { isAtLimit } from "../limits.ts";
-import type { Membership } from "../members.ts";
-import type { Audience, Command, Entry, LeaseChange, LockToLease, Query, RequestResult } from "../messages.ts";
-import { needsRemainingTime, type Outcome } from "../operations.ts";
-import { type Instant, millis } from "../scalars.ts";
+import { type Behaviour, type Effect, type Inbox, type Inspection, send, setTimer } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Audience, Command, Entry, LeaseChange, LockToLease, Query, RequestResult } from "../core/messages.ts";
+import { type Instant, millis } from "../core/scalars.ts";
+import type { Membership } from "../formats/members.ts";
+import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
+import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
+import { isAtLimit } from "../rules/limits.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { type Budget, begin, proceed } from "./rules/apply.ts";
 import { newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";

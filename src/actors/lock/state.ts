@@ -1,10 +1,10 @@
 // The state of the lock actor: the replicated table, and the progress of its work and its reports.
 
-import type { Inbox } from "../actor.ts";
 import { emptyFifo, type Fifo } from "../collections/fifo.ts";
-import type { Config } from "../config.ts";
-import type { Audience, Entry } from "../messages.ts";
-import { type LogIndex, logIndex } from "../scalars.ts";
+import type { Inbox } from "../core/actor.ts";
+import type { Config } from "../core/config.ts";
+import type { Audience, Entry } from "../core/messages.ts";
+import { type LogIndex, logIndex } from "../core/scalars.ts";
 import type { Application } from "./rules/apply.ts";
 import type { ApplyContext } from "./rules/apply-context.ts";
 import type { ChargedEvent } from "./rules/event-shares.ts";

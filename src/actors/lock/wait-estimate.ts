@@ -1,9 +1,9 @@
 // Measures the time between two grants of a lock while requests wait for it. It is used only to estimate waiting times,
 // and to show which queues and clients do not move. It is not replicated, and no decision depends on it.
 
-import type { WaiterRecord } from "../messages.ts";
-import type { LockEvent } from "../operations.ts";
-import { between, type Instant, type Millis, millis } from "../scalars.ts";
+import type { WaiterRecord } from "../core/messages.ts";
+import { between, type Instant, type Millis, millis } from "../core/scalars.ts";
+import type { LockEvent } from "../formats/operations.ts";
 import type { Pace, SinceWait } from "./rules/views.ts";
 import { type PartyKey, partyKey, type Table } from "./table/table.ts";
 

@@ -1,8 +1,8 @@
 // Elections. A pre-vote determines whether this node could win (PreVote, thesis §9.6); then the real vote follows (Raft
 // §5.2).
 
-import type { RaftMessage } from "../messages.ts";
-import { type Instant, type NodeId, type Term, term } from "../scalars.ts";
+import type { RaftMessage } from "../core/messages.ts";
+import { type Instant, type NodeId, type Term, term } from "../core/scalars.ts";
 import { countsAsVoter } from "./directories.ts";
 import { becomeFollower, electionTimer } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";

@@ -1,10 +1,10 @@
 // Sends committed entries to the lock actor, in order and exactly once. Requests snapshots and compacts the log after
 // them. Also compares the digests of replicas.
 
-import { send, setTimer } from "../actor.ts";
-import { invariant } from "../invariant.ts";
-import type { Audience, Entry, SnapshotPosition, StateDigest } from "../messages.ts";
-import { type Instant, type LogIndex, logIndex, millis } from "../scalars.ts";
+import { send, setTimer } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Audience, Entry, SnapshotPosition, StateDigest } from "../core/messages.ts";
+import { type Instant, type LogIndex, logIndex, millis } from "../core/scalars.ts";
 import { invariantOfDisks } from "./contradictions.ts";
 import { bytesBetween, compact, entriesFrom, lastIndex, logBytes, membershipAt } from "./log.ts";
 import type { RaftEffect, RaftState } from "./state.ts";

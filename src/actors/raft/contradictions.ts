@@ -2,9 +2,9 @@
 // entries or a vote. The node that notices it may well be the intact one. It stops, because the others have gone on
 // without its entries.
 
-import { invariant } from "../invariant.ts";
-import type { Command, Entry, RaftMessage } from "../messages.ts";
-import type { LogIndex, Term } from "../scalars.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Command, Entry, RaftMessage } from "../core/messages.ts";
+import type { LogIndex, Term } from "../core/scalars.ts";
 import { type Log, termAt } from "./log.ts";
 import type { RaftState } from "./state.ts";
 

@@ -4,10 +4,10 @@
 // log, and it becomes a voter again. A leader that has been deposed cannot commit the first change, so it never gets a
 // quorum with the help of an empty node.
 
-import { send } from "../actor.ts";
-import type { Member, Membership } from "../members.ts";
-import type { RaftMessage } from "../messages.ts";
-import { between, type Instant, type NodeId } from "../scalars.ts";
+import { send } from "../core/actor.ts";
+import type { RaftMessage } from "../core/messages.ts";
+import { between, type Instant, type NodeId } from "../core/scalars.ts";
+import type { Member, Membership } from "../formats/members.ts";
 import type { Progress } from "./progress.ts";
 import type { Leader, RaftEffect, RaftState } from "./state.ts";
 

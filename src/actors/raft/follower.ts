@@ -1,11 +1,11 @@
 // The follower: it votes, accepts entries and snapshots from the leader, and acknowledges only what is durable.
 // Contains the only transition to this role.
 
-import { cancelTimer, send, setTimerWithin } from "../actor.ts";
-import { reachedByQuorum } from "../electorate.ts";
-import { invariant } from "../invariant.ts";
-import type { Entry, RaftMessage, SnapshotPosition, StorageToRaft } from "../messages.ts";
-import { type Instant, type LogIndex, logIndex, millis, type NodeId, type Term, term } from "../scalars.ts";
+import { cancelTimer, send, setTimerWithin } from "../core/actor.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Entry, RaftMessage, SnapshotPosition, StorageToRaft } from "../core/messages.ts";
+import { type Instant, type LogIndex, logIndex, millis, type NodeId, type Term, term } from "../core/scalars.ts";
+import { reachedByQuorum } from "../rules/electorate.ts";
 import { compareDigest, sendToLock, startApplying } from "./committed-entries.ts";
 import { compareCommitted, contains, invariantOfDisks } from "./contradictions.ts";
 import { append, emptyLog, firstIndexOfTerm, isUpToDate, lastIndex, lastTerm, termAt } from "./log.ts";

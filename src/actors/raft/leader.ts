@@ -1,11 +1,11 @@
 // The leader: it appends commands, replicates its log, commits what a quorum has, and steps down when it no longer
 // reaches a quorum (CheckQuorum).
 
-import { cancelTimer, setTimer } from "../actor.ts";
-import { counterOf } from "../counters.ts";
-import { reachedByMajority, reachedByQuorum } from "../electorate.ts";
-import type { Command, RaftMessage } from "../messages.ts";
-import { between, type Instant, type LogIndex, logIndex, millis, type NodeId, wallTime } from "../scalars.ts";
+import { cancelTimer, setTimer } from "../core/actor.ts";
+import type { Command, RaftMessage } from "../core/messages.ts";
+import { between, type Instant, type LogIndex, logIndex, millis, type NodeId, wallTime } from "../core/scalars.ts";
+import { counterOf } from "../rules/counters.ts";
+import { reachedByMajority, reachedByQuorum } from "../rules/electorate.ts";
 import { sendToLock } from "./committed-entries.ts";
 import { distrust, hasForgotten } from "./directories.ts";
 import { becomeFollower } from "./follower.ts";

@@ -1,11 +1,11 @@
 // The replicated log in memory: all entries after `base`, the last entry that was compacted. Invariant:
 // `entries[i].index === base.index + 1 + i`, and terms never decrease.
 
-import { invariant } from "../invariant.ts";
-import { bytesOf } from "../limits.ts";
-import type { Membership } from "../members.ts";
-import type { Entry, SnapshotPosition } from "../messages.ts";
-import { type LogIndex, logIndex, type Term, term } from "../scalars.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Entry, SnapshotPosition } from "../core/messages.ts";
+import { type LogIndex, logIndex, type Term, term } from "../core/scalars.ts";
+import type { Membership } from "../formats/members.ts";
+import { bytesOf } from "../rules/limits.ts";
 
 export interface Log {
   /** The last compacted entry. Index 0 and term 0 if there is none. */

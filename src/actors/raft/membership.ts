@@ -2,18 +2,8 @@
 // change is committed. Then a quorum before a change and a quorum after it always have a node in common:
 // docs/internals/DESIGN.md has the argument for several regions.
 
-import { send, setTimer } from "../actor.ts";
-import { type Electorate, electorateOf, isMajority, isQuorum } from "../electorate.ts";
-import {
-  firstLevel,
-  type Introduction,
-  type Member,
-  type MemberProblem,
-  type Membership,
-  type MemberView,
-} from "../members.ts";
-import type { GatewayToRaft } from "../messages.ts";
-import type { MemberChange, Result } from "../operations.ts";
+import { send, setTimer } from "../core/actor.ts";
+import type { GatewayToRaft } from "../core/messages.ts";
 import {
   between,
   type Instant,
@@ -24,7 +14,17 @@ import {
   regionsMax,
   term,
   votersMax,
-} from "../scalars.ts";
+} from "../core/scalars.ts";
+import {
+  firstLevel,
+  type Introduction,
+  type Member,
+  type MemberProblem,
+  type Membership,
+  type MemberView,
+} from "../formats/members.ts";
+import type { MemberChange, Result } from "../formats/operations.ts";
+import { type Electorate, electorateOf, isMajority, isQuorum } from "../rules/electorate.ts";
 import { isTrusted, noteNewDirectories, replacementsDue, withFoundersDirectories } from "./directories.ts";
 import { lastIndex, mayBeOfFounders } from "./log.ts";
 import { newProgress, type Progress } from "./progress.ts";

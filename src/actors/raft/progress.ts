@@ -2,8 +2,8 @@
 // Replicating: up to a limit, requests are sent without waiting for responses. Snapshot: the follower needs entries
 // that are compacted.
 
-import type { SnapshotPosition } from "../messages.ts";
-import { type Instant, type LogIndex, logIndex } from "../scalars.ts";
+import type { SnapshotPosition } from "../core/messages.ts";
+import { type Instant, type LogIndex, logIndex } from "../core/scalars.ts";
 
 export interface Progress {
   mode: "probing" | "replicating" | "snapshot";

@@ -1,10 +1,10 @@
 // Confirmation rounds (ReadIndex, thesis §6.4). A query waits until a quorum has responded to a heartbeat that was sent
 // after the query arrived. This proves that this node still leads, without a log entry, a flush or synchronised clocks.
 
-import { send, setTimer } from "../actor.ts";
-import { reachedByQuorum } from "../electorate.ts";
-import type { Query } from "../messages.ts";
-import { logIndex } from "../scalars.ts";
+import { send, setTimer } from "../core/actor.ts";
+import type { Query } from "../core/messages.ts";
+import { logIndex } from "../core/scalars.ts";
+import { reachedByQuorum } from "../rules/electorate.ts";
 import { sendHeartbeats } from "./replication.ts";
 import { isAlone, type Leader, type RaftEffect, type RaftState } from "./state.ts";
 

@@ -2,10 +2,10 @@
 // every role (terms, durability), then those of the current role. Storage and peers access the disk and the network on
 // its behalf.
 
-import { type Behaviour, type Inbox, type Inspection, send } from "../actor.ts";
-import { isAtLimit } from "../limits.ts";
-import type { PeersToRaft, RaftMessage, RaftToGateway, StorageToRaft } from "../messages.ts";
-import { between, type Instant, logIndex, type NodeId } from "../scalars.ts";
+import { type Behaviour, type Inbox, type Inspection, send } from "../core/actor.ts";
+import type { PeersToRaft, RaftMessage, RaftToGateway, StorageToRaft } from "../core/messages.ts";
+import { between, type Instant, logIndex, type NodeId } from "../core/scalars.ts";
+import { isAtLimit } from "../rules/limits.ts";
 import {
   becomeCandidate,
   onElectionTimeout,

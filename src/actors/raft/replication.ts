@@ -1,10 +1,10 @@
 // Appends entries to the log of the leader, and sends the followers what they lack, heartbeats, and progress reports
 // for other regions.
 
-import { invariant } from "../invariant.ts";
-import type { Membership } from "../members.ts";
-import type { Command, Entry, RaftMessage } from "../messages.ts";
-import { type LogIndex, logIndex, millis, type NodeId } from "../scalars.ts";
+import { invariant } from "../core/invariant.ts";
+import type { Command, Entry, RaftMessage } from "../core/messages.ts";
+import { type LogIndex, logIndex, millis, type NodeId } from "../core/scalars.ts";
+import type { Membership } from "../formats/members.ts";
 import { append, bytesBetween, entriesFrom, lastIndex, termAt } from "./log.ts";
 import type { Progress } from "./progress.ts";
 import { type Leader, ownRegion, type RaftEffect, type RaftState, sendMessage, write } from "./state.ts";

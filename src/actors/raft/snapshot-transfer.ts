@@ -3,9 +3,9 @@
 // reports which one it needs next. If storage has replaced the snapshot in the meantime, the transfer starts again with
 // the newest one.
 
-import { send } from "../actor.ts";
-import type { RaftMessage, StorageToRaft } from "../messages.ts";
-import { between, type Instant, type NodeId } from "../scalars.ts";
+import { send } from "../core/actor.ts";
+import type { RaftMessage, StorageToRaft } from "../core/messages.ts";
+import { between, type Instant, type NodeId } from "../core/scalars.ts";
 import { awaitSnapshot, type Progress, type SnapshotTransfer } from "./progress.ts";
 import { type Leader, type RaftEffect, type RaftState, sendMessage } from "./state.ts";
 

@@ -1,11 +1,9 @@
 // The state of a node as a member of its Raft group. The role is one value that changes only through `becomeFollower`,
 // `becomeCandidate` and `becomeLeader`, so that no state of a previous role remains.
 
-import type { Effect } from "../actor.ts";
-import { send } from "../actor.ts";
-import type { Config } from "../config.ts";
-import { type Electorate, initialElectorate, isMajority, isQuorum } from "../electorate.ts";
-import type { Introduction, Membership } from "../members.ts";
+import type { Effect } from "../core/actor.ts";
+import { send } from "../core/actor.ts";
+import type { Config } from "../core/config.ts";
 import type {
   Command,
   Entry,
@@ -16,8 +14,7 @@ import type {
   RaftToGateway,
   SnapshotPosition,
   StateDigest,
-} from "../messages.ts";
-import type { Limit, MemberChange } from "../operations.ts";
+} from "../core/messages.ts";
 import {
   type Instant,
   instant,
@@ -27,7 +24,10 @@ import {
   type RequestId,
   type Term,
   term,
-} from "../scalars.ts";
+} from "../core/scalars.ts";
+import type { Introduction, Membership } from "../formats/members.ts";
+import type { Limit, MemberChange } from "../formats/operations.ts";
+import { type Electorate, initialElectorate, isMajority, isQuorum } from "../rules/electorate.ts";
 import { emptyLog, type Log, type MembershipChange } from "./log.ts";
 import type { Progress } from "./progress.ts";
 

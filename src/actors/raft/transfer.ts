@@ -1,9 +1,9 @@
 // Leadership transfers (thesis §3.10). Proposals, confirmation rounds and reads stop at once. When the log of the
 // transferee is complete, the leader makes it campaign. If it does not win in time, this node continues to lead.
 
-import { setTimer } from "../actor.ts";
-import { isMajority } from "../electorate.ts";
-import { between, type Instant, type LogIndex, logIndex, type NodeId } from "../scalars.ts";
+import { setTimer } from "../core/actor.ts";
+import { between, type Instant, type LogIndex, logIndex, type NodeId } from "../core/scalars.ts";
+import { isMajority } from "../rules/electorate.ts";
 import { lastIndex } from "./log.ts";
 import { beginRoundIfDue } from "./reads.ts";
 import { type Leader, type RaftEffect, type RaftState, sendMessage } from "./state.ts";

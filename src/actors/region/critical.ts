@@ -1,7 +1,7 @@
 // Finds the voters that the cluster cannot lose: by its layout, or because other voters are already missing.
 
-import { type Electorate, isQuorum } from "../electorate.ts";
-import type { NodeId } from "../scalars.ts";
+import type { NodeId } from "../core/scalars.ts";
+import { type Electorate, isQuorum } from "../rules/electorate.ts";
 
 /** The voters without any one of which the reachable voters are no quorum. Null if they are none as it is. */
 export function criticalVoters(electorate: Electorate, isReachable: (voter: NodeId) => boolean): NodeId[] | null {

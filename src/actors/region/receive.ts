@@ -2,10 +2,10 @@
 // region the leader should be. It takes no part in granting locks. With one region it only reports
 // the connections on request.
 
-import { type Behaviour, type Inbox, type Inspection, send, setTimer } from "../actor.ts";
-import { isMajority, isQuorum } from "../electorate.ts";
-import type { RegionMessage, RegionView } from "../messages.ts";
-import { between, type Instant, type Millis, millis, type NodeId } from "../scalars.ts";
+import { type Behaviour, type Inbox, type Inspection, send, setTimer } from "../core/actor.ts";
+import type { RegionMessage, RegionView } from "../core/messages.ts";
+import { between, type Instant, type Millis, millis, type NodeId } from "../core/scalars.ts";
+import { isMajority, isQuorum } from "../rules/electorate.ts";
 import { criticalVoters } from "./critical.ts";
 import { type RegionEffect, type RegionState, start } from "./state.ts";
 

@@ -1,9 +1,9 @@
 // A node's view of the members of all regions: which of them it can reach, and their round-trip times.
 
-import type { Effect } from "../actor.ts";
-import type { Config } from "../config.ts";
-import { type Electorate, initialElectorate } from "../electorate.ts";
-import type { Instant, Millis, NodeId, RegionId } from "../scalars.ts";
+import type { Effect } from "../core/actor.ts";
+import type { Config } from "../core/config.ts";
+import type { Instant, Millis, NodeId, RegionId } from "../core/scalars.ts";
+import { type Electorate, initialElectorate } from "../rules/electorate.ts";
 
 export type RegionEffect = Effect<"region">;
 

@@ -1,7 +1,7 @@
 // When `run` has to stop its command, so that no process of it is left when others can get the lock. Durations are in
 // milliseconds. Deadlines are times of `nowNs`.
 
-import { nowMs } from "../../client/monotonic.ts";
+import { nowMs } from "../../client/threads/monotonic.ts";
 
 /** The clock of the SDK, in nanoseconds. All processes of a machine share it. */
 export const nowNs = (): bigint => toNs(nowMs());

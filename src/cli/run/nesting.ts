@@ -2,8 +2,8 @@
 // listed in the variable LOCK_PARENTS of the command, as LEASE:PID:CLUSTER. Nothing else is shared: every run has its
 // own lease, and the guardian of an outer run stops inner ones like any other process.
 
-import type { TaskId } from "../../client/options.ts";
-import { withinMax } from "../../client/validation.ts";
+import type { TaskId } from "../../client/api/options.ts";
+import { withinMax } from "../../client/arguments/validation.ts";
 import { hasProcessTable, readProcess } from "./process-table.ts";
 
 /** A run has one task, and this is the name that the SDK gives to the first one. */

@@ -9,10 +9,10 @@ import { openChannel } from "../../system/channel.ts";
 import { hostAndPortOf, isThisMachine } from "../../system/hosts.ts";
 import type { HttpProxy } from "../../system/proxy.ts";
 import { readText, withoutMark } from "../../system/text-files.ts";
+import { usesTls } from "../arguments/setting.ts";
+import { invalid } from "../arguments/validation.ts";
 import type { Route } from "../keeper/state.ts";
-import type { Security, Source } from "../messages.ts";
-import { usesTls } from "../setting.ts";
-import { invalid } from "../validation.ts";
+import type { Security, Source } from "../threads/messages.ts";
 
 /** A plain gRPC client, and the metadata for its calls. */
 export interface NodeClient {

@@ -10,7 +10,7 @@ import { fallbackWarning, type HttpProxy, proxyLookUpMsMax, shownWay, type Way, 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { connectionProblem, isTransient, stillResolving } from "../keeper/errors.ts";
 import type { Resolved, Route } from "../keeper/state.ts";
-import { nowMs } from "../monotonic.ts";
+import { nowMs } from "../threads/monotonic.ts";
 
 /** The least time between two look-ups of a name. */
 const freshMs = 1_000;

@@ -9,7 +9,7 @@ import {
 } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { connectionProblem, status } from "../keeper/errors.ts";
 import type { FromStream, Route } from "../keeper/state.ts";
-import type { Security } from "../messages.ts";
+import type { Security } from "../threads/messages.ts";
 import { type NodeClient, nodeClientFor } from "./credentials.ts";
 
 export interface Stream {

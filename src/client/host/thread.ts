@@ -6,9 +6,9 @@ import { randomBytes } from "node:crypto";
 import { type MessagePort, workerData } from "node:worker_threads";
 import { receive } from "../keeper/receive.ts";
 import { type Effect, type Inbox, type Route, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
-import type { FromKeeper, Setting, ToKeeper } from "../messages.ts";
-import { nowMs, onResume, timerMs } from "../monotonic.ts";
-import { newOutbox } from "../outbox.ts";
+import type { FromKeeper, Setting, ToKeeper } from "../threads/messages.ts";
+import { nowMs, onResume, timerMs } from "../threads/monotonic.ts";
+import { newOutbox } from "../threads/outbox.ts";
 import { type Attempt, Routes } from "./routes.ts";
 import { openStream, type Stream } from "./stream.ts";
 

@@ -2,7 +2,7 @@
 // that can pass. It ends with its final response, with its timeout, or when it is dropped.
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { ClientPayload, ServerPayload } from "../messages.ts";
+import type { ClientPayload, ServerPayload } from "../threads/messages.ts";
 import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from "./errors.ts";
 import { backOffMs, type Call, cancelTimer, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
 

@@ -3,7 +3,7 @@
 // cancelled or released that an open request may own, because its response may be on its way.
 
 import type { Waiter } from "../../transport/generated/lockmgr/v1/types.ts";
-import type { AcquireSpec, ClientPayload, ServerPayload } from "../messages.ts";
+import type { AcquireSpec, ClientPayload, ServerPayload } from "../threads/messages.ts";
 import { startCall } from "./calls.ts";
 import { status } from "./errors.ts";
 import { sessionLease, watchLease } from "./leases.ts";

@@ -2,7 +2,7 @@
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { LockErrorCode } from "../errors.cts";
-import type { ErrorData } from "../messages.ts";
+import type { ErrorData } from "../threads/messages.ts";
 
 export const closed: ErrorData = { code: "CLOSED", message: "the client is closed" };
 export const unknownResponse: ErrorData = { code: "INTERNAL", message: "the service sent an unknown response" };

@@ -1,7 +1,7 @@
 // Calls that were meant for another cluster. Their lease ids, tokens and revisions mean something else in this one, so
 // the keeper responds to them itself.
 
-import { type ClientPayload, otherCluster as message, type ServerPayload } from "../messages.ts";
+import { type ClientPayload, otherCluster as message, type ServerPayload } from "../threads/messages.ts";
 import { status } from "./errors.ts";
 import type { Call, Keeper } from "./state.ts";
 

@@ -2,7 +2,7 @@
 // deadline counts from before the request was sent, so it passes before the service can end the lease.
 
 import type { Hello, OpenLeaseRequest, OpenLeaseResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { LeaseView } from "../messages.ts";
+import type { LeaseView } from "../threads/messages.ts";
 import { dropCall, setCallTimeout, startCall } from "./calls.ts";
 import { leaveNodes } from "./session.ts";
 import { cancelTimer, type Keeper, type Lease, newRequestId, notify, type Opening, setTimer } from "./state.ts";

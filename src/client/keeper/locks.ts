@@ -2,10 +2,10 @@
 
 import type { VerifyResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event, Holder } from "../../transport/generated/lockmgr/v1/types.ts";
+import type { Ended } from "../api/interface.ts";
 import { endings, eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
-import type { Ended } from "../interface.ts";
-import { type ClientPayload, grantGone, type ServerPayload } from "../messages.ts";
+import { type ClientPayload, grantGone, type ServerPayload } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
 import { revokeLease, viewOf } from "./leases.ts";
 import {

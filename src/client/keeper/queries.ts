@@ -2,7 +2,7 @@
 // program builds their messages and reads their responses.
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { CallNumber, ClientPayload, ErrorData, Query, ServerPayload } from "../messages.ts";
+import type { CallNumber, ClientPayload, ErrorData, Query, ServerPayload } from "../threads/messages.ts";
 import { addCall, dropCall, setCallTimeout } from "./calls.ts";
 import { failureFrom, isTransient } from "./errors.ts";
 import { type Call, type Keeper, newRequestId, notify } from "./state.ts";

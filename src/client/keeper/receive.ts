@@ -5,7 +5,7 @@
 import type { CallError, ServerMessage, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { formatDuration } from "../durations.ts";
 import { waitEnds } from "../enums.ts";
-import type { ServerPayload } from "../messages.ts";
+import type { ServerPayload } from "../threads/messages.ts";
 import { acceptResponse, dropCall, sendCall, write } from "./calls.ts";
 import { compare, compareAfterRenewal, compareAgain, onCompared, onWatched } from "./comparison.ts";
 import { closed, failureFrom, isLeaseGone, isPermanent, status } from "./errors.ts";

@@ -4,7 +4,7 @@
 import type { AcquireRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { formatDuration } from "../durations.ts";
 import { demandToWire, waitEnds } from "../enums.ts";
-import type { AcquireSpec, CallNumber, ErrorData, ServerPayload } from "../messages.ts";
+import type { AcquireSpec, CallNumber, ErrorData, ServerPayload } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
 import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts";
 import { openLease } from "./leases.ts";

@@ -3,7 +3,7 @@
 
 import type { CallError, Hello } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { formatDuration } from "../durations.ts";
-import type { ServerPayload } from "../messages.ts";
+import type { ServerPayload } from "../threads/messages.ts";
 import { sendCall, write } from "./calls.ts";
 import { failureFrom, hasNoRoute, isRefusal, isTransient, status, stillResolving } from "./errors.ts";
 import {

@@ -13,7 +13,7 @@ import type {
   Setting,
   ToKeeper,
   Traced,
-} from "../messages.ts";
+} from "../threads/messages.ts";
 import { TransientMap } from "./transient-map.ts";
 import type { WatchProgress } from "./watch-pages.ts";
 

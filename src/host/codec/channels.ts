@@ -1,9 +1,9 @@
-// The codecs of all messages between the actors of a node, from their rows in src/actors/messages.ts. Messages to
+// The codecs of all messages between the actors of a node, from their rows in src/actors/core/messages.ts. Messages to
 // another thread are sent as bytes, which costs much less than a copy of every object.
 
-import { kinds, type Layouts } from "../../actors/fields.ts";
-import type { ActorName, Channels } from "../../actors/messages.ts";
-import * as rows from "../../actors/messages.ts";
+import type { ActorName, Channels } from "../../actors/core/messages.ts";
+import * as rows from "../../actors/core/messages.ts";
+import { kinds, type Layouts } from "../../actors/formats/fields.ts";
 import { type Codec, codecFor, mapValues } from "./schema.ts";
 
 type ChannelCodecs = {

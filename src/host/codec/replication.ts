@@ -1,7 +1,7 @@
 // The codecs of log entries, Raft messages and snapshots, for the disk and for other nodes.
 
-import { snapshotPosition, snapshotSlice } from "../../actors/records.ts";
-import * as rows from "../../actors/replication.ts";
+import { snapshotPosition, snapshotSlice } from "../../actors/formats/records.ts";
+import * as rows from "../../actors/formats/replication.ts";
 import { codecFor, decode, encode } from "./schema.ts";
 
 export const command = codecFor(rows.command);

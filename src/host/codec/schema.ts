@@ -4,7 +4,7 @@
 // new kind takes an unused number, and is used from a new level on. The rows of operations, outcomes, records and
 // messages are in src/actors, and `codecFor` derives their codecs.
 
-import type { Field, Layout, Layouts } from "../../actors/fields.ts";
+import type { Field, Layout, Layouts } from "../../actors/formats/fields.ts";
 import { measureBytes, Reader, Writer } from "./bytes.ts";
 import { MalformedError, UnknownEntryError, UnknownKindError } from "./errors.ts";
 

@@ -4,9 +4,9 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
-import { formatLevel } from "../../actors/members.ts";
-import type { SnapshotSlice } from "../../actors/messages.ts";
-import type { WallTime } from "../../actors/scalars.ts";
+import type { SnapshotSlice } from "../../actors/core/messages.ts";
+import type { WallTime } from "../../actors/core/scalars.ts";
+import { formatLevel } from "../../actors/formats/members.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
 import { decode, encode, integer, nullable, record, text } from "../../host/codec/schema.ts";
 import { decodeSlice, unpack } from "../snapshot/compression-job.ts";

@@ -2,9 +2,9 @@
 // stops before its log exists, the next start does it again.
 
 import { existsSync } from "node:fs";
-import type { HardState } from "../../actors/messages.ts";
-import { emptySlice } from "../../actors/records.ts";
-import { term } from "../../actors/scalars.ts";
+import type { HardState } from "../../actors/core/messages.ts";
+import { term } from "../../actors/core/scalars.ts";
+import { emptySlice } from "../../actors/formats/records.ts";
 import { encode } from "../../host/codec/schema.ts";
 import type { StorageDatabase } from "../database.ts";
 import { newHardState, snapshotRecord } from "../load.ts";

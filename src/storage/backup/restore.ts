@@ -2,10 +2,10 @@
 // when it starts. Every node gets the same contents from the same file, whenever and wherever this runs.
 
 import { createHash } from "node:crypto";
-import { firstTokenMax, withHeadStart } from "../../actors/counters.ts";
+import { wallTime } from "../../actors/core/scalars.ts";
+import { emptySlice } from "../../actors/formats/records.ts";
 import { forNewCluster, headStartFor, room } from "../../actors/lock/snapshot/backup.ts";
-import { emptySlice } from "../../actors/records.ts";
-import { wallTime } from "../../actors/scalars.ts";
+import { firstTokenMax, withHeadStart } from "../../actors/rules/counters.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { exitCodes, StartError } from "../../host/io-actor.ts";

@@ -2,14 +2,14 @@
 // committed.
 
 import { statSync } from "node:fs";
-import { retention } from "../../actors/config.ts";
+import { retention } from "../../actors/core/config.ts";
+import type { Entry, SnapshotSlice } from "../../actors/core/messages.ts";
+import { instant } from "../../actors/core/scalars.ts";
+import { emptySlice } from "../../actors/formats/records.ts";
 import { begin, proceed } from "../../actors/lock/rules/apply.ts";
 import { newApplyContext } from "../../actors/lock/rules/apply-context.ts";
 import { addSlice, finishRestoration, type Restoration } from "../../actors/lock/snapshot/snapshot.ts";
 import { emptyTable, type Table } from "../../actors/lock/table/table.ts";
-import type { Entry, SnapshotSlice } from "../../actors/messages.ts";
-import { emptySlice } from "../../actors/records.ts";
-import { instant } from "../../actors/scalars.ts";
 import { checkedBody } from "../checksum.ts";
 import { openStoppedDirectory } from "../data-directory.ts";
 import { openDatabase, probeDatabase, type Tables } from "../database.ts";

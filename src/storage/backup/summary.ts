@@ -1,7 +1,7 @@
 // What a backup contains. Reads and verifies all of it.
 
-import type { SnapshotCounters, SnapshotPosition } from "../../actors/messages.ts";
-import { emptySlice } from "../../actors/records.ts";
+import type { SnapshotCounters, SnapshotPosition } from "../../actors/core/messages.ts";
+import { emptySlice } from "../../actors/formats/records.ts";
 import { type BackupHeader, type BackupSource, readBackup } from "./format.ts";
 
 export interface BackupSummary

@@ -1,9 +1,9 @@
 // Encodes a whole lock table as a backup, for programs that have the table in their own memory.
 
 import { randomUUID } from "node:crypto";
+import { wallTime } from "../../actors/core/scalars.ts";
 import { captureForBackup, nextSlice } from "../../actors/lock/snapshot/snapshot.ts";
 import type { Table } from "../../actors/lock/table/table.ts";
-import { wallTime } from "../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { pack } from "../snapshot/compression-job.ts";

@@ -1,7 +1,7 @@
 // Stores the snapshot that this node's lock actor takes. Each slice becomes a chunk. Storing the last chunk installs
 // the snapshot.
 
-import type { LockToStorage, SnapshotSlice } from "../../actors/messages.ts";
+import type { LockToStorage, SnapshotSlice } from "../../actors/core/messages.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import type { Change, Transaction } from "../database.ts";
 import { type PartialSnapshot, type SnapshotCatalog, samePosition } from "./catalog.ts";

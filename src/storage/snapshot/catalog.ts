@@ -2,7 +2,7 @@
 // generation. The commit of the last chunk makes this generation the node's snapshot and removes the previous one. A
 // crash at any step leaves either the old or the new snapshot, and unused chunks that the next start removes.
 
-import type { SnapshotPosition } from "../../actors/messages.ts";
+import type { SnapshotPosition } from "../../actors/core/messages.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { checkedBody } from "../checksum.ts";

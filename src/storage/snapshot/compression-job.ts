@@ -1,7 +1,7 @@
 // The CPU-bound work on snapshots: bytes in, bytes out, nothing kept. Compressing runs on a worker thread of the pool.
 
 import { crc32, deflateRawSync, inflateRawSync } from "node:zlib";
-import type { SnapshotChunk, SnapshotSlice } from "../../actors/messages.ts";
+import type { SnapshotChunk, SnapshotSlice } from "../../actors/core/messages.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { decode } from "../../host/codec/schema.ts";
 

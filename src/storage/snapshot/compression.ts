@@ -3,7 +3,7 @@
 
 import { createRequire } from "node:module";
 import type { Piscina } from "piscina";
-import type { SnapshotChunk, SnapshotSlice } from "../../actors/messages.ts";
+import type { SnapshotChunk, SnapshotSlice } from "../../actors/core/messages.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { installedFile } from "../../system/installation.ts";

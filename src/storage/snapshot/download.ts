@@ -4,8 +4,8 @@
 // restarts the log. Each chunk gets one response, after it is known whether it has replaced the log. Until then raft
 // accepts no entries.
 
-import type { RaftToStorage, SnapshotChunk, SnapshotPosition } from "../../actors/messages.ts";
-import type { NodeId } from "../../actors/scalars.ts";
+import type { RaftToStorage, SnapshotChunk, SnapshotPosition } from "../../actors/core/messages.ts";
+import type { NodeId } from "../../actors/core/scalars.ts";
 import type { Change } from "../database.ts";
 import type { SnapshotCapture, SnapshotContext } from "./capture.ts";
 import { type PartialSnapshot, samePosition } from "./catalog.ts";

@@ -3,8 +3,8 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32 } from "node:zlib";
-import type { LockToStorage, RaftToStorage, SnapshotPosition } from "../../actors/messages.ts";
-import { emptySlice } from "../../actors/records.ts";
+import type { LockToStorage, RaftToStorage, SnapshotPosition } from "../../actors/core/messages.ts";
+import { emptySlice } from "../../actors/formats/records.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import type { Change } from "../database.ts";
 import type { StoredSnapshot } from "../load.ts";

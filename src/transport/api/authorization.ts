@@ -2,10 +2,10 @@
 // here.
 
 import { hash } from "node:crypto";
-import type { ClientsToGateway } from "../../actors/messages.ts";
-import type { Operation, Result, WatchOptions } from "../../actors/operations.ts";
-import { isWithin, type LocalQuotas } from "../../actors/principals.ts";
-import { type RequestId, requestId } from "../../actors/scalars.ts";
+import type { ClientsToGateway } from "../../actors/core/messages.ts";
+import { type RequestId, requestId } from "../../actors/core/scalars.ts";
+import type { Operation, Result, WatchOptions } from "../../actors/formats/operations.ts";
+import { isWithin, type LocalQuotas } from "../../actors/formats/principals.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import { isMissing, type Missing, permit, permitWatch, redact } from "../security/permits.ts";

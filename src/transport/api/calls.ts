@@ -2,8 +2,8 @@
 // or by being cancelled. After a cancellation its callback is never called.
 
 import { LargeMap } from "../../actors/collections/large-map.ts";
-import type { BackedUp, CallId, ClientsToGateway, GatewayToClients, Watched } from "../../actors/messages.ts";
-import type { Result } from "../../actors/operations.ts";
+import type { BackedUp, CallId, ClientsToGateway, GatewayToClients, Watched } from "../../actors/core/messages.ts";
+import type { Result } from "../../actors/formats/operations.ts";
 
 /** The request is waiting in its queues; the final result follows. */
 export type Queued = Extract<Result, { type: "queued" }>;

@@ -2,8 +2,8 @@
 // messages to responses. It makes no decisions about locks. A node can have several instances, which serve gRPC on the
 // same port. Only the first has what a node needs once: HTTP with the metrics, and the log.
 
-import type { ClusterStatus } from "../../actors/operations.ts";
-import { type NodeId, wallTime } from "../../actors/scalars.ts";
+import { type NodeId, wallTime } from "../../actors/core/scalars.ts";
+import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../host/control.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";

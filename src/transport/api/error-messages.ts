@@ -1,6 +1,7 @@
 // The error messages that people read: one for each way in which a request can fail, the same on every interface.
 
-import type { MemberProblem } from "../../actors/members.ts";
+import { regionsMax, votersMax } from "../../actors/core/scalars.ts";
+import type { MemberProblem } from "../../actors/formats/members.ts";
 import {
   type Blocker,
   type ClusterStatus,
@@ -11,9 +12,8 @@ import {
   type Refusal,
   type Result,
   type WaitEdge,
-} from "../../actors/operations.ts";
-import type { Right } from "../../actors/principals.ts";
-import { regionsMax, votersMax } from "../../actors/scalars.ts";
+} from "../../actors/formats/operations.ts";
+import type { Right } from "../../actors/formats/principals.ts";
 import { escapeControls } from "../../host/logger.ts";
 
 /** In quotes and on one line, whatever the text contains. */

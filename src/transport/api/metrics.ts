@@ -3,9 +3,9 @@
 // an owner or an address.
 
 import { status } from "@grpc/grpc-js";
-import type { Inspection } from "../../actors/actor.ts";
 import { emptyHistogram, record } from "../../actors/collections/histogram.ts";
-import type { Millis } from "../../actors/scalars.ts";
+import type { Inspection } from "../../actors/core/actor.ts";
+import type { Millis } from "../../actors/core/scalars.ts";
 import { LockStatus } from "../generated/com/geastalt/lock/grpc/lock.ts";
 import type { Caller } from "../security/access.ts";
 import type { Reason } from "./status-codes.ts";

@@ -1,7 +1,7 @@
 // Passes a request to add a member to the gateway, unless the node at its address says that it cannot join.
 
-import type { MemberChange, Operation } from "../../actors/operations.ts";
-import { millis } from "../../actors/scalars.ts";
+import { millis } from "../../actors/core/scalars.ts";
+import type { MemberChange, Operation } from "../../actors/formats/operations.ts";
 import { inquire, type Verdict } from "../peers/inquiry.ts";
 import type { Caller } from "../security/access.ts";
 import type { RequestMessage } from "./authorization.ts";

@@ -5,8 +5,8 @@
 // and until the lock table has applied what was committed when the leader became known.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ClusterStatus } from "../../actors/operations.ts";
-import type { Millis } from "../../actors/scalars.ts";
+import type { Millis } from "../../actors/core/scalars.ts";
+import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../host/control.ts";
 
 export interface Readiness {

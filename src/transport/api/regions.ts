@@ -2,10 +2,10 @@
 // logged. The connections to single nodes are reported only on request.
 
 import type { Logger } from "pino";
-import type { ClusterConfig } from "../../actors/config.ts";
-import type { LinkView } from "../../actors/members.ts";
-import type { Channels, RegionView } from "../../actors/messages.ts";
-import { type Instant, millis } from "../../actors/scalars.ts";
+import type { ClusterConfig } from "../../actors/core/config.ts";
+import type { Channels, RegionView } from "../../actors/core/messages.ts";
+import { type Instant, millis } from "../../actors/core/scalars.ts";
+import type { LinkView } from "../../actors/formats/members.ts";
 
 export interface Regions {
   readonly update: (report: Extract<Channels["region"]["clients"], { type: "regions" }>) => void;

@@ -1,10 +1,10 @@
 // What the calls of all interfaces share: the services of the node that they use, and the time that a request may take.
 
-import type { Inspection } from "../../actors/actor.ts";
-import type { LinkView } from "../../actors/members.ts";
-import type { ClientsToGateway } from "../../actors/messages.ts";
-import type { ClusterStatus } from "../../actors/operations.ts";
-import { type Instant, type Millis, millis, type WallTime } from "../../actors/scalars.ts";
+import type { Inspection } from "../../actors/core/actor.ts";
+import type { ClientsToGateway } from "../../actors/core/messages.ts";
+import { type Instant, type Millis, millis, type WallTime } from "../../actors/core/scalars.ts";
+import type { LinkView } from "../../actors/formats/members.ts";
+import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { Access } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";

@@ -1,7 +1,7 @@
 // The status codes of all outcomes and errors, for each protocol. Outcomes and refusals have theirs in their rows.
 
 import { status } from "@grpc/grpc-js";
-import { type Outcome, outcomeRows, type Refusal, refusalRows, type Success } from "../../actors/operations.ts";
+import { type Outcome, outcomeRows, type Refusal, refusalRows, type Success } from "../../actors/formats/operations.ts";
 import { LockStatus } from "../generated/com/geastalt/lock/grpc/lock.ts";
 
 /** The errors that the interfaces find themselves. */

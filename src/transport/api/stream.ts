@@ -3,8 +3,8 @@
 // the metrics. It ends once, whatever ends it first. It knows nothing of what its messages mean.
 
 import { status } from "@grpc/grpc-js";
-import type { CallId } from "../../actors/messages.ts";
-import { type Instant, millis } from "../../actors/scalars.ts";
+import type { CallId } from "../../actors/core/messages.ts";
+import { type Instant, millis } from "../../actors/core/scalars.ts";
 import type { Caller } from "../security/access.ts";
 import type { Admission } from "./admission/admission.ts";
 import type { Transfer } from "./admission/transfers.ts";

@@ -4,7 +4,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "pino";
-import type { NodeId } from "../../actors/scalars.ts";
+import type { NodeId } from "../../actors/core/scalars.ts";
 import type { Address } from "../../config/settings.ts";
 import { addressesInTurn, lookupOption } from "../../system/names.ts";
 import { type Certificates, isClearText } from "../security/certificates.ts";

@@ -5,7 +5,7 @@
 // rests.
 
 import type { Logger } from "pino";
-import type { NodeId, RegionId } from "../../actors/scalars.ts";
+import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressText } from "../../config/kinds.ts";
 import type { Address } from "../../config/settings.ts";
 import type { Certificates } from "../security/certificates.ts";

@@ -2,9 +2,9 @@
 // While the log defines the members, only these are accepted, and the node with the newer list decides. Before that,
 // the settings of all nodes must agree on the members, and this node learns those of other regions.
 
-import type { Config } from "../../actors/config.ts";
-import type { Introduction, Member, Membership } from "../../actors/members.ts";
-import type { NodeId, RegionId } from "../../actors/scalars.ts";
+import type { Config } from "../../actors/core/config.ts";
+import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
+import type { Introduction, Member, Membership } from "../../actors/formats/members.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { Hello, KnownHost } from "./protocol.ts";

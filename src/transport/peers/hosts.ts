@@ -3,8 +3,8 @@
 // use their settings, and tell each other which hosts they know. A node that was started alone has no hosts in its
 // settings. Where its log has none either, it can only ask whether a certificate is that of some node.
 
-import type { Membership } from "../../actors/members.ts";
-import { logIndex, type NodeId, term } from "../../actors/scalars.ts";
+import { logIndex, type NodeId, term } from "../../actors/core/scalars.ts";
+import type { Membership } from "../../actors/formats/members.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type HandshakeSettings, hostsIn, isNewer } from "./handshake.ts";
 import type { Hello, KnownHost } from "./protocol.ts";

@@ -2,8 +2,8 @@
 // call it, and a node that has locks of its own would have to stop.
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { MemberChange } from "../../actors/operations.ts";
-import { logIndex, term } from "../../actors/scalars.ts";
+import { logIndex, term } from "../../actors/core/scalars.ts";
+import type { MemberChange } from "../../actors/formats/operations.ts";
 import { addressIn } from "../../config/kinds.ts";
 import type { Settings, TlsFiles } from "../../config/settings.ts";
 import { lookUp, lookupOption, settledWithin } from "../../system/names.ts";

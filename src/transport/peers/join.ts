@@ -3,7 +3,7 @@
 
 import { createSecureContext, type SecureContext } from "node:tls";
 import { Metadata, type MethodDefinition } from "@grpc/grpc-js";
-import { type RegionId, regionId } from "../../actors/scalars.ts";
+import { type RegionId, regionId } from "../../actors/core/scalars.ts";
 import { addressText } from "../../config/kinds.ts";
 import type { Address, Settings, TlsFiles } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";

@@ -1,7 +1,7 @@
 // The rules for a node that was started alone, and meets another cluster. If that cluster names it, the node stops
 // serving its own. If that cluster only inquires, the node says whether it could join, and nothing changes.
 
-import type { Membership } from "../../actors/members.ts";
+import type { Membership } from "../../actors/formats/members.ts";
 import { isLoopback } from "../../config/addresses.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";

@@ -3,7 +3,7 @@
 
 import { isIPv6 } from "node:net";
 import type { Logger } from "pino";
-import type { Membership } from "../../actors/members.ts";
+import type { Membership } from "../../actors/formats/members.ts";
 import { isLoopback } from "../../config/addresses.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";

@@ -2,8 +2,8 @@
 // the log. It connects to them when raft has loaded the log. See connections.ts for the streams.
 
 import { X509Certificate } from "node:crypto";
-import type { AttemptResult, ForwardedRequest } from "../../actors/messages.ts";
-import type { NodeId, RegionId } from "../../actors/scalars.ts";
+import type { AttemptResult, ForwardedRequest } from "../../actors/core/messages.ts";
+import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";

@@ -2,8 +2,8 @@
 // their actors. The node that accepted the connection can reject it, also later.
 // Everything received is validated, so an actor never receives a message that no actor could have sent.
 
-import type { AttemptResult, Entry, ForwardedRequest, RaftMessage, RegionMessage } from "../../actors/messages.ts";
-import type { Millis, NodeId, RegionId } from "../../actors/scalars.ts";
+import type { AttemptResult, Entry, ForwardedRequest, RaftMessage, RegionMessage } from "../../actors/core/messages.ts";
+import type { Millis, NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { Writer } from "../../host/codec/bytes.ts";
 import { attemptResult, forwardedRequest, regionMessage } from "../../host/codec/channels.ts";
 import { raftMessage, since } from "../../host/codec/replication.ts";

@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "pino";
-import type { NodeId } from "../../actors/scalars.ts";
+import type { NodeId } from "../../actors/core/scalars.ts";
 import type { Address } from "../../config/settings.ts";
 import { UnknownEntryError } from "../../host/codec/errors.ts";
 import { listen, trackConnections } from "../../host/listen.ts";

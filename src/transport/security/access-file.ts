@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import type { ErrorObject, JSONSchemaType } from "ajv";
 
-import type { LocalQuotas, Principal, Quotas, Right } from "../../actors/principals.ts";
+import type { LocalQuotas, Principal, Quotas, Right } from "../../actors/formats/principals.ts";
 import { isLoopback } from "../../config/addresses.ts";
 
 /** Each right includes the ones before it. */

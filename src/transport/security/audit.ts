@@ -3,7 +3,7 @@
 // their lines.
 
 import type { Logger } from "pino";
-import { isSuccess, isWrite, type Operation, outcomeName, type Result } from "../../actors/operations.ts";
+import { isSuccess, isWrite, type Operation, outcomeName, type Result } from "../../actors/formats/operations.ts";
 import type { Settings } from "../../config/settings.ts";
 import { limitLines, withOwnLevel } from "../../host/logger.ts";
 import type { Caller } from "./access.ts";

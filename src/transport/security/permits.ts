@@ -1,5 +1,5 @@
 // Decides which operations a principal may execute. Every request is judged once, by the node that its client has sent
-// it to. What depends on the state of the lock table is decided there: see src/actors/principals.ts.
+// it to. What depends on the state of the lock table is decided there: see src/actors/formats/principals.ts.
 
 import {
   type LockEvent,
@@ -8,8 +8,8 @@ import {
   rowOf,
   type WaitEdge,
   type WatchOptions,
-} from "../../actors/operations.ts";
-import { isWithin, type Right } from "../../actors/principals.ts";
+} from "../../actors/formats/operations.ts";
+import { isWithin, type Right } from "../../actors/formats/principals.ts";
 import type { Identity } from "./access-file.ts";
 
 /** The right that is missing. */

@@ -1,9 +1,9 @@
 // Tells where the time of requests went: in the log for slow requests, and in spans for sampled ones. It sits between
 // `clients` and the gateway, so all interfaces share it. The modules of OpenTelemetry are loaded only if tracing is on.
 
-import type { ClientsToGateway, GatewayToClients, Timed } from "../../actors/messages.ts";
-import { outcomeName } from "../../actors/operations.ts";
-import { between } from "../../actors/scalars.ts";
+import type { ClientsToGateway, GatewayToClients, Timed } from "../../actors/core/messages.ts";
+import { between } from "../../actors/core/scalars.ts";
+import { outcomeName } from "../../actors/formats/operations.ts";
 import { batchTimesOf } from "../../host/batch-times.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";

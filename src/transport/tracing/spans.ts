@@ -16,9 +16,9 @@ import {
 import { millisToHrTime, setGlobalErrorHandler, W3CTraceContextPropagator } from "@opentelemetry/core";
 import { defaultResource, detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
 import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from "@opentelemetry/sdk-trace-base";
-import type { CallId, ClientsToGateway, Timed, Timing } from "../../actors/messages.ts";
-import { type Operation, outcomeName, type Result } from "../../actors/operations.ts";
-import type { Instant } from "../../actors/scalars.ts";
+import type { CallId, ClientsToGateway, Timed, Timing } from "../../actors/core/messages.ts";
+import type { Instant } from "../../actors/core/scalars.ts";
+import { type Operation, outcomeName, type Result } from "../../actors/formats/operations.ts";
 import type { OtlpProtocol, Settings } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";

@@ -1,9 +1,9 @@
 // Divides the time of a request into stages that follow each other without gaps. The slow-request log and the spans
 // show the same stages; docs/operate/MONITORING.md explains them.
 
-import type { Timing } from "../../actors/messages.ts";
-import { isWrite } from "../../actors/operations.ts";
-import { type Instant, instant, type NodeId } from "../../actors/scalars.ts";
+import type { Timing } from "../../actors/core/messages.ts";
+import { type Instant, instant, type NodeId } from "../../actors/core/scalars.ts";
+import { isWrite } from "../../actors/formats/operations.ts";
 import type { BatchTimes } from "../../host/batch-times.ts";
 
 type StageName = "edge" | "noLeader" | "forward" | "confirm" | "append" | "disk" | "quorum" | "apply" | "leader";

@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { send } from "../../../src/actors/actor.ts";
+import { send } from "../../../src/actors/core/actor.ts";
+import { fencingToken } from "../../../src/actors/core/scalars.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import { fencingToken } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   applied,

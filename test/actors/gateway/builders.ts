@@ -1,17 +1,14 @@
 // Builders for tests of the gateway: its states, the messages to it, and the expected effects.
 
 import * as assert from "uvu/assert";
-import { type Effect, type Inbox, send, setTimer } from "../../../src/actors/actor.ts";
-import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { GatewayState } from "../../../src/actors/gateway/state.ts";
+import { type Effect, type Inbox, send, setTimer } from "../../../src/actors/core/actor.ts";
 import type {
   AttemptResult,
   CallId,
   ForwardedRequest,
   RaftToGateway,
   RequestResult,
-} from "../../../src/actors/messages.ts";
-import type { AcquireAll, Holder, Limit, Operation, Refusal, Result, Write } from "../../../src/actors/operations.ts";
+} from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   type Instant,
@@ -23,7 +20,18 @@ import {
   requestId,
   term,
   wallTime,
-} from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/scalars.ts";
+import type {
+  AcquireAll,
+  Holder,
+  Limit,
+  Operation,
+  Refusal,
+  Result,
+  Write,
+} from "../../../src/actors/formats/operations.ts";
+import { gateway } from "../../../src/actors/gateway/receive.ts";
+import type { GatewayState } from "../../../src/actors/gateway/state.ts";
 import { configOf } from "../config.ts";
 
 export const config = configOf({

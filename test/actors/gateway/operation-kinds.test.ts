@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { send } from "../../../src/actors/actor.ts";
+import { send } from "../../../src/actors/core/actor.ts";
+import { fencingToken, leaseId, millis, requestId } from "../../../src/actors/core/scalars.ts";
+import type { ViewQuery, Write } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { ViewQuery, Write } from "../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis, requestId } from "../../../src/actors/scalars.ts";
 import {
   acquireAll,
   at,

@@ -3,13 +3,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Inbox } from "../../../src/actors/actor.ts";
+import type { Inbox } from "../../../src/actors/core/actor.ts";
+import type { CallId } from "../../../src/actors/core/messages.ts";
+import { logIndex } from "../../../src/actors/core/scalars.ts";
+import type { Operation, Outcome } from "../../../src/actors/formats/operations.ts";
+import type { LocalQuotas } from "../../../src/actors/formats/principals.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import type { GatewayState } from "../../../src/actors/gateway/state.ts";
-import type { CallId } from "../../../src/actors/messages.ts";
-import type { Operation, Outcome } from "../../../src/actors/operations.ts";
-import type { LocalQuotas } from "../../../src/actors/principals.ts";
-import { logIndex } from "../../../src/actors/scalars.ts";
 import { at, cancelled, check, gatewayAfter, leading, release, renew, request, responded } from "./builders.ts";
 
 type Message = Extract<Inbox<"gateway">, { type: "request" | "watch" }>;

@@ -3,11 +3,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Effect, type Inbox, send } from "../../../src/actors/actor.ts";
+import { type Effect, type Inbox, send } from "../../../src/actors/core/actor.ts";
+import { logIndex, millis, regionId, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import type { GatewayState } from "../../../src/actors/gateway/state.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { logIndex, millis, regionId, requestId } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   acquireAll,

@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import type { Result } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { Result } from "../../../src/actors/operations.ts";
 import {
   acquireAll,
   applied,

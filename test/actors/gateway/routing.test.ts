@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Effect, send } from "../../../src/actors/actor.ts";
+import { type Effect, send } from "../../../src/actors/core/actor.ts";
+import { nodeId, term } from "../../../src/actors/core/scalars.ts";
+import type { ClusterStatus } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { ClusterStatus } from "../../../src/actors/operations.ts";
-import { nodeId, term } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   applied,

@@ -2,13 +2,19 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect, Inbox } from "../../../src/actors/actor.ts";
-import type { NodeConfig } from "../../../src/actors/config.ts";
+import type { Effect, Inbox } from "../../../src/actors/core/actor.ts";
+import type { NodeConfig } from "../../../src/actors/core/config.ts";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, millis, requestId } from "../../../src/actors/core/scalars.ts";
+import {
+  type Operation,
+  operationRows,
+  outcomeName,
+  type Result,
+  type Write,
+} from "../../../src/actors/formats/operations.ts";
 import { backupMark } from "../../../src/actors/gateway/accounts.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import { type Operation, operationRows, outcomeName, type Result, type Write } from "../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis, requestId } from "../../../src/actors/scalars.ts";
 import { configOf } from "../config.ts";
 import * as table from "../lock/build.ts";
 import { acquireAll, at, forwarded, forwardedRequest, leading, limit, renew, request } from "./builders.ts";

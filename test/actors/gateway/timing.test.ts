@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Inbox } from "../../../src/actors/actor.ts";
+import type { Inbox } from "../../../src/actors/core/actor.ts";
+import type { Timed } from "../../../src/actors/core/messages.ts";
+import { millis } from "../../../src/actors/core/scalars.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { Timed } from "../../../src/actors/messages.ts";
-import { millis } from "../../../src/actors/scalars.ts";
 import * as b from "./builders.ts";
 
 const test = suite("gateway timing");

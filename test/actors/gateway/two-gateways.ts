@@ -3,11 +3,8 @@
 // disconnect. Every response to a client is checked.
 
 import * as assert from "uvu/assert";
-import type { Effect, Inbox } from "../../../src/actors/actor.ts";
-import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { GatewayState, Pending } from "../../../src/actors/gateway/state.ts";
-import type { CallId, Command } from "../../../src/actors/messages.ts";
-import type { Result } from "../../../src/actors/operations.ts";
+import type { Effect, Inbox } from "../../../src/actors/core/actor.ts";
+import type { CallId, Command } from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   leaseId,
@@ -16,8 +13,11 @@ import {
   nodeId,
   type RequestId,
   regionId,
-} from "../../../src/actors/scalars.ts";
-import { createRandom, type Random } from "../../sim/random.ts";
+} from "../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../src/actors/formats/operations.ts";
+import { gateway } from "../../../src/actors/gateway/receive.ts";
+import type { GatewayState, Pending } from "../../../src/actors/gateway/state.ts";
+import { createRandom, type Random } from "../../sim/plans/random.ts";
 import { acquireAll, at, cancelled, clusterStatus, config, link, queued, request, timeout } from "./builders.ts";
 
 type Name = "a" | "b";

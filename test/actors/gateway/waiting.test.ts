@@ -3,12 +3,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Inbox } from "../../../src/actors/actor.ts";
+import type { Inbox } from "../../../src/actors/core/actor.ts";
+import { leaseId, millis } from "../../../src/actors/core/scalars.ts";
+import { mayLinger } from "../../../src/actors/core/topology.ts";
+import type { Result, Write } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import { waitingMax } from "../../../src/actors/gateway/state.ts";
-import type { Result, Write } from "../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../src/actors/scalars.ts";
-import { mayLinger } from "../../../src/actors/topology.ts";
 import {
   acquire,
   acquireAll,

@@ -2,12 +2,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Inbox, send } from "../../../src/actors/actor.ts";
+import { type Inbox, send } from "../../../src/actors/core/actor.ts";
+import type { BackedUp, BackUp, CallId, Watched } from "../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, logIndex, millis, requestId } from "../../../src/actors/core/scalars.ts";
+import type { WatchOptions } from "../../../src/actors/formats/operations.ts";
+import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
-import type { BackedUp, BackUp, CallId, Watched } from "../../../src/actors/messages.ts";
-import type { WatchOptions } from "../../../src/actors/operations.ts";
-import { emptySlice } from "../../../src/actors/records.ts";
-import { fencingToken, leaseId, logIndex, millis, requestId } from "../../../src/actors/scalars.ts";
 import { at, cancelled, expect, following, gatewayAfter, leading, refusal, request, responded } from "./builders.ts";
 
 const { receive } = gateway;

@@ -1,11 +1,11 @@
 // Builders for tests of the lease actor: a replica, its messages, and a clock that the test sets.
 
-import type { Effect, Inbox } from "../../../src/actors/actor.ts";
+import type { Effect, Inbox } from "../../../src/actors/core/actor.ts";
+import type { LeaseChange, LeaseOutcome } from "../../../src/actors/core/messages.ts";
+import { fencingToken, instant, leaseId, millis, requestId, term, wallTime } from "../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../src/actors/formats/operations.ts";
 import { lease } from "../../../src/actors/lease/receive.ts";
 import type { LeaseState } from "../../../src/actors/lease/state.ts";
-import type { LeaseChange, LeaseOutcome } from "../../../src/actors/messages.ts";
-import type { Result } from "../../../src/actors/operations.ts";
-import { fencingToken, instant, leaseId, millis, requestId, term, wallTime } from "../../../src/actors/scalars.ts";
 import { configOf } from "../config.ts";
 
 export type Effects = Effect<"lease">[];

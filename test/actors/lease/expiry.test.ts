@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { instant, leaseId, millis } from "../../../src/actors/scalars.ts";
+import { instant, leaseId, millis } from "../../../src/actors/core/scalars.ts";
 import {
   changed,
   confirm,

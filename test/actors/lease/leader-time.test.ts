@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { firstLeaderTime } from "../../../src/actors/leader-time.ts";
-import type { LeaseChange } from "../../../src/actors/messages.ts";
-import { millis, requestId } from "../../../src/actors/scalars.ts";
+import type { LeaseChange } from "../../../src/actors/core/messages.ts";
+import { millis, requestId } from "../../../src/actors/core/scalars.ts";
+import { firstLeaderTime } from "../../../src/actors/rules/leader-time.ts";
 import {
   changed,
   confirm,

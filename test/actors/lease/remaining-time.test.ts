@@ -2,8 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { delayAlarm } from "../../../src/actors/alarms.ts";
-import { type TimeLeft, withRemainingTime } from "../../../src/actors/lease/remaining-time.ts";
+import { fencingToken, leaseId, millis, requestId, wallTime } from "../../../src/actors/core/scalars.ts";
 import {
   type Blocker,
   type GrantView,
@@ -11,8 +10,9 @@ import {
   type LockView,
   needsRemainingTime,
   type Result,
-} from "../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis, requestId, wallTime } from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/formats/operations.ts";
+import { type TimeLeft, withRemainingTime } from "../../../src/actors/lease/remaining-time.ts";
+import { delayAlarm } from "../../../src/actors/rules/alarms.ts";
 import { alarmSet, changed, leader, node, passTime, receive, renewedResult, results } from "./build.ts";
 
 const test = suite("actors/lease: remaining times");

@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { leaseId, requestId } from "../../../src/actors/scalars.ts";
+import { leaseId, requestId } from "../../../src/actors/core/scalars.ts";
 import {
   changed,
   confirm,

@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { LeaseChange } from "../../../src/actors/messages.ts";
+import type { LeaseChange } from "../../../src/actors/core/messages.ts";
 import {
   alarmCancelled,
   alarmSet,

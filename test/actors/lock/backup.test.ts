@@ -2,13 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
-import { counterAt, firstTokenMax } from "../../../src/actors/counters.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import type { SnapshotSlice } from "../../../src/actors/core/messages.ts";
+import { leaseId, requestId, type WallTime, wallTime } from "../../../src/actors/core/scalars.ts";
 import { forNewCluster } from "../../../src/actors/lock/snapshot/backup.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
-import type { SnapshotSlice } from "../../../src/actors/messages.ts";
-import { leaseId, requestId, type WallTime, wallTime } from "../../../src/actors/scalars.ts";
+import { counterAt, firstTokenMax } from "../../../src/actors/rules/counters.ts";
 import {
   acquire,
   applyNext,

@@ -1,14 +1,9 @@
 // Builders for tests of the lock actor: a replica, commands, and their effects.
 
-import type { Effect } from "../../../src/actors/actor.ts";
 import { itemsFrom } from "../../../src/actors/collections/sorted-list.ts";
-import { type Config, type Retention, retention } from "../../../src/actors/config.ts";
-import { lock } from "../../../src/actors/lock/receive.ts";
-import type { LockState } from "../../../src/actors/lock/state.ts";
-import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
-import { formatLevel } from "../../../src/actors/members.ts";
-import type { Command, Entry, LeaseChange, SnapshotSlice } from "../../../src/actors/messages.ts";
-import type { Result, Write } from "../../../src/actors/operations.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import { type Config, type Retention, retention } from "../../../src/actors/core/config.ts";
+import type { Command, Entry, LeaseChange, SnapshotSlice } from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   instant,
@@ -18,7 +13,12 @@ import {
   requestId,
   term,
   wallTime,
-} from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/scalars.ts";
+import { formatLevel } from "../../../src/actors/formats/members.ts";
+import type { Result, Write } from "../../../src/actors/formats/operations.ts";
+import { lock } from "../../../src/actors/lock/receive.ts";
+import type { LockState } from "../../../src/actors/lock/state.ts";
+import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
 import { configOf } from "../config.ts";
 
 export interface Options {

@@ -2,13 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import { requestId } from "../../../src/actors/core/scalars.ts";
+import { chargeLevel, holdLevel } from "../../../src/actors/formats/members.ts";
+import { forLevel, type Write } from "../../../src/actors/formats/operations.ts";
 import { readableAt } from "../../../src/actors/lock/snapshot/backup.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { stateDigest } from "../../../src/actors/lock/table/table.ts";
-import { chargeLevel, holdLevel } from "../../../src/actors/members.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import { forLevel, type Write } from "../../../src/actors/operations.ts";
-import { requestId } from "../../../src/actors/scalars.ts";
 import { fc } from "../../fast-check.ts";
 import {
   acquire,

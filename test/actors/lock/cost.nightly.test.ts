@@ -3,11 +3,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { waitAlarm } from "../../../src/actors/alarms.ts";
+import { logIndex, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Demand, Write } from "../../../src/actors/formats/operations.ts";
 import { waitersMax } from "../../../src/actors/lock/rules/commands.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Demand, Write } from "../../../src/actors/operations.ts";
-import { logIndex, requestId } from "../../../src/actors/scalars.ts";
+import { waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import { worksOf } from "../../work.ts";
 import { acquire, expire, nextEntry, openLease, receive, release, writeCommand } from "./build.ts";
 import {

@@ -3,9 +3,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { WaiterRecord } from "../../../src/actors/core/messages.ts";
+import { leaseId } from "../../../src/actors/core/scalars.ts";
 import { waitsOf } from "../../../src/actors/lock/rules/deadlock.ts";
-import type { WaiterRecord } from "../../../src/actors/messages.ts";
-import { leaseId } from "../../../src/actors/scalars.ts";
 import { expire } from "./build.ts";
 import {
   acquireAll,

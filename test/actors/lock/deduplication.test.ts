@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { retention } from "../../../src/actors/config.ts";
+import { retention } from "../../../src/actors/core/config.ts";
+import { gatewayRequestId, millis } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { gatewayRequestId, millis } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   acquireUnder,

@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { delayAlarm, waitAlarm } from "../../../src/actors/alarms.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import type { EventKind, Write } from "../../../src/actors/operations.ts";
-import { fencingToken, requestId } from "../../../src/actors/scalars.ts";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import { fencingToken, requestId } from "../../../src/actors/core/scalars.ts";
+import type { EventKind, Write } from "../../../src/actors/formats/operations.ts";
+import { delayAlarm, waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, expire, implicitLeaseId, release } from "./build.ts";
 import {
   acquireAll,

@@ -1,7 +1,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Audience } from "../../../src/actors/messages.ts";
-import { instant } from "../../../src/actors/scalars.ts";
+import type { Audience } from "../../../src/actors/core/messages.ts";
+import { instant } from "../../../src/actors/core/scalars.ts";
 import {
   acquire,
   acquireUnder,

@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
-import type { Audience, Command, RequestResult } from "../../../src/actors/messages.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { leaseId } from "../../../src/actors/scalars.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import type { Audience, Command, RequestResult } from "../../../src/actors/core/messages.ts";
+import { leaseId } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { acquire, applyWrite, expire, nextEntry, openLease, receive, release, replica, writeCommand } from "./build.ts";
 import { acquireAll, enqueue, grantAtOnce, releaseAll, replicaWithLeases } from "./queue-build.ts";
 

@@ -2,15 +2,15 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { delayAlarm, holdAlarm } from "../../../src/actors/alarms.ts";
 import { itemsFrom } from "../../../src/actors/collections/sorted-list.ts";
+import type { Command, SnapshotSlice, WaiterRecord } from "../../../src/actors/core/messages.ts";
 import { termsOf } from "../../../src/actors/lock/rules/apply-context.ts";
 import { blockingLock, conflictOf, isCompatible, permitsTaken } from "../../../src/actors/lock/rules/grant-rules.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
 import { compareWaiters, demandOn, park, putWaiter } from "../../../src/actors/lock/table/queue-table.ts";
 import { grantOfRequest, holdersOf } from "../../../src/actors/lock/table/table.ts";
-import type { Command, SnapshotSlice, WaiterRecord } from "../../../src/actors/messages.ts";
+import { delayAlarm, holdAlarm } from "../../../src/actors/rules/alarms.ts";
 import { fc } from "../../fast-check.ts";
 import { keepForSeconds, nextEntry, receive, replica, slicesIn } from "./build.ts";
 import {

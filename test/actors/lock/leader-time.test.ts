@@ -2,13 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { silenceOf } from "../../../src/actors/leader-time.ts";
+import type { Command, SnapshotSlice } from "../../../src/actors/core/messages.ts";
+import { leaseId, millis, requestId, term, wallTime } from "../../../src/actors/core/scalars.ts";
+import { leaderTimeLevel } from "../../../src/actors/formats/members.ts";
 import { forNewCluster } from "../../../src/actors/lock/snapshot/backup.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { stateDigest } from "../../../src/actors/lock/table/table.ts";
-import { leaderTimeLevel } from "../../../src/actors/members.ts";
-import type { Command, SnapshotSlice } from "../../../src/actors/messages.ts";
-import { leaseId, millis, requestId, term, wallTime } from "../../../src/actors/scalars.ts";
+import { silenceOf } from "../../../src/actors/rules/leader-time.ts";
 import {
   applyNext,
   applyWrite,

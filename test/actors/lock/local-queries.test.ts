@@ -3,13 +3,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Effect, setTimer } from "../../../src/actors/actor.ts";
+import { type Effect, setTimer } from "../../../src/actors/core/actor.ts";
+import { instant, leaseId, millis } from "../../../src/actors/core/scalars.ts";
+import type { LocalQuery, QueuesQuery, Result } from "../../../src/actors/formats/operations.ts";
 import { deadlocksKept } from "../../../src/actors/lock/local-queries.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import { newScan, scannedMax, scanSlice, sliceQueuesMax } from "../../../src/actors/lock/rules/queue-scan.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { LocalQuery, QueuesQuery, Result } from "../../../src/actors/operations.ts";
-import { instant, leaseId, millis } from "../../../src/actors/scalars.ts";
 import { applyWrite, openLease, receive } from "./build.ts";
 import { acquireAll, cancel, enqueue, grantAtOnce, replicaWithLeases, responseTo, shared } from "./queue-build.ts";
 

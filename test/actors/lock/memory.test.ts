@@ -4,12 +4,12 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
-import { isHoldAlarm } from "../../../src/actors/alarms.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { alarmsOf } from "../../../src/actors/lock/rules/commands.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { noWatching } from "../../../src/actors/lock/watch/watches.ts";
-import type { Write } from "../../../src/actors/operations.ts";
+import { isHoldAlarm } from "../../../src/actors/rules/alarms.ts";
 import { fc } from "../../fast-check.ts";
 import {
   applyNext,

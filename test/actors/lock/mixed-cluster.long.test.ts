@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { Command, Entry } from "../../../src/actors/core/messages.ts";
+import { instant } from "../../../src/actors/core/scalars.ts";
+import type { Principal } from "../../../src/actors/formats/principals.ts";
 import * as apply from "../../../src/actors/lock/rules/apply.ts";
 import * as applyContext from "../../../src/actors/lock/rules/apply-context.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import * as tables from "../../../src/actors/lock/table/table.ts";
-import type { Command, Entry } from "../../../src/actors/messages.ts";
-import type { Principal } from "../../../src/actors/principals.ts";
-import { instant } from "../../../src/actors/scalars.ts";
 import { buildRelease, compatibleReleases } from "../../../tools/releases.ts";
 import { fc } from "../../fast-check.ts";
 import {

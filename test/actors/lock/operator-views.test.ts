@@ -2,10 +2,17 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { instant, leaseId } from "../../../src/actors/core/scalars.ts";
+import type {
+  LocalQuery,
+  Outcome,
+  ViewQuery,
+  WaitCursor,
+  WaitView,
+  Write,
+} from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { LocalQuery, Outcome, ViewQuery, WaitCursor, WaitView, Write } from "../../../src/actors/operations.ts";
-import { instant, leaseId } from "../../../src/actors/scalars.ts";
 import { nextEntry, openLease, receive, replica, upgradeEntry, writeCommand } from "./build.ts";
 import { acquireAll, applyEntry, ownerOf, releaseAll, shared, viewOf } from "./queue-build.ts";
 

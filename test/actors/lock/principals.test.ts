@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { delayAlarm } from "../../../src/actors/alarms.ts";
+import { fencingToken, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import type { Principal } from "../../../src/actors/formats/principals.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Outcome, Write } from "../../../src/actors/operations.ts";
-import type { Principal } from "../../../src/actors/principals.ts";
-import { fencingToken, requestId } from "../../../src/actors/scalars.ts";
+import { delayAlarm } from "../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, expire, openLease, release, replica } from "./build.ts";
 import {
   acquireAll,

@@ -2,9 +2,8 @@
 // entry.
 
 import { itemsFrom } from "../../../src/actors/collections/sorted-list.ts";
-import type { LockState } from "../../../src/actors/lock/state.ts";
-import { holdersOf } from "../../../src/actors/lock/table/table.ts";
-import type { AlarmId, Command, LeaseChange, WaiterRecord } from "../../../src/actors/messages.ts";
+import type { AlarmId, Command, LeaseChange, WaiterRecord } from "../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, millis, requestId, term, wallTime } from "../../../src/actors/core/scalars.ts";
 import type {
   AcquireAll,
   Blocker,
@@ -15,8 +14,9 @@ import type {
   Result,
   ViewQuery,
   Write,
-} from "../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis, requestId, term, wallTime } from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/formats/operations.ts";
+import type { LockState } from "../../../src/actors/lock/state.ts";
+import { holdersOf } from "../../../src/actors/lock/table/table.ts";
 import {
   applyNext,
   applyWrite,

@@ -3,8 +3,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { AcquireAll, Demand } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { AcquireAll, Demand } from "../../../src/actors/operations.ts";
 import {
   acquireAll,
   applyEntry,

@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { Command, SnapshotSlice } from "../../../src/actors/core/messages.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Command, SnapshotSlice } from "../../../src/actors/messages.ts";
-import type { Write } from "../../../src/actors/operations.ts";
 import { expire, receive, release, replica, slicesIn, snapshotOf, writeCommand } from "./build.ts";
 import {
   acquireAll,

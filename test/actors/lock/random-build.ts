@@ -2,13 +2,13 @@
 // number and becomes an entry only when it is applied, so that releases and alarms match something that exists. Some
 // steps contain a mistake, or retry a request whose outcome may have been dropped.
 
-import { isHoldAlarm } from "../../../src/actors/alarms.ts";
+import type { Command, LockRecord } from "../../../src/actors/core/messages.ts";
+import { leaseId, millis } from "../../../src/actors/core/scalars.ts";
+import type { Demand, Write } from "../../../src/actors/formats/operations.ts";
 import { alarmsOf } from "../../../src/actors/lock/rules/commands.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { allOutcomes } from "../../../src/actors/lock/table/deduplication.ts";
-import type { Command, LockRecord } from "../../../src/actors/messages.ts";
-import type { Demand, Write } from "../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../src/actors/scalars.ts";
+import { isHoldAlarm } from "../../../src/actors/rules/alarms.ts";
 import { fc } from "../../fast-check.ts";
 import { acquire, acquireUnder, expire, noop, openLease, release, second, writeCommand } from "./build.ts";
 import {

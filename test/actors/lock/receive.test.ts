@@ -1,8 +1,8 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import { leaseId, logIndex, requestId, term } from "../../../src/actors/core/scalars.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import { leaseId, logIndex, requestId, term } from "../../../src/actors/scalars.ts";
 import {
   acquire,
   acquireUnder,

@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { waitAlarm } from "../../../src/actors/alarms.ts";
-import { requestId } from "../../../src/actors/scalars.ts";
+import { requestId } from "../../../src/actors/core/scalars.ts";
+import { waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import { expire, implicitLeaseId, release } from "./build.ts";
 import {
   acquireAll,

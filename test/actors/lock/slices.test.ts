@@ -3,11 +3,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import { instant, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { instant, requestId } from "../../../src/actors/scalars.ts";
 import { type LockMessage, nextEntry, writeCommand } from "./build.ts";
 import { acquireAll, endLease, enqueue, grantAtOnce, releaseAll, replicaWithLeases, shared } from "./queue-build.ts";
 

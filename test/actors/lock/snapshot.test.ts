@@ -1,10 +1,10 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { SnapshotSlice } from "../../../src/actors/core/messages.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { stateDigest } from "../../../src/actors/lock/table/table.ts";
-import type { SnapshotSlice } from "../../../src/actors/messages.ts";
-import type { Write } from "../../../src/actors/operations.ts";
 import {
   acquire,
   acquireUnder,

@@ -2,15 +2,15 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { waitAlarm } from "../../../src/actors/alarms.ts";
 import { countOf, sumMsOf } from "../../../src/actors/collections/histogram.ts";
+import type { Audience, Command } from "../../../src/actors/core/messages.ts";
+import { instant, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { queueLength } from "../../../src/actors/lock/table/queue-table.ts";
 import { mark, momentOf, timelineFrom } from "../../../src/actors/lock/table/timeline.ts";
-import type { Audience, Command } from "../../../src/actors/messages.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { instant, requestId } from "../../../src/actors/scalars.ts";
+import { waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import { fc } from "../../fast-check.ts";
 import { expire, nextEntry, receive, replica, snapshotOf, writeCommand } from "./build.ts";
 import {

@@ -2,9 +2,9 @@
 
 import type { Test } from "uvu";
 import * as assert from "uvu/assert";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import type { Result, Write } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import type { Result, Write } from "../../../src/actors/operations.ts";
 import { acquireAll, applyEntry, eventTexts, holdersOn, replicaWithLeases } from "./queue-build.ts";
 
 /** A response, or only its type. */

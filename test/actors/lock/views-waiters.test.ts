@@ -2,13 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { GrantTerms } from "../../../src/actors/core/messages.ts";
+import { fencingToken, instant, leaseId, requestId, wallTime } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, ViewQuery } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import { plainTerms } from "../../../src/actors/lock/rules/apply-context.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { putLock } from "../../../src/actors/lock/table/table.ts";
-import type { GrantTerms } from "../../../src/actors/messages.ts";
-import type { Outcome, ViewQuery } from "../../../src/actors/operations.ts";
-import { fencingToken, instant, leaseId, requestId, wallTime } from "../../../src/actors/scalars.ts";
 import { applyNext, expire, nextEntry, writeCommand } from "./build.ts";
 import {
   acquireAll,

@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { fencingToken, instant, leaseId, wallTime } from "../../../src/actors/core/scalars.ts";
+import { leaseTtlLevel } from "../../../src/actors/formats/members.ts";
+import { forLevel, type Outcome, type ViewQuery } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import { leaseTtlLevel } from "../../../src/actors/members.ts";
-import { forLevel, type Outcome, type ViewQuery } from "../../../src/actors/operations.ts";
-import { fencingToken, instant, leaseId, wallTime } from "../../../src/actors/scalars.ts";
 import { expire, implicitLeaseId } from "./build.ts";
 import {
   acquireAll,

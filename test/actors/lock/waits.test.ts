@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { waitAlarm } from "../../../src/actors/alarms.ts";
+import { fencingToken, leaseId, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Write } from "../../../src/actors/formats/operations.ts";
 import { endOf } from "../../../src/actors/lock/table/deduplication.ts";
-import type { Write } from "../../../src/actors/operations.ts";
-import { fencingToken, leaseId, requestId } from "../../../src/actors/scalars.ts";
+import { waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import { expire, implicitLeaseId, keepForSeconds } from "./build.ts";
 import {
   acquireAll,

@@ -1,9 +1,9 @@
 // Builders for tests of watches: they start a watch and read its pages.
 
-import type { Effect } from "../../../src/actors/actor.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import { logIndex } from "../../../src/actors/core/scalars.ts";
+import type { LockEvent, WatchOptions, Write } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import type { LockEvent, WatchOptions, Write } from "../../../src/actors/operations.ts";
-import { logIndex } from "../../../src/actors/scalars.ts";
 import { applyNext, receive, writeCommand } from "./build.ts";
 import { eventTexts } from "./queue-build.ts";
 

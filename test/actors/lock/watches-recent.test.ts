@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { send, setTimer } from "../../../src/actors/actor.ts";
+import { send, setTimer } from "../../../src/actors/core/actor.ts";
+import { leaseId, logIndex, millis } from "../../../src/actors/core/scalars.ts";
+import type { WatchOptions } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { eventsKept } from "../../../src/actors/lock/watch/watches.ts";
-import type { WatchOptions } from "../../../src/actors/operations.ts";
-import { leaseId, logIndex, millis } from "../../../src/actors/scalars.ts";
 import { applyWrite, receive } from "./build.ts";
 import { acquireAll, enqueue, eventTexts, grantAtOnce, releaseAll, replicaWithLeases } from "./queue-build.ts";
 import { all, eventsOfWrite, read } from "./watch-build.ts";

@@ -3,12 +3,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Effect } from "../../../src/actors/actor.ts";
+import type { Effect } from "../../../src/actors/core/actor.ts";
+import { leaseId, logIndex } from "../../../src/actors/core/scalars.ts";
+import type { LockEvent, WatchOptions } from "../../../src/actors/formats/operations.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
 import { type Losses, lastLoss, lossesMax, noteLoss } from "../../../src/actors/lock/watch/dropped-events.ts";
 import { eventsKept, pageEventsMax, progressEntries } from "../../../src/actors/lock/watch/watches.ts";
-import type { LockEvent, WatchOptions } from "../../../src/actors/operations.ts";
-import { leaseId, logIndex } from "../../../src/actors/scalars.ts";
 import { fc } from "../../fast-check.ts";
 import { applyNext, receive, replica, snapshotOf, writeCommand } from "./build.ts";
 import {

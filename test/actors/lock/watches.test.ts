@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { leaseId, logIndex } from "../../../src/actors/core/scalars.ts";
+import type { WatchOptions } from "../../../src/actors/formats/operations.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
 import { pageCharactersMax, pageEventsMax } from "../../../src/actors/lock/watch/watches.ts";
-import type { Entry } from "../../../src/actors/messages.ts";
-import type { WatchOptions } from "../../../src/actors/operations.ts";
-import { leaseId, logIndex } from "../../../src/actors/scalars.ts";
 import { applyNext, expire, nextEntry, noop, receive, writeCommand } from "./build.ts";
 import {
   acquireAll,

@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { waitAlarm, yieldAlarm } from "../../../src/actors/alarms.ts";
-import { fencingToken, requestId } from "../../../src/actors/scalars.ts";
+import { fencingToken, requestId } from "../../../src/actors/core/scalars.ts";
+import { waitAlarm, yieldAlarm } from "../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, expire, implicitLeaseId, release } from "./build.ts";
 import {
   acquireAll,

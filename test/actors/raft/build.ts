@@ -2,8 +2,8 @@
 // test needs it. Nothing is mocked.
 
 import * as assert from "uvu/assert";
-import type { Inbox } from "../../../src/actors/actor.ts";
-import type { Config } from "../../../src/actors/config.ts";
+import type { Inbox } from "../../../src/actors/core/actor.ts";
+import type { Config } from "../../../src/actors/core/config.ts";
 import type {
   Audience,
   Command,
@@ -12,17 +12,7 @@ import type {
   RaftMessage,
   RaftToGateway,
   SnapshotChunk,
-} from "../../../src/actors/messages.ts";
-import { append, lastIndex } from "../../../src/actors/raft/log.ts";
-import { newProgress, type Progress } from "../../../src/actors/raft/progress.ts";
-import { raft } from "../../../src/actors/raft/receive.ts";
-import {
-  type Candidate,
-  envelope,
-  type Leader,
-  type RaftEffect,
-  type RaftState,
-} from "../../../src/actors/raft/state.ts";
+} from "../../../src/actors/core/messages.ts";
 import {
   type Instant,
   instant,
@@ -33,7 +23,17 @@ import {
   requestId,
   type Term,
   term,
-} from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/scalars.ts";
+import { append, lastIndex } from "../../../src/actors/raft/log.ts";
+import { newProgress, type Progress } from "../../../src/actors/raft/progress.ts";
+import { raft } from "../../../src/actors/raft/receive.ts";
+import {
+  type Candidate,
+  envelope,
+  type Leader,
+  type RaftEffect,
+  type RaftState,
+} from "../../../src/actors/raft/state.ts";
 import { configOf } from "../config.ts";
 import { membershipOf } from "./members.ts";
 

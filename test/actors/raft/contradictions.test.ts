@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry } from "../../../src/actors/messages.ts";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { logIndex, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { compact } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
-import { logIndex, regionId, term } from "../../../src/actors/scalars.ts";
 import { appendRequest, appendResponse, at, c, entries, follower, leader, received } from "./build.ts";
 import { sentTo } from "./members.ts";
 

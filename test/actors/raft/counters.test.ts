@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { counterAt } from "../../../src/actors/counters.ts";
+import { logIndex, term, wallTime } from "../../../src/actors/core/scalars.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
-import { logIndex, term, wallTime } from "../../../src/actors/scalars.ts";
+import { counterAt } from "../../../src/actors/rules/counters.ts";
 import { a, at, config, noop } from "./build.ts";
 import { loaded, membershipOf } from "./members.ts";
 

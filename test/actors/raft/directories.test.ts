@@ -2,14 +2,14 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Inbox } from "../../../src/actors/actor.ts";
-import type { Membership } from "../../../src/actors/members.ts";
-import type { Entry } from "../../../src/actors/messages.ts";
+import type { Inbox } from "../../../src/actors/core/actor.ts";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { logIndex, regionId, requestId, term } from "../../../src/actors/core/scalars.ts";
+import type { Membership } from "../../../src/actors/formats/members.ts";
 import { contains } from "../../../src/actors/raft/contradictions.ts";
 import { append, emptyLog, lastIndex, lastTerm } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { logIndex, regionId, requestId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { loaded, membershipOf, sentTo } from "./members.ts";
 

@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { send } from "../../../src/actors/actor.ts";
+import { send } from "../../../src/actors/core/actor.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { loaded, membershipOf, noMembers } from "./members.ts";
 

@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry } from "../../../src/actors/messages.ts";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { logIndex, term } from "../../../src/actors/core/scalars.ts";
 import { becomeLeader } from "../../../src/actors/raft/leader.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect } from "../../../src/actors/raft/state.ts";
-import { logIndex, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { loaded, membershipOf } from "./members.ts";
 

@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { setTimer } from "../../../src/actors/actor.ts";
+import { setTimer } from "../../../src/actors/core/actor.ts";
+import { logIndex, millis } from "../../../src/actors/core/scalars.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { logIndex, millis } from "../../../src/actors/scalars.ts";
 import { at, command, leader } from "./build.ts";
 
 const test = suite("actors/raft: idle leader");

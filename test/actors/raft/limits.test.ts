@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { regionId } from "../../../src/actors/core/scalars.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftState } from "../../../src/actors/raft/state.ts";
-import { regionId } from "../../../src/actors/scalars.ts";
 import { appendRequest, appendResponse, at, b, c, follower, leader, leading, received } from "./build.ts";
 import { sentTo } from "./members.ts";
 

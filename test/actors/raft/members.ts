@@ -1,9 +1,9 @@
 // Builders for the members of a cluster, and the messages with which a node starts.
 
-import { firstLevel, type Membership } from "../../../src/actors/members.ts";
-import type { RaftMessage } from "../../../src/actors/messages.ts";
+import type { RaftMessage } from "../../../src/actors/core/messages.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
+import { firstLevel, type Membership } from "../../../src/actors/formats/members.ts";
 import type { RaftEffect } from "../../../src/actors/raft/state.ts";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
 
 /** These voters in one region. Learners begin with "+". */
 export const membershipOf = (names: readonly string[]): Membership => ({

@@ -3,12 +3,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Membership } from "../../../src/actors/members.ts";
-import type { RaftMessage } from "../../../src/actors/messages.ts";
-import type { MemberChange, Result } from "../../../src/actors/operations.ts";
+import type { RaftMessage } from "../../../src/actors/core/messages.ts";
+import { logIndex, nodeId, regionId, requestId, term } from "../../../src/actors/core/scalars.ts";
+import type { Membership } from "../../../src/actors/formats/members.ts";
+import type { MemberChange, Result } from "../../../src/actors/formats/operations.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { logIndex, nodeId, regionId, requestId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { loaded, membershipOf, sentTo } from "./members.ts";
 

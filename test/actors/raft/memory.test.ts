@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry } from "../../../src/actors/messages.ts";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { logIndex, requestId, term } from "../../../src/actors/core/scalars.ts";
 import { append, compact, emptyLog, logBytes } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { logIndex, requestId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { sentTo } from "./members.ts";
 

@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { logIndex, requestId } from "../../../src/actors/core/scalars.ts";
 import { append } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect } from "../../../src/actors/raft/state.ts";
-import { logIndex, requestId } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { sentTo } from "./members.ts";
 

@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Query } from "../../../src/actors/messages.ts";
+import type { Query } from "../../../src/actors/core/messages.ts";
+import { logIndex, millis, nodeId, term } from "../../../src/actors/core/scalars.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect } from "../../../src/actors/raft/state.ts";
-import { logIndex, millis, nodeId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 
 const { appendRequest, appendResponse, at, check, leader, received, toPeer, expect } = build;

@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { type LogIndex, logIndex, nodeId, term } from "../../../src/actors/core/scalars.ts";
 import { entriesFrom } from "../../../src/actors/raft/log.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { type LogIndex, logIndex, nodeId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 
 const {

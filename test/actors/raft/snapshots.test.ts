@@ -2,12 +2,12 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Membership } from "../../../src/actors/members.ts";
+import { logIndex, millis, nodeId, term } from "../../../src/actors/core/scalars.ts";
+import type { Membership } from "../../../src/actors/formats/members.ts";
 import { bytesBetween, logBytes } from "../../../src/actors/raft/log.ts";
 import { awaitSnapshot } from "../../../src/actors/raft/progress.ts";
 import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
-import { logIndex, millis, nodeId, term } from "../../../src/actors/scalars.ts";
 import * as build from "./build.ts";
 import { loaded, membershipOf } from "./members.ts";
 

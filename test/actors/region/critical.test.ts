@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { nodeId, regionId } from "../../../src/actors/core/scalars.ts";
 import { criticalVoters } from "../../../src/actors/region/critical.ts";
-import { nodeId, regionId } from "../../../src/actors/scalars.ts";
 
 const test = suite("actors/region: critical voters");
 

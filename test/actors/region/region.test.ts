@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Effect, type Inbox, send, setTimer } from "../../../src/actors/actor.ts";
-import type { RegionView } from "../../../src/actors/messages.ts";
+import { type Effect, type Inbox, send, setTimer } from "../../../src/actors/core/actor.ts";
+import type { RegionView } from "../../../src/actors/core/messages.ts";
+import { instant, millis, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { region } from "../../../src/actors/region/receive.ts";
-import { instant, millis, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
 import { configOf } from "../config.ts";
 
 const test = suite("actors/region");

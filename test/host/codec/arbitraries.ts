@@ -1,8 +1,8 @@
 // Generates values with any content from the shape of a codec, so a new row or field needs no generator of its own.
 
-import type { Field } from "../../../src/actors/fields.ts";
-import type { RaftMessage, SnapshotChunk } from "../../../src/actors/messages.ts";
-import { type Demand, demands, operation, result } from "../../../src/actors/operations.ts";
+import type { RaftMessage, SnapshotChunk } from "../../../src/actors/core/messages.ts";
+import type { Field } from "../../../src/actors/formats/fields.ts";
+import { type Demand, demands, operation, result } from "../../../src/actors/formats/operations.ts";
 import * as replication from "../../../src/host/codec/replication.ts";
 import { type Codec, codecFor, type Shape } from "../../../src/host/codec/schema.ts";
 import { fc } from "../../fast-check.ts";

@@ -7,8 +7,8 @@
 import { appendFileSync, readFileSync } from "node:fs";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { type Outcome, type OutcomeRow, outcome, outcomeRows } from "../../../src/actors/formats/operations.ts";
 import * as digest from "../../../src/actors/lock/table/digest.ts";
-import { type Outcome, type OutcomeRow, outcome, outcomeRows } from "../../../src/actors/operations.ts";
 import { entry, hardState, raftMessage, slice } from "../../../src/host/codec/replication.ts";
 import { type Codec, codecFor, decode, encode } from "../../../src/host/codec/schema.ts";
 import { headerCodec } from "../../../src/storage/backup/format.ts";

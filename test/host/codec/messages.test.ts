@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import * as rows from "../../../src/actors/operations.ts";
-import { logIndex, term } from "../../../src/actors/scalars.ts";
+import { logIndex, term } from "../../../src/actors/core/scalars.ts";
+import * as rows from "../../../src/actors/formats/operations.ts";
 import { attemptResult, forwardedRequest, regionMessage } from "../../../src/host/codec/channels.ts";
 import { MalformedError, UnknownEntryError } from "../../../src/host/codec/errors.ts";
 import * as replication from "../../../src/host/codec/replication.ts";

@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import * as fields from "../../../src/actors/fields.ts";
+import * as fields from "../../../src/actors/formats/fields.ts";
 import { Reader, Writer } from "../../../src/host/codec/bytes.ts";
 import { MalformedError, UnknownKindError } from "../../../src/host/codec/errors.ts";
 import {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { releases } from "../../../tools/releases.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
 import { withExamples } from "../../released/programs/pages.ts";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative } from "node:path";
-import { at, withCluster } from "../../cluster/cluster.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { at, withCluster } from "../../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../cache.ts";

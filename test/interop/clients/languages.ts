@@ -1,8 +1,8 @@
 // Runs one table of scenarios for the clients of all languages, which shows that they behave alike.
 
 import { fileURLToPath } from "node:url";
-import { at, type Cluster, withCluster } from "../../cluster/cluster.ts";
-import { openCollector } from "../../cluster/collector.ts";
+import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
+import { openCollector } from "../../cluster/nodes/collector.ts";
 import { patienceMs } from "../../patience.ts";
 import { buildOnce } from "../cache.ts";
 import type { Report } from "../report.ts";

@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { at, until, withCluster } from "../../cluster/cluster.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { at, until, withCluster } from "../../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { text } from "node:stream/consumers";
 import { connect } from "../../../src/client/index.ts";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { check } from "../../cluster/native-calls.ts";
+import { check } from "../../cluster/clients/native-calls.ts";
 import { patienceMs } from "../../patience.ts";
 import { openSession } from "../../transport/api/v1/session-client.ts";
 import { runThroughProxy } from "../clients/languages.ts";

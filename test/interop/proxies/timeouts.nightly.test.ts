@@ -15,7 +15,7 @@ import {
   openLease,
   release,
   under,
-} from "../../cluster/native-calls.ts";
+} from "../../cluster/clients/native-calls.ts";
 import { suite } from "../../suite.ts";
 import { openSession } from "../../transport/api/v1/session-client.ts";
 import { channelTo, type Deployment, type ReverseProxy, sendHttp, untilEvent, withDeployment } from "./deployment.ts";

@@ -17,8 +17,8 @@ import * as assert from "uvu/assert";
 import { readDirectory } from "../../../tools/migrate/directories.ts";
 import { readReplica } from "../../../tools/migrate/replica.ts";
 import { buildRelease, root } from "../../../tools/releases.ts";
-import { at } from "../../cluster/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/node-process.ts";
+import { at } from "../../cluster/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/nodes/node-process.ts";
 import { suite } from "../../suite.ts";
 import {
   acquire,

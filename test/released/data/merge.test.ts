@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { DelayRecord, LeaseRecord, LockRecord } from "../../../src/actors/records.ts";
+import type { DelayRecord, LeaseRecord, LockRecord } from "../../../src/actors/formats/records.ts";
 import { merge } from "../../../tools/migrate/merge.ts";
 import type { Replica } from "../../../tools/migrate/replica.ts";
 

@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
-import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../cluster/cluster.ts";
-import { recordFault, recordPhase } from "../../cluster/history.ts";
-import { checkHistory, startHistory } from "../../cluster/history-check.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/node-process.ts";
-import { checkAll, startWorkload, successesAfter } from "../../cluster/workload.ts";
+import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
+import { recordFault, recordPhase } from "../../cluster/history/history.ts";
+import { checkHistory, startHistory } from "../../cluster/history/history-check.ts";
+import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../cluster/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/nodes/node-process.ts";
 import { suite } from "../../suite.ts";
 import { assertHas } from "./fixtures.ts";
 

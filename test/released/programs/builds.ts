@@ -14,7 +14,7 @@ import {
   spawnChild,
   temporaryDirectory,
   untilReady,
-} from "../../cluster/node-process.ts";
+} from "../../cluster/nodes/node-process.ts";
 import { patienceMs } from "../../patience.ts";
 
 /** The folders of the builds. Programs for `b606a57` may need the steps of UPGRADING.md, which the tests list. */

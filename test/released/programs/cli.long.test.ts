@@ -7,8 +7,8 @@ import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import * as assert from "uvu/assert";
-import { type NodeProcess, spawnChild, temporaryDirectory } from "../../cluster/node-process.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { type NodeProcess, spawnChild, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { patienceMs } from "../../patience.ts";
 import { suite } from "../../suite.ts";
 import {

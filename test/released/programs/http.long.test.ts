@@ -2,7 +2,7 @@
 // compared, and then the OpenAPI documents and the metrics of the two nodes.
 
 import * as assert from "uvu/assert";
-import type { NodeProcess } from "../../cluster/node-process.ts";
+import type { NodeProcess } from "../../cluster/nodes/node-process.ts";
 import { suite } from "../../suite.ts";
 import { b606a57, differences, missing, parsed, released, today, withNode } from "./builds.ts";
 

@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildRelease, compatibleReleases, type Release, root } from "../../../tools/releases.ts";
-import { at, type Cluster, withCluster } from "../../cluster/cluster.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { go } from "../../interop/clients/go.ts";
 import {
   buildReleasedJava,

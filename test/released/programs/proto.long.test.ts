@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { suite } from "../../suite.ts";
 import { b606a57, released, runNode, today } from "./builds.ts";
 

@@ -1,14 +1,14 @@
 // The simulated disk by itself: the model that the simulator uses for the storage of a node. Virtual time passes until
 // it has processed all messages.
 
-import type { LockToStorage, RaftToStorage } from "../../../src/actors/messages.ts";
-import { nodeId, wallTime } from "../../../src/actors/scalars.ts";
-import { createClock } from "../clock.ts";
-import { createDisk, type Disk, load, loseUnflushed, storageOf } from "../disk.ts";
-import { createNode } from "../node.ts";
-import type { Witness } from "../observer.ts";
-import { createRandom } from "../random.ts";
-import { createSchedule, runUntil } from "../schedule.ts";
+import type { LockToStorage, RaftToStorage } from "../../../src/actors/core/messages.ts";
+import { nodeId, wallTime } from "../../../src/actors/core/scalars.ts";
+import type { Witness } from "../checkers/observer.ts";
+import { createClock } from "../machines/clock.ts";
+import { createDisk, type Disk, load, loseUnflushed, storageOf } from "../machines/disk.ts";
+import { createNode } from "../machines/node.ts";
+import { createSchedule, runUntil } from "../machines/schedule.ts";
+import { createRandom } from "../plans/random.ts";
 
 /** A message that storage has sent, and its receiver. */
 export interface Said {

@@ -3,15 +3,15 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Entry, RaftMessage } from "../../../src/actors/messages.ts";
-import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../src/actors/scalars.ts";
+import type { Entry, RaftMessage } from "../../../src/actors/core/messages.ts";
+import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../src/actors/core/scalars.ts";
 import { startPeers } from "../../../src/transport/peers/peers.ts";
 import { defaultTimeouts, type PeerTimeouts } from "../../../src/transport/peers/stream.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { patienceMs } from "../../patience.ts";
 import { settingsOf, type TestContext, testContext } from "../../transport/actor-context.ts";
 import { encodedHello, foreignClient, until } from "../../transport/streams.ts";
-import { createRandom, type Random } from "../random.ts";
+import { createRandom, type Random } from "../plans/random.ts";
 
 const test = suite("sim/contracts/peers");
 

@@ -4,11 +4,11 @@
 import { open } from "lmdb";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { emptySlice } from "../../../src/actors/records.ts";
-import { logIndex, term } from "../../../src/actors/scalars.ts";
+import { logIndex, term } from "../../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { exitCodes, type IoActor, StartError } from "../../../src/host/io-actor.ts";
 import { freshDirectory } from "../../transport/actor-context.ts";
-import { createRandom, type Random } from "../random.ts";
+import { createRandom, type Random } from "../plans/random.ts";
 import type { Said } from "./model-disk.ts";
 import { startReal, until } from "./real-storage.ts";
 import { drawAppend, drawSlices, nothingHeld } from "./storage-script.ts";

@@ -9,7 +9,7 @@ import type {
   RaftToStorage,
   SnapshotPosition,
   SnapshotSlice,
-} from "../../../src/actors/messages.ts";
+} from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   leaseId,
@@ -20,8 +20,8 @@ import {
   requestId,
   term,
   wallTime,
-} from "../../../src/actors/scalars.ts";
-import type { Random } from "../random.ts";
+} from "../../../src/actors/core/scalars.ts";
+import type { Random } from "../plans/random.ts";
 
 /** A slice of another node's snapshot, to be sent as a chunk. */
 export interface Incoming {

@@ -11,13 +11,13 @@ import type {
   LockToStorage,
   RaftToStorage,
   SnapshotPosition,
-} from "../../../src/actors/messages.ts";
-import { emptySlice } from "../../../src/actors/records.ts";
-import { term } from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/messages.ts";
+import { term } from "../../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { openCompressor } from "../../../src/storage/snapshot/compression.ts";
 import { readLog } from "../../../src/storage/write-ahead-log.ts";
 import { freshDirectory } from "../../transport/actor-context.ts";
-import { createRandom } from "../random.ts";
+import { createRandom } from "../plans/random.ts";
 import { modelDisk, type Said } from "./model-disk.ts";
 import { startReal, until } from "./real-storage.ts";
 import { drawMark, drawSteps, type Held, type Incoming, noteInstalled, nothingHeld } from "./storage-script.ts";

@@ -6,9 +6,9 @@ import { MessageChannel } from "node:worker_threads";
 import { pino } from "pino";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { send, setTimer } from "../../../src/actors/actor.ts";
-import { emptySlice } from "../../../src/actors/records.ts";
-import { type Instant, instant, logIndex, type Millis, millis } from "../../../src/actors/scalars.ts";
+import { send, setTimer } from "../../../src/actors/core/actor.ts";
+import { type Instant, instant, logIndex, type Millis, millis } from "../../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { newBatchTimes } from "../../../src/host/batch-times.ts";
 import { channelCodecs } from "../../../src/host/codec/channels.ts";
 import { integer } from "../../../src/host/codec/schema.ts";
@@ -16,7 +16,7 @@ import { openOutbox, type Post, takeMessages } from "../../../src/host/outbox.ts
 import { type ActorRegistry, type Failure, hostThread, ioActor, pureActor } from "../../../src/host/thread.ts";
 import { type Clockwork, createTimers } from "../../../src/host/timers.ts";
 import { toySettings } from "../../host/toy-settings.ts";
-import { createRandom, type Random } from "../random.ts";
+import { createRandom, type Random } from "../plans/random.ts";
 
 const test = suite("sim/contracts/threads");
 

@@ -1,8 +1,8 @@
 // The methods that find mutants: seeds of the simulator in its different modes, and the scripted stories. All of them
 // also run on the service as it ships, and must find nothing there.
 
-import { planOf, seedAbout } from "../plan.ts";
-import { type Mode, planFor } from "../seed-job.ts";
+import { type Mode, planFor } from "../command/seed-job.ts";
+import { planOf, seedAbout } from "../plans/plan.ts";
 import { simulate } from "../simulation.ts";
 import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";

@@ -1,8 +1,8 @@
 // Delays messages between raft and the lease actor of one node for as long as a story needs: changes of leadership, and
 // proposed expiries. Their order is kept.
 
-import type { NodeId } from "../../../src/actors/scalars.ts";
-import type { AnyEffect, Hosting } from "../node.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
+import type { AnyEffect, Hosting } from "../machines/node.ts";
 
 export interface Gate {
   /** The node whose messages are delayed; null for none. */

@@ -27,7 +27,7 @@ export const leaderTimeMutants: Mutants = {
   },
   "silent-within-term": {
     bug: "a lease counts as silent during the term in which it was renewed",
-    file: "actors/leader-time.ts",
+    file: "actors/rules/leader-time.ts",
     search: "leaderTime.current.silentSince = leaderTime.time;",
     hunts: [{ by: "clientDiesAmongLeaders", seeds: 3, says: early }],
   },

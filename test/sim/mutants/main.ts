@@ -1,7 +1,7 @@
 // `npm run mutants`: plants mutants, and checks that each of their hunts finds them for the right reason.
 
 import { availableParallelism } from "node:os";
-import { atLeast, command } from "../command-line.ts";
+import { atLeast, command } from "../command/command-line.ts";
 import { mutants } from "./all.ts";
 import type { Hunt, Mutant, Report } from "./mutant.ts";
 import { hunted } from "./planting.ts";

@@ -23,7 +23,7 @@ export const memberMutants: Mutants = {
   },
   "learners-count": {
     bug: "learners count for the quorum",
-    file: "actors/electorate.ts",
+    file: "actors/rules/electorate.ts",
     search: "if (isVoter) electorate.set(",
     replace: "electorate.set(",
     hunts: [

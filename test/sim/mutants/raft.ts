@@ -37,7 +37,7 @@ export const raftMutants: Mutants = {
   },
   "half-is-a-majority": {
     bug: "half of the voters count as a majority",
-    file: "actors/electorate.ts",
+    file: "actors/rules/electorate.ts",
     search: "reached > values.length / 2",
     replace: "reached >= Math.floor(values.length / 2)",
     hunts: [{ by: "deafFollower", seeds: 1, says: /a committed entry is durable on a quorum|a term has one leader/ }],

@@ -6,7 +6,7 @@ import type { Mutants } from "./mutant.ts";
 export const regionMutants: Mutants = {
   "region-by-one-node": {
     bug: "a single node counts for its whole region",
-    file: "actors/electorate.ts",
+    file: "actors/rules/electorate.ts",
     search: "reachedByMajority(members.map(indexOf))",
     replace: "Math.max(0, ...members.map(indexOf))",
     hunts: [
@@ -15,7 +15,7 @@ export const regionMutants: Mutants = {
   },
   "regions-uncounted": {
     bug: "a majority of all nodes counts as a quorum, regardless of their regions",
-    file: "actors/electorate.ts",
+    file: "actors/rules/electorate.ts",
     search: "reachedByMajority([...electorate.values()].map((members) => reachedByMajority(members.map(indexOf))))",
     replace: "reachedByMajority([...electorate.values()].flat().map(indexOf))",
     hunts: [
@@ -24,7 +24,7 @@ export const regionMutants: Mutants = {
   },
   "region-unseen-ignored": {
     bug: "a region that has not connected yet is ignored instead of counting as unavailable",
-    file: "actors/electorate.ts",
+    file: "actors/rules/electorate.ts",
     search: "    ...regions.filter((region) => region !== regionId).map((region) => [region, []] as const),\n",
     // Two leaders of one term write their first entries before either can commit.
     hunts: [{ by: "regions", at: 3, seeds: 10, says: /entries with the same index and term are equal/ }],

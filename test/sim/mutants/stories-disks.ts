@@ -1,15 +1,25 @@
 // Scripted stories about disks that forget. They pass on the service as it ships.
 
-import type { Channels } from "../../../src/actors/messages.ts";
-import type { Operation } from "../../../src/actors/operations.ts";
-import { type NodeId, nodeId, regionId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, createCluster, diskOf, goOn, nodeOf, start, startAll, stop } from "../cluster.ts";
-import { awaitHealing, copyOf, rollBack, wipe } from "../lost-disks.ts";
-import { partition, unblockAll } from "../network.ts";
-import { setClock } from "../node.ts";
-import { check, type Witness } from "../observer.ts";
-import { calmPlan, type Plan } from "../plan.ts";
-import type { LossWork } from "../plan-shape.ts";
+import type { Channels } from "../../../src/actors/core/messages.ts";
+import { type NodeId, nodeId, regionId } from "../../../src/actors/core/scalars.ts";
+import type { Operation } from "../../../src/actors/formats/operations.ts";
+import { check, type Witness } from "../checkers/observer.ts";
+import { awaitHealing, copyOf, rollBack, wipe } from "../faults/lost-disks.ts";
+import {
+  type Cluster,
+  crash,
+  createCluster,
+  diskOf,
+  goOn,
+  nodeOf,
+  start,
+  startAll,
+  stop,
+} from "../machines/cluster.ts";
+import { partition, unblockAll } from "../machines/network.ts";
+import { setClock } from "../machines/node.ts";
+import { calmPlan, type Plan } from "../plans/plan.ts";
+import type { LossWork } from "../plans/plan-shape.ts";
 import { acquire, awaitLeader, begin, client, leaderOf, othersThan, pass, send, take } from "../script.ts";
 
 const [alice, bob] = [client("alice"), client("bob")];

@@ -1,12 +1,12 @@
 // Scripted stories about votes, and about former leaders that do not know that they were replaced. They pass on the
 // service as it ships, and fail on the mutants that refer to them.
 
-import type { RaftMessage } from "../../../src/actors/messages.ts";
-import type { NodeId } from "../../../src/actors/scalars.ts";
-import { crash, diskOf, goOn, nodeOf, startAll, stop } from "../cluster.ts";
-import { type Cargo, partition } from "../network.ts";
-import { post } from "../node.ts";
-import { check } from "../observer.ts";
+import type { RaftMessage } from "../../../src/actors/core/messages.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
+import { check } from "../checkers/observer.ts";
+import { crash, diskOf, goOn, nodeOf, startAll, stop } from "../machines/cluster.ts";
+import { type Cargo, partition } from "../machines/network.ts";
+import { post } from "../machines/node.ts";
 import { acquireUnder, awaitLeader, begin, client, leaderOf, open, othersThan, pass, send, take } from "../script.ts";
 
 const alice = client("alice");

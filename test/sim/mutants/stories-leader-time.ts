@@ -1,15 +1,15 @@
 // Scripted stories in which leaders change faster than any ttl. Leases and alarms must end in time, and never early.
 // They pass on the service as it ships, and fail on the mutants that refer to them.
 
-import { leaderTimeLevel } from "../../../src/actors/members.ts";
-import type { AcquireAll, Demand } from "../../../src/actors/operations.ts";
-import { type LeaseId, millis, wallTime } from "../../../src/actors/scalars.ts";
-import { lastCommitted } from "../checkers.ts";
-import { type Cluster, crash, nodeOf, requestTransfer, start } from "../cluster.ts";
-import { setClock } from "../node.ts";
-import { check } from "../observer.ts";
-import { calmPlan, queuePlan } from "../plan.ts";
-import { runUntil } from "../schedule.ts";
+import { type LeaseId, millis, wallTime } from "../../../src/actors/core/scalars.ts";
+import { leaderTimeLevel } from "../../../src/actors/formats/members.ts";
+import type { AcquireAll, Demand } from "../../../src/actors/formats/operations.ts";
+import { lastCommitted } from "../checkers/checkers.ts";
+import { check } from "../checkers/observer.ts";
+import { type Cluster, crash, nodeOf, requestTransfer, start } from "../machines/cluster.ts";
+import { setClock } from "../machines/node.ts";
+import { runUntil } from "../machines/schedule.ts";
+import { calmPlan, queuePlan } from "../plans/plan.ts";
 import { acquire, awaitLeader, begin, client, leaderOf, open, pass, request, send, take } from "../script.ts";
 
 /** Its clock is slow, and those of the servers are fast. */

@@ -1,14 +1,14 @@
 // Scripted stories about leases, and about retries that arrive after their results were dropped. They pass on the
 // service as it ships, and fail on the mutants that refer to them.
 
-import { logIndex, type NodeId, type RequestId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, nodeOf, start, stop } from "../cluster.ts";
-import { partition } from "../network.ts";
-import { post, setClock } from "../node.ts";
-import { check } from "../observer.ts";
-import { calmPlan } from "../plan.ts";
-import { remembering } from "../plan-shape.ts";
-import { checkRetention } from "../retention-rule.ts";
+import { logIndex, type NodeId, type RequestId } from "../../../src/actors/core/scalars.ts";
+import { check } from "../checkers/observer.ts";
+import { checkRetention } from "../checkers/retention-rule.ts";
+import { type Cluster, crash, diskOf, goOn, nodeOf, start, stop } from "../machines/cluster.ts";
+import { partition } from "../machines/network.ts";
+import { post, setClock } from "../machines/node.ts";
+import { calmPlan } from "../plans/plan.ts";
+import { remembering } from "../plans/plan-shape.ts";
 import {
   acquire,
   acquireUnder,

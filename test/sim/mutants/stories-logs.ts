@@ -1,13 +1,23 @@
 // Scripted stories about logs that differ. They pass on the service as it ships, and fail on the mutants that refer to
 // them.
 
-import type { RaftMessage } from "../../../src/actors/messages.ts";
-import type { NodeId, Term } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, startAll, stop } from "../cluster.ts";
-import { holds } from "../disk-contents.ts";
-import { block, type Cargo, partition, unblockAll } from "../network.ts";
-import { post } from "../node.ts";
-import { calmPlan } from "../plan.ts";
+import type { RaftMessage } from "../../../src/actors/core/messages.ts";
+import type { NodeId, Term } from "../../../src/actors/core/scalars.ts";
+import {
+  type Cluster,
+  crash,
+  diskOf,
+  goOn,
+  nodeOf,
+  requestTransfer,
+  start,
+  startAll,
+  stop,
+} from "../machines/cluster.ts";
+import { holds } from "../machines/disk-contents.ts";
+import { block, type Cargo, partition, unblockAll } from "../machines/network.ts";
+import { post } from "../machines/node.ts";
+import { calmPlan } from "../plans/plan.ts";
 import { acquire, awaitLeader, awaitThat, begin, client, leaderOf, othersThan, pass, send, take } from "../script.ts";
 import { churn } from "./stories-raft.ts";
 

@@ -1,11 +1,11 @@
 // Scripted stories about nodes that join and leave. They pass on the service as it ships.
 
-import { type NodeId, regionId } from "../../../src/actors/scalars.ts";
-import { diskOf, start } from "../cluster.ts";
-import { wipe } from "../lost-disks.ts";
-import { partition, unblockAll } from "../network.ts";
-import { check } from "../observer.ts";
-import { calmPlan } from "../plan.ts";
+import { type NodeId, regionId } from "../../../src/actors/core/scalars.ts";
+import { check } from "../checkers/observer.ts";
+import { wipe } from "../faults/lost-disks.ts";
+import { diskOf, start } from "../machines/cluster.ts";
+import { partition, unblockAll } from "../machines/network.ts";
+import { calmPlan } from "../plans/plan.ts";
 import { acquire, awaitThat, begin, client, leaderOf, othersThan, pass, request, send, take } from "../script.ts";
 
 const operator = client("operator");

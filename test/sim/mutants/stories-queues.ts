@@ -1,11 +1,11 @@
 // Scripted stories about requests that wait while leaders change, logs are replaced by snapshots, and nodes restart.
 // They pass on the service as it ships.
 
-import type { AcquireAll, Operation } from "../../../src/actors/operations.ts";
-import { type LeaseId, millis, type NodeId, wallTime } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, start } from "../cluster.ts";
-import { check } from "../observer.ts";
-import { calmPlan, type QueueWork } from "../plan.ts";
+import { type LeaseId, millis, type NodeId, wallTime } from "../../../src/actors/core/scalars.ts";
+import type { AcquireAll, Operation } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
+import { type Cluster, crash, diskOf, start } from "../machines/cluster.ts";
+import { calmPlan, type QueueWork } from "../plans/plan.ts";
 import {
   awaitLeader,
   awaitThat,

@@ -1,11 +1,11 @@
 // Scripted stories about leadership and reads, for situations that random plans seldom reach. They pass on the service
 // as it ships, and fail on the mutants that refer to them.
 
-import type { NodeId } from "../../../src/actors/scalars.ts";
-import { behaviours, type Cluster, diskOf, goOn, requestTransfer, stop } from "../cluster.ts";
-import { block, partition, unblockAll } from "../network.ts";
-import type { Hosting } from "../node.ts";
-import { check, Violation } from "../observer.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
+import { check, Violation } from "../checkers/observer.ts";
+import { behaviours, type Cluster, diskOf, goOn, requestTransfer, stop } from "../machines/cluster.ts";
+import { block, partition, unblockAll } from "../machines/network.ts";
+import type { Hosting } from "../machines/node.ts";
 import {
   acquire,
   awaitLeader,

@@ -1,14 +1,14 @@
 // Scripted stories about clusters with several regions. They pass on the service as it ships, and fail on the mutants
 // that refer to them.
 
-import type { ActorName, GatewayToClients } from "../../../src/actors/messages.ts";
-import { millis, type NodeId, type RegionId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, start, startAll } from "../cluster.ts";
-import { holds } from "../disk-contents.ts";
-import { isMajority, regionOf } from "../electorate.ts";
-import { partition, unblockAll } from "../network.ts";
-import { check } from "../observer.ts";
-import { calmPlan, type Plan } from "../plan.ts";
+import type { ActorName, GatewayToClients } from "../../../src/actors/core/messages.ts";
+import { millis, type NodeId, type RegionId } from "../../../src/actors/core/scalars.ts";
+import { isMajority, regionOf } from "../checkers/electorate.ts";
+import { check } from "../checkers/observer.ts";
+import { type Cluster, crash, diskOf, start, startAll } from "../machines/cluster.ts";
+import { holds } from "../machines/disk-contents.ts";
+import { partition, unblockAll } from "../machines/network.ts";
+import { calmPlan, type Plan } from "../plans/plan.ts";
 import {
   acquire,
   awaitLeader,

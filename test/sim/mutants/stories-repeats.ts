@@ -1,11 +1,11 @@
 // Scripted stories about requests that are retried because their response was lost, and about restored lock tables.
 // They pass on the service as it ships, and fail on the mutants that refer to them.
 
-import { millis, type NodeId } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, requestTransfer, start } from "../cluster.ts";
-import { slowDown } from "../network.ts";
-import { check } from "../observer.ts";
-import { calmPlan } from "../plan.ts";
+import { millis, type NodeId } from "../../../src/actors/core/scalars.ts";
+import { check } from "../checkers/observer.ts";
+import { type Cluster, crash, diskOf, requestTransfer, start } from "../machines/cluster.ts";
+import { slowDown } from "../machines/network.ts";
+import { calmPlan } from "../plans/plan.ts";
 import {
   acquire,
   acquireUnder,

@@ -1,15 +1,15 @@
 // Scripted stories about snapshots that meet a log which the leader does not expect. They pass on the service as it
 // ships.
 
-import type { Entry, LockToStorage } from "../../../src/actors/messages.ts";
-import { logIndex, type NodeId, type Term, term } from "../../../src/actors/scalars.ts";
-import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, stop } from "../cluster.ts";
-import { replaceDisk } from "../disk.ts";
-import { lastDurable } from "../disk-contents.ts";
-import { type Cargo, partition, unblockAll } from "../network.ts";
-import { post } from "../node.ts";
-import { calmPlan } from "../plan.ts";
-import { runUntil } from "../schedule.ts";
+import type { Entry, LockToStorage } from "../../../src/actors/core/messages.ts";
+import { logIndex, type NodeId, type Term, term } from "../../../src/actors/core/scalars.ts";
+import { type Cluster, crash, diskOf, goOn, nodeOf, requestTransfer, start, stop } from "../machines/cluster.ts";
+import { replaceDisk } from "../machines/disk.ts";
+import { lastDurable } from "../machines/disk-contents.ts";
+import { type Cargo, partition, unblockAll } from "../machines/network.ts";
+import { post } from "../machines/node.ts";
+import { runUntil } from "../machines/schedule.ts";
+import { calmPlan } from "../plans/plan.ts";
 import { acquire, awaitLeader, awaitThat, begin, client, leaderOf, othersThan, pass, send } from "../script.ts";
 import { churn } from "./stories-raft.ts";
 

@@ -1,9 +1,15 @@
 // How the model grants locks: at once or after a wait, one or several, and which waiter is next.
 
-import { holdAlarm, waitAlarm } from "../../../src/actors/alarms.ts";
-import type { AcquireAll, Demand, Outcome, Write } from "../../../src/actors/operations.ts";
-import type { Principal } from "../../../src/actors/principals.ts";
-import { fencingToken, implicitLease, type LeaseId, logIndex, type RequestId } from "../../../src/actors/scalars.ts";
+import {
+  fencingToken,
+  implicitLease,
+  type LeaseId,
+  logIndex,
+  type RequestId,
+} from "../../../src/actors/core/scalars.ts";
+import type { AcquireAll, Demand, Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import type { Principal } from "../../../src/actors/formats/principals.ts";
+import { holdAlarm, waitAlarm } from "../../../src/actors/rules/alarms.ts";
 import {
   addEvent,
   anyHolder,

@@ -1,8 +1,6 @@
 // The context in which the model applies an entry: stored results, events and alarms.
 
-import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../../src/actors/alarms.ts";
-import type { AlarmId } from "../../../src/actors/messages.ts";
-import type { Ending, Holder, Outcome, Write } from "../../../src/actors/operations.ts";
+import type { AlarmId } from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   implicitLease,
@@ -12,7 +10,9 @@ import {
   type Millis,
   millis,
   type RequestId,
-} from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/scalars.ts";
+import type { Ending, Holder, Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../../src/actors/rules/alarms.ts";
 import type { Delay, Effected, Hold, Model, Past, Waiting } from "./model-state.ts";
 
 /** The model leaves open which holder a response names. */

@@ -1,10 +1,10 @@
 // Compares the responses of the lock actors with the reference. Each responds to every entry that its node has
 // proposed, or has forwarded to another region, exactly as the log says, and to nothing else.
 
-import type { ActorName, LockToLease, LockToRaft, RaftToLock } from "../../../src/actors/messages.ts";
-import { needsRemainingTime } from "../../../src/actors/operations.ts";
-import type { NodeId } from "../../../src/actors/scalars.ts";
-import { check, type Witness } from "../observer.ts";
+import type { ActorName, LockToLease, LockToRaft, RaftToLock } from "../../../src/actors/core/messages.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
+import { needsRemainingTime } from "../../../src/actors/formats/operations.ts";
+import { check, type Witness } from "../checkers/observer.ts";
 import type { Reference } from "./reference.ts";
 import type { TableResult } from "./twin.ts";
 

@@ -1,10 +1,10 @@
 // The state of the reference model of queues: plain lists that are searched from end to end. There are no derived data,
 // no indexes and no optimizations, so that the rules are easy to verify.
 
-import type { Retention } from "../../../src/actors/config.ts";
-import type { AlarmId } from "../../../src/actors/messages.ts";
-import type { Demand, Ending, LockEvent, Mode, Outcome, Yielding } from "../../../src/actors/operations.ts";
-import type { FencingToken, LeaseId, LogIndex, Millis, RequestId } from "../../../src/actors/scalars.ts";
+import type { Retention } from "../../../src/actors/core/config.ts";
+import type { AlarmId } from "../../../src/actors/core/messages.ts";
+import type { FencingToken, LeaseId, LogIndex, Millis, RequestId } from "../../../src/actors/core/scalars.ts";
+import type { Demand, Ending, LockEvent, Mode, Outcome, Yielding } from "../../../src/actors/formats/operations.ts";
 
 interface ModelLease {
   readonly id: LeaseId;

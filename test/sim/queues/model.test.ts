@@ -3,8 +3,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Retention, retention } from "../../../src/actors/config.ts";
-import type { Command } from "../../../src/actors/messages.ts";
+import { type Retention, retention } from "../../../src/actors/core/config.ts";
+import type { Command } from "../../../src/actors/core/messages.ts";
 import {
   type LockMessage,
   nextEntry,
@@ -18,7 +18,7 @@ import { owners, restoredFrom } from "../../actors/lock/queue-build.ts";
 import { entryOf, type Step, steps } from "../../actors/lock/random-build.ts";
 import { all, read } from "../../actors/lock/watch-build.ts";
 import { fc } from "../../fast-check.ts";
-import { remembering } from "../plan-shape.ts";
+import { remembering } from "../plans/plan-shape.ts";
 import { applyToBoth, createTwin, type Twin } from "./twin.ts";
 
 const test = suite("sim/queues/model");

@@ -1,9 +1,9 @@
 // The reference model of the lock table: the effect of every entry of the log, implemented separately on plain lists.
 // The real table is compared with it after each entry.
 
-import type { Entry } from "../../../src/actors/messages.ts";
-import type { Outcome, Write } from "../../../src/actors/operations.ts";
-import { isImplicit, type LeaseId, leaseId, requestId } from "../../../src/actors/scalars.ts";
+import type { Entry } from "../../../src/actors/core/messages.ts";
+import { isImplicit, type LeaseId, leaseId, requestId } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
 import { acquire, acquireAll, busy, grantAllWhoMay, queued } from "./acquires.ts";
 import { endLease, granted, isLive, remember, type Turn, trimHistory, withoutLease } from "./apply-context.ts";
 import type { Effected, Model } from "./model-state.ts";

@@ -1,8 +1,8 @@
 // The rules of the model for principals: whose leases a request may use, and how much a principal may have.
 
-import type { Outcome, Write } from "../../../src/actors/operations.ts";
-import type { Principal } from "../../../src/actors/principals.ts";
-import { isImplicit, type LeaseId } from "../../../src/actors/scalars.ts";
+import { isImplicit, type LeaseId } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import type { Principal } from "../../../src/actors/formats/principals.ts";
 import type { Model } from "./model-state.ts";
 
 /** The outcome of a request for something that belongs to another principal; null if it may be executed. */

@@ -2,12 +2,12 @@
 // be committed, and their results are stored with the time. The responses, events and views that nodes send later are
 // compared with them.
 
-import type { Retention } from "../../../src/actors/config.ts";
-import type { AlarmId, Entry } from "../../../src/actors/messages.ts";
-import type { Demand, Ending, LockEvent, Outcome } from "../../../src/actors/operations.ts";
-import type { FencingToken, LeaseId, RequestId } from "../../../src/actors/scalars.ts";
-import { check } from "../observer.ts";
-import type { Moment, Schedule } from "../schedule.ts";
+import type { Retention } from "../../../src/actors/core/config.ts";
+import type { AlarmId, Entry } from "../../../src/actors/core/messages.ts";
+import type { FencingToken, LeaseId, RequestId } from "../../../src/actors/core/scalars.ts";
+import type { Demand, Ending, LockEvent, Outcome } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
+import type { Moment, Schedule } from "../machines/schedule.ts";
 import { type Hold, isBefore, type Model, rivals } from "./model-state.ts";
 import { clash } from "./rules.ts";
 import { applyToBoth, createTwin, type Receive, type TableResult, type Twin } from "./twin.ts";

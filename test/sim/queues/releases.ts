@@ -1,9 +1,9 @@
 // How the model releases locks, revokes them, and notifies their holders.
 
-import { holdAlarm, parseAlarm, yieldAlarm } from "../../../src/actors/alarms.ts";
-import type { AlarmId } from "../../../src/actors/messages.ts";
-import type { Outcome, Write } from "../../../src/actors/operations.ts";
-import type { LeaseId, Millis } from "../../../src/actors/scalars.ts";
+import type { AlarmId } from "../../../src/actors/core/messages.ts";
+import type { LeaseId, Millis } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import { holdAlarm, parseAlarm, yieldAlarm } from "../../../src/actors/rules/alarms.ts";
 import {
   addEvent,
   anyHolder,

@@ -1,11 +1,11 @@
 // Compares the responses for waiting requests, their results, and the views of locks and queues with the log.
 
-import type { LockView, Result } from "../../../src/actors/operations.ts";
-import type { FencingToken } from "../../../src/actors/scalars.ts";
-import type { ClientWitness, Crowd, Request } from "../clients.ts";
-import { describe, isConnected } from "../clients.ts";
-import { check } from "../observer.ts";
-import type { Moment } from "../schedule.ts";
+import type { FencingToken } from "../../../src/actors/core/scalars.ts";
+import type { LockView, Result } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
+import type { ClientWitness, Crowd, Request } from "../clients/clients.ts";
+import { describe, isConnected } from "../clients/clients.ts";
+import type { Moment } from "../machines/schedule.ts";
 import { holderText, type Reference, type Version, versionsBetween } from "./reference.ts";
 
 export function answerRulesOf(reference: Reference): ClientWitness {

@@ -1,8 +1,8 @@
 // Conditions that must hold after every entry. They are checked on the lists of the model, and depend only on the
 // holders and the waiters.
 
-import type { Demand } from "../../../src/actors/operations.ts";
-import { check } from "../observer.ts";
+import type { Demand } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
 import { type Delay, type Hold, isBefore, type Model, stuck, type Waiting } from "./model-state.ts";
 
 /** Whether two demands exclude each other, regardless of other holders. */

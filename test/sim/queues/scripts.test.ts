@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { retention } from "../../../src/actors/config.ts";
-import type { Command } from "../../../src/actors/messages.ts";
-import type { Outcome, Write } from "../../../src/actors/operations.ts";
-import { logIndex, requestId, term } from "../../../src/actors/scalars.ts";
+import { retention } from "../../../src/actors/core/config.ts";
+import type { Command } from "../../../src/actors/core/messages.ts";
+import { logIndex, requestId, term } from "../../../src/actors/core/scalars.ts";
+import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
 import { type LockMessage, openLease, receive, replica } from "../../actors/lock/build.ts";
 import { acquireAll, cancel, endLease, ownerOf, permits, shared } from "../../actors/lock/queue-build.ts";
 import { applyToBoth, createTwin, type Twin } from "./twin.ts";

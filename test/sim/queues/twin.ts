@@ -1,11 +1,11 @@
 // The real lock table next to the model. Both apply every entry of the log, and must agree. Where the model leaves
 // something open, such as which of several blockers a response names, the result of the table is checked by itself.
 
-import type { Retention } from "../../../src/actors/config.ts";
-import type { Entry, LeaseChange } from "../../../src/actors/messages.ts";
-import type { LockEvent, Outcome } from "../../../src/actors/operations.ts";
-import type { RequestId } from "../../../src/actors/scalars.ts";
-import { check } from "../observer.ts";
+import type { Retention } from "../../../src/actors/core/config.ts";
+import type { Entry, LeaseChange } from "../../../src/actors/core/messages.ts";
+import type { RequestId } from "../../../src/actors/core/scalars.ts";
+import type { LockEvent, Outcome } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
 import { applyEntry } from "./model.ts";
 import { createModel, type Effected, type Graph, type Model, nodeOf } from "./model-state.ts";
 import { checkTable } from "./rules.ts";

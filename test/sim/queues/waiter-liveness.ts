@@ -2,11 +2,11 @@
 // release their locks in time; all others count as dead. From then on there are time limits: the locks of dead clients
 // become free, then each waiter is served in turn, and in the end no waiter is left.
 
-import { describe } from "../clients.ts";
-import type { Cluster } from "../cluster.ts";
-import { check } from "../observer.ts";
-import { runUntil } from "../schedule.ts";
-import type { Work } from "../workload.ts";
+import { check } from "../checkers/observer.ts";
+import { describe } from "../clients/clients.ts";
+import type { Work } from "../clients/workload.ts";
+import type { Cluster } from "../machines/cluster.ts";
+import { runUntil } from "../machines/schedule.ts";
 import type { Reference } from "./reference.ts";
 import { checkAlarms, checkNothingLeft, checkWaitingClients } from "./responses.ts";
 

@@ -1,14 +1,14 @@
 // Clients that watch at changing nodes, and each time continue where they were. What they receive is compared with the
 // events of the log: every event once, in order, in complete revisions.
 
-import type { Watched } from "../../../src/actors/messages.ts";
-import type { LockEvent, WatchOptions } from "../../../src/actors/operations.ts";
-import type { LogIndex, NodeId } from "../../../src/actors/scalars.ts";
-import type { Crowd } from "../clients.ts";
-import { bring, post } from "../node.ts";
-import { check } from "../observer.ts";
-import type { Random } from "../random.ts";
-import { scheduleIn } from "../schedule.ts";
+import type { Watched } from "../../../src/actors/core/messages.ts";
+import type { LogIndex, NodeId } from "../../../src/actors/core/scalars.ts";
+import type { LockEvent, WatchOptions } from "../../../src/actors/formats/operations.ts";
+import { check } from "../checkers/observer.ts";
+import type { Crowd } from "../clients/clients.ts";
+import { bring, post } from "../machines/node.ts";
+import { scheduleIn } from "../machines/schedule.ts";
+import type { Random } from "../plans/random.ts";
 import type { Reference } from "./reference.ts";
 
 export interface Watching {

@@ -2,14 +2,21 @@
 // and in two contexts at once. They request more locks while they hold some, cancel, retry, disappear, and end their
 // leases. Other clients force releases, inspect and watch.
 
-import type { AcquireAll, Demand, Operation, Result, ViewQuery, WatchOptions } from "../../../src/actors/operations.ts";
-import { type FencingToken, type LeaseId, leaseId, millis, wallTime } from "../../../src/actors/scalars.ts";
-import { type Client, drawClient, type Request, type Settled, submit } from "../clients.ts";
-import type { Cluster } from "../cluster.ts";
-import type { QueueWork } from "../plan.ts";
-import { createRandom, type Random } from "../random.ts";
-import { scheduleIn } from "../schedule.ts";
-import type { Work } from "../workload.ts";
+import { type FencingToken, type LeaseId, leaseId, millis, wallTime } from "../../../src/actors/core/scalars.ts";
+import type {
+  AcquireAll,
+  Demand,
+  Operation,
+  Result,
+  ViewQuery,
+  WatchOptions,
+} from "../../../src/actors/formats/operations.ts";
+import { type Client, drawClient, type Request, type Settled, submit } from "../clients/clients.ts";
+import type { Work } from "../clients/workload.ts";
+import type { Cluster } from "../machines/cluster.ts";
+import { scheduleIn } from "../machines/schedule.ts";
+import type { QueueWork } from "../plans/plan.ts";
+import { createRandom, type Random } from "../plans/random.ts";
 import { watch } from "./watches.ts";
 
 interface Queueing {

@@ -1,8 +1,8 @@
 // Hosts the keeper of the SDK in the simulator: a clock that drifts, a process that can be paused, and streams that are
 // slow, break, or fall silent. A stream keeps its order, but a closed one may still deliver requests to its node.
 
-import type { GatewayToClients } from "../../../src/actors/messages.ts";
-import type { NodeId } from "../../../src/actors/scalars.ts";
+import type { GatewayToClients } from "../../../src/actors/core/messages.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
 import { receive } from "../../../src/client/keeper/receive.ts";
 import {
   type Effect,
@@ -12,15 +12,15 @@ import {
   type KeeperConfig,
   startKeeper,
 } from "../../../src/client/keeper/state.ts";
-import type { FromKeeper, ToKeeper } from "../../../src/client/messages.ts";
+import type { FromKeeper, ToKeeper } from "../../../src/client/threads/messages.ts";
 import { ClientMessage } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { drawClient } from "../clients.ts";
-import { type Clock, createClock, momentOf, readClock } from "../clock.ts";
-import { type Cluster, nodeOf } from "../cluster.ts";
-import { isPaused } from "../node.ts";
-import { check, type Witness } from "../observer.ts";
-import type { Random } from "../random.ts";
-import { callOff, type Happening, type Moment, schedule, scheduleIn } from "../schedule.ts";
+import { check, type Witness } from "../checkers/observer.ts";
+import { drawClient } from "../clients/clients.ts";
+import { type Clock, createClock, momentOf, readClock } from "../machines/clock.ts";
+import { type Cluster, nodeOf } from "../machines/cluster.ts";
+import { isPaused } from "../machines/node.ts";
+import { callOff, type Happening, type Moment, schedule, scheduleIn } from "../machines/schedule.ts";
+import type { Random } from "../plans/random.ts";
 import { type Session, type SessionServer, serveSessions } from "./sessions.ts";
 
 /** The side of the nodes: their session servers, and what notifies the client of each session. */

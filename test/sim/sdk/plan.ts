@@ -1,8 +1,8 @@
 // Plans in which programs use the SDK. Their clusters and faults are those of all other modes.
 
-import { memberPlan, type Plan, planOf, restorePlan, wildClockPlan } from "../plan.ts";
-import { remembering } from "../plan-shape.ts";
-import { createRandom } from "../random.ts";
+import { memberPlan, type Plan, planOf, restorePlan, wildClockPlan } from "../plans/plan.ts";
+import { remembering } from "../plans/plan-shape.ts";
+import { createRandom } from "../plans/random.ts";
 
 export function sdkPlan(seed: number): Plan {
   const random = createRandom(seed, "sdk");

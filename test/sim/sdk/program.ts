@@ -1,9 +1,15 @@
 // A program that uses the SDK, and the rules about what it believes. They use only the messages of the keeper and the
 // program's own clock, never the state of the keeper or of the service.
 
-import type { AcquireSpec, ClientPayload, FromKeeper, Granted, LeaseView } from "../../../src/client/messages.ts";
-import type { Demand } from "../../../src/client/views.ts";
-import { check } from "../observer.ts";
+import type { Demand } from "../../../src/client/api/views.ts";
+import type {
+  AcquireSpec,
+  ClientPayload,
+  FromKeeper,
+  Granted,
+  LeaseView,
+} from "../../../src/client/threads/messages.ts";
+import { check } from "../checkers/observer.ts";
 import { KeeperHost, type World } from "./host.ts";
 
 /** What all programs of a run share. */

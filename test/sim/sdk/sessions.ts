@@ -2,7 +2,7 @@
 // Only the socket, the event loop and the limit on concurrent reads are replaced.
 
 import { status } from "@grpc/grpc-js";
-import type { GatewayToClients } from "../../../src/actors/messages.ts";
+import type { GatewayToClients } from "../../../src/actors/core/messages.ts";
 import type { FromStream } from "../../../src/client/keeper/state.ts";
 import { newAdmission } from "../../../src/transport/api/admission/admission.ts";
 import type { Reads } from "../../../src/transport/api/admission/large-reads.ts";
@@ -17,10 +17,10 @@ import { Session as NodeSession } from "../../../src/transport/api/v1/session/se
 import { type SessionRequest, SessionResponse } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../../src/transport/security/access.ts";
 import { settingsOf } from "../../config/builders.ts";
-import { type Cluster, configOf } from "../cluster.ts";
-import { now, post, type SimNode } from "../node.ts";
-import { wallNow } from "../node-config.ts";
-import { scheduleIn } from "../schedule.ts";
+import { type Cluster, configOf } from "../machines/cluster.ts";
+import { now, post, type SimNode } from "../machines/node.ts";
+import { wallNow } from "../machines/node-config.ts";
+import { scheduleIn } from "../machines/schedule.ts";
 
 /** A session as its connection sees it. */
 export interface Session {

@@ -1,11 +1,11 @@
 // What programs with the SDK do, the faults that strike them in addition to those of the cluster, and what must be true
 // when all faults have ended.
 
-import type { Demand } from "../../../src/client/views.ts";
-import type { Cluster } from "../cluster.ts";
-import { check } from "../observer.ts";
-import { createRandom } from "../random.ts";
-import { type Moment, runUntil, scheduleIn } from "../schedule.ts";
+import type { Demand } from "../../../src/client/api/views.ts";
+import { check } from "../checkers/observer.ts";
+import type { Cluster } from "../machines/cluster.ts";
+import { type Moment, runUntil, scheduleIn } from "../machines/schedule.ts";
+import { createRandom } from "../plans/random.ts";
 import type { Endpoints } from "./host.ts";
 import { describe, type Holding, isBelieved, Program, type Programs } from "./program.ts";
 

@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { instant, millis } from "../../../src/actors/scalars.ts";
+import { instant, millis } from "../../../src/actors/core/scalars.ts";
 import { newShares } from "../../../src/transport/api/admission/fair-share.ts";
 import { newReads, pages, unreadBytesMax } from "../../../src/transport/api/admission/large-reads.ts";
 import { newTransfers } from "../../../src/transport/api/admission/transfers.ts";

@@ -2,8 +2,8 @@
 
 import { type CallOptions, type ClientDuplexStream, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import type { Refusal } from "../../../src/actors/operations.ts";
-import { millis } from "../../../src/actors/scalars.ts";
+import { millis } from "../../../src/actors/core/scalars.ts";
+import type { Refusal } from "../../../src/actors/formats/operations.ts";
 import { type CheckLockResponse, LockStatus } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { suite } from "../../suite.ts";
 import { callUnary, clusterStatus, http, startServer, type TestServer } from "./scripted-gateway.ts";

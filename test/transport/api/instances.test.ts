@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { instant } from "../../../src/actors/scalars.ts";
+import { instant } from "../../../src/actors/core/scalars.ts";
 import { newAdmission, watchesMax } from "../../../src/transport/api/admission/admission.ts";
 import { newCalls } from "../../../src/transport/api/calls.ts";
 import { settings } from "./scripted-gateway.ts";

@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { Client, credentials, Metadata, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { leaseId, millis } from "../../../src/actors/scalars.ts";
+import { leaseId, millis } from "../../../src/actors/core/scalars.ts";
 import * as stateless from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import * as leased from "../../../src/transport/generated/lowkey/v1/lock.ts";
 import { fc } from "../../fast-check.ts";

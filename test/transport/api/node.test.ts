@@ -17,10 +17,10 @@ import { loadSync } from "@grpc/proto-loader";
 import { protoPath as healthProtoPath } from "grpc-health-check";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { fencingToken, leaseId, millis, regionId } from "../../../src/actors/scalars.ts";
+import { fencingToken, leaseId, millis, regionId } from "../../../src/actors/core/scalars.ts";
 import { StartError } from "../../../src/host/io-actor.ts";
 import { graceMs } from "../../../src/transport/api/clients.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { callUnary, clusterStatus, http, settings, startServer, type TestServer } from "./scripted-gateway.ts";
 
 const test = suite<{ server: TestServer }>("transport/api/node");

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import { millis } from "../../../src/actors/scalars.ts";
+import { millis } from "../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { generateOpenApi } from "../../../src/openapi/document.ts";
 import { protoFile } from "../../../src/transport/api/descriptors.ts";

@@ -1,8 +1,8 @@
 // A node is ready only when its lock table has applied what was committed when the leader became known.
 
 import * as assert from "uvu/assert";
-import type { ClusterStatus } from "../../../src/actors/operations.ts";
-import { millis, nodeId, term } from "../../../src/actors/scalars.ts";
+import { millis, nodeId, term } from "../../../src/actors/core/scalars.ts";
+import type { ClusterStatus } from "../../../src/actors/formats/operations.ts";
 import { newReadiness } from "../../../src/transport/api/readiness.ts";
 import { suite } from "../../suite.ts";
 

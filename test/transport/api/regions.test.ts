@@ -3,9 +3,9 @@
 import { pino } from "pino";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { ClusterConfig } from "../../../src/actors/config.ts";
-import type { RegionView } from "../../../src/actors/messages.ts";
-import { instant, millis, nodeId, regionId } from "../../../src/actors/scalars.ts";
+import type { ClusterConfig } from "../../../src/actors/core/config.ts";
+import type { RegionView } from "../../../src/actors/core/messages.ts";
+import { instant, millis, nodeId, regionId } from "../../../src/actors/core/scalars.ts";
 import { newRegions } from "../../../src/transport/api/regions.ts";
 import type { GetStatusResponse, RegionStatus } from "../../../src/transport/generated/lowkey/v1/lock.ts";
 import { callUnary, clusterStatus, http, settings, startServer, type TestServer } from "./scripted-gateway.ts";

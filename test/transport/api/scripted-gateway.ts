@@ -3,8 +3,7 @@
 import { request as httpRequest } from "node:http";
 import { type Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
-import type { CallId, ClientsToGateway } from "../../../src/actors/messages.ts";
-import type { Blocker, ClusterStatus, Holder, LockEvent, Operation, Result } from "../../../src/actors/operations.ts";
+import type { CallId, ClientsToGateway } from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   instant,
@@ -14,7 +13,15 @@ import {
   nodeId,
   term,
   wallTime,
-} from "../../../src/actors/scalars.ts";
+} from "../../../src/actors/core/scalars.ts";
+import type {
+  Blocker,
+  ClusterStatus,
+  Holder,
+  LockEvent,
+  Operation,
+  Result,
+} from "../../../src/actors/formats/operations.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { newBatchTimes } from "../../../src/host/batch-times.ts";
 import type { IoActor } from "../../../src/host/io-actor.ts";

@@ -5,7 +5,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp
 import { connect, type Socket } from "node:net";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../src/actors/operations.ts";
+import type { Result } from "../../../src/actors/formats/operations.ts";
 import { receiveMsMax, sendMsMax } from "../../../src/transport/api/admission/admission.ts";
 import { pages } from "../../../src/transport/api/admission/large-reads.ts";
 import { ListLeasesRequest, SessionRequest, WatchRequest } from "../../../src/transport/generated/lockmgr/v1/lock.ts";

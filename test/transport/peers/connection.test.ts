@@ -4,12 +4,12 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { pino } from "pino";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { openLink } from "../../../src/transport/peers/connection.ts";
 import { helloTo, type Identity, newAdmission } from "../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeAnswer, type Hello, messageBytesMax } from "../../../src/transport/peers/protocol.ts";
 import { readMessages } from "../../../src/transport/peers/stream.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { settingsOf } from "../actor-context.ts";
 import { host, longTimeouts, until } from "../streams.ts";
 

@@ -2,11 +2,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { newFounding } from "../../../src/transport/peers/founding.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { settingsOf } from "../actor-context.ts";
 import { host, longTimeouts, start, until } from "../streams.ts";
 

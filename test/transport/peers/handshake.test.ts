@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { firstLevel, type Member, type Membership } from "../../../src/actors/members.ts";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
+import { firstLevel, type Member, type Membership } from "../../../src/actors/formats/members.ts";
 import { helloTo, type Identity, newAdmission } from "../../../src/transport/peers/handshake.ts";
 import { settingsOf } from "../actor-context.ts";
 

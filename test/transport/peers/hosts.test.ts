@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import type { Peer } from "../../../src/config/settings.ts";
 import { hostsIn } from "../../../src/transport/peers/handshake.ts";
 import { type HostCheck, identityProblem, newHostCheck } from "../../../src/transport/peers/hosts.ts";

@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Membership } from "../../../src/actors/members.ts";
-import { logIndex, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
+import type { Membership } from "../../../src/actors/formats/members.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
 import { membershipOf } from "../../actors/raft/members.ts";

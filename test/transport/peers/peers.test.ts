@@ -2,14 +2,14 @@ import { createServer } from "node:http";
 import { networkInterfaces } from "node:os";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { RaftMessage } from "../../../src/actors/messages.ts";
-import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../src/actors/scalars.ts";
+import type { RaftMessage } from "../../../src/actors/core/messages.ts";
+import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { exitCodes, StartError } from "../../../src/host/io-actor.ts";
 import { defaultTimeouts } from "../../../src/transport/peers/stream.ts";
 import { forwardedRequest } from "../../actors/gateway/builders.ts";
 import { appendRequest, entries } from "../../actors/raft/build.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { settingsOf, type TestContext } from "../actor-context.ts";
 import {
   configurationDiffers,

@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, regionId, term } from "../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { helloTo, httpUrlOf, introductionOf } from "../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeHello, messageBytesMax, newPeerMessages } from "../../../src/transport/peers/protocol.ts";

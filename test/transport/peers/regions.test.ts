@@ -3,10 +3,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, millis, nodeId, regionId, term } from "../../../src/actors/scalars.ts";
+import { logIndex, millis, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
-import { freePort } from "../../cluster/ports.ts";
+import { freePort } from "../../cluster/nodes/ports.ts";
 import { settingsOf } from "../actor-context.ts";
 import {
   configurationDiffers,

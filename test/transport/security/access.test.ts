@@ -9,8 +9,8 @@ import * as assert from "uvu/assert";
 import { StartError } from "../../../src/host/io-actor.ts";
 import { openAccess } from "../../../src/transport/security/access.ts";
 import { alternativeNames } from "../../../src/transport/security/trust.ts";
-import { accessFileOf, authorizationOf } from "../../cluster/access-clients.ts";
-import { removeDirectory, temporaryDirectory } from "../../cluster/node-process.ts";
+import { accessFileOf, authorizationOf } from "../../cluster/access/access-clients.ts";
+import { removeDirectory, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { keySet, type SigningKey, signingKeys, tokenOf } from "./tokens.ts";
 
 const test = suite<{ directory: string }>("transport/security: access");

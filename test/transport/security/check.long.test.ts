@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { checkNode, type Report } from "../../../src/transport/security/check.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { type Environment, readAs } from "../../config/builders.ts";
 import { patienceMs } from "../../patience.ts";
 import { type Authority, type Certificate, newAuthority, writeCertificates } from "./certificates.ts";

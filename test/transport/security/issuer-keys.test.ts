@@ -9,7 +9,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Caller, openAccess } from "../../../src/transport/security/access.ts";
 import { type FetchTimes, fetchKeySet, waitingMax } from "../../../src/transport/security/issuer-keys.ts";
-import { temporaryDirectory } from "../../cluster/node-process.ts";
+import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { patienceMs } from "../../patience.ts";
 import { host, until } from "../streams.ts";
 import { newAuthority } from "./certificates.ts";

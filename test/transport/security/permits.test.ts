@@ -1,11 +1,11 @@
-// Rules that hold for all operations and all rights. test/cluster/access.long.test.ts has a table of them.
+// Rules that hold for all operations and all rights. test/cluster/access/access.long.test.ts has a table of them.
 
 import { Socket } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Operation, WatchOptions } from "../../../src/actors/operations.ts";
-import { isWithin } from "../../../src/actors/principals.ts";
-import { millis } from "../../../src/actors/scalars.ts";
+import { millis } from "../../../src/actors/core/scalars.ts";
+import type { Operation, WatchOptions } from "../../../src/actors/formats/operations.ts";
+import { isWithin } from "../../../src/actors/formats/principals.ts";
 import { isFailure } from "../../../src/transport/api/status-codes.ts";
 import { beginNative } from "../../../src/transport/api/v1/invoke.ts";
 import { type Identity, identityOf, rights } from "../../../src/transport/security/access-file.ts";

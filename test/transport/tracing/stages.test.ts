@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Behaviour, send } from "../../../src/actors/actor.ts";
-import type { Command, Timing } from "../../../src/actors/messages.ts";
+import { type Behaviour, send } from "../../../src/actors/core/actor.ts";
+import type { Command, Timing } from "../../../src/actors/core/messages.ts";
+import { instant, logIndex, millis, nodeId, requestId, term } from "../../../src/actors/core/scalars.ts";
 import type { RaftState } from "../../../src/actors/raft/state.ts";
-import { instant, logIndex, millis, nodeId, requestId, term } from "../../../src/actors/scalars.ts";
 import { batchesMax, batchTimesOf, newBatchTimes, withBatchTimes } from "../../../src/host/batch-times.ts";
 import { command as commandCodec } from "../../../src/host/codec/replication.ts";
 import { decode, encode, list } from "../../../src/host/codec/schema.ts";

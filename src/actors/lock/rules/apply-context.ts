@@ -2,12 +2,16 @@
 // grant any number of locks, so its work is a list of tasks that are done in small steps. This file has the steps that
 // several commands share: a grant ends, a request leaves its queues, each with its timers and events.
 
-import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../alarms.ts";
 import { type Sorted, sortedOf } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { GrantTerms, LeaseChange, LeaseRecord, LockRecord, RequestResult, WaiterRecord } from "../../messages.ts";
-import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../operations.ts";
-import type { Principal } from "../../principals.ts";
+import { invariant } from "../../core/invariant.ts";
+import type {
+  GrantTerms,
+  LeaseChange,
+  LeaseRecord,
+  LockRecord,
+  RequestResult,
+  WaiterRecord,
+} from "../../core/messages.ts";
 import {
   type FencingToken,
   fencingToken,
@@ -17,7 +21,10 @@ import {
   type LogIndex,
   type Millis,
   millis,
-} from "../../scalars.ts";
+} from "../../core/scalars.ts";
+import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../formats/operations.ts";
+import type { Principal } from "../../formats/principals.ts";
+import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
 import { remember } from "../table/deduplication.ts";
 import { compareWaiters, putDelay, queueLength, removeWaiter } from "../table/queue-table.ts";
 import { countHold, countWait, type Statistics } from "../table/statistics.ts";

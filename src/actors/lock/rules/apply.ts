@@ -5,11 +5,8 @@
 // No request of a client may break an invariant: an entry that stops one replica stops all of them, again after every
 // restart.
 
-import { invariant } from "../../invariant.ts";
-import { firstLeaderTime } from "../../leader-time.ts";
-import { firstLevel, leaderTimeLevel } from "../../members.ts";
-import type { Command, Entry, LockRecord } from "../../messages.ts";
-import { mayWait, type Outcome, type Write } from "../../operations.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { Command, Entry, LockRecord } from "../../core/messages.ts";
 import {
   fencingToken,
   type Instant,
@@ -18,7 +15,10 @@ import {
   leaseId,
   type Millis,
   type RequestId,
-} from "../../scalars.ts";
+} from "../../core/scalars.ts";
+import { firstLevel, leaderTimeLevel } from "../../formats/members.ts";
+import { mayWait, type Outcome, type Write } from "../../formats/operations.ts";
+import { firstLeaderTime } from "../../rules/leader-time.ts";
 import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
 import { grantOfRequest, hasCharges, leaseOf, putLease, type Table } from "../table/table.ts";

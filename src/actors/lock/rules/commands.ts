@@ -1,12 +1,9 @@
 // The rules of the writes: opening and ending leases, acquiring locks in any mode, waiting, cancelling, and ending
 // grants. As in apply.ts, no request of a client may break an invariant.
 
-import { holdAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../../alarms.ts";
 import { sizeOf } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { AlarmId, LeaseChange, LeaseOutcome, LockRecord, WaiterRecord } from "../../messages.ts";
-import { type AcquireAll, type Blocker, type Outcome, usageOf, type WaitEdge, type Write } from "../../operations.ts";
-import { isWithin, type Principal } from "../../principals.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { AlarmId, LeaseChange, LeaseOutcome, LockRecord, WaiterRecord } from "../../core/messages.ts";
 import {
   type FencingToken,
   fencingToken,
@@ -15,7 +12,17 @@ import {
   type LeaseId,
   leaseId,
   type RequestId,
-} from "../../scalars.ts";
+} from "../../core/scalars.ts";
+import {
+  type AcquireAll,
+  type Blocker,
+  type Outcome,
+  usageOf,
+  type WaitEdge,
+  type Write,
+} from "../../formats/operations.ts";
+import { isWithin, type Principal } from "../../formats/principals.ts";
+import { holdAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
 import { shareOf } from "../table/accounts.ts";
 import { endOf, outcomeOf, remember } from "../table/deduplication.ts";
 import { countAhead, longestDelay, park, putWaiter, removeWaiter } from "../table/queue-table.ts";

@@ -10,9 +10,9 @@
 // shorter one decides the cost. In most cases no request is blocked by the party of a new request.
 
 import { countUntil, find, itemAt, itemsFrom } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { LockRecord, WaiterRecord } from "../../messages.ts";
-import type { Demand, Party, PartyId, WaitEdge } from "../../operations.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { LockRecord, WaiterRecord } from "../../core/messages.ts";
+import type { Demand, Party, PartyId, WaitEdge } from "../../formats/operations.ts";
 import { countPermits, lowestLimit, noPermits, type Permits } from "../table/permits.ts";
 import { compareWaiters, demandOn, lastBefore } from "../table/queue-table.ts";
 import {

@@ -1,10 +1,10 @@
 // Ends lock-delays and minimum holds. A minimum hold begins with its grant. If the grant ends first, the hold continues
 // in the record of the lock-delay, and the lock becomes available when both have passed.
 
-import { delayAlarm, holdAlarm, parseAlarm } from "../../alarms.ts";
 import { itemsFrom } from "../../collections/sorted-list.ts";
-import type { AlarmId, DelayRecord } from "../../messages.ts";
-import { type FencingToken, type Millis, millis } from "../../scalars.ts";
+import type { AlarmId, DelayRecord } from "../../core/messages.ts";
+import { type FencingToken, type Millis, millis } from "../../core/scalars.ts";
+import { delayAlarm, holdAlarm, parseAlarm } from "../../rules/alarms.ts";
 import { putDelay, removeDelay } from "../table/queue-table.ts";
 import { grantOn, type Table } from "../table/table.ts";
 import { type ApplyContext, addEvent, changeTerms } from "./apply-context.ts";

@@ -3,7 +3,7 @@
 //
 // An event is charged to the principal of its lease, or to the one that has sent the force-release or yield request.
 
-import type { LockEvent } from "../../operations.ts";
+import type { LockEvent } from "../../formats/operations.ts";
 
 /** An event with the principal of its lease, which is not sent to clients. */
 export interface ChargedEvent extends LockEvent {

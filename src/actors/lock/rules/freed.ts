@@ -1,9 +1,9 @@
 // Determines what a release, revocation or cancel would free, without changing the lock table. The gateway asks before
 // it proposes such a write for a principal that is over a limit.
 
-import { isReleaseOrRenewal, type Write } from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
-import { type FencingToken, isGatewayRequestId, type RequestId } from "../../scalars.ts";
+import { type FencingToken, isGatewayRequestId, type RequestId } from "../../core/scalars.ts";
+import { isReleaseOrRenewal, type Write } from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import { grantOn, grantUnder, leaseOf, locksOfGrant, type Table } from "../table/table.ts";
 import { grantOf, leaseRefusal } from "./commands.ts";

@@ -2,12 +2,12 @@
 // holder and no earlier request on any of its locks. So no request is overtaken or starves, and a waiting request holds
 // nothing.
 
-import { holdAlarm } from "../../alarms.ts";
 import { firstOf, put, remove } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { DelayRecord, GrantTerms, LeaseRecord, LockRecord, WaiterRecord } from "../../messages.ts";
-import type { Blocker, Demand, Outcome } from "../../operations.ts";
-import { fencingToken } from "../../scalars.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { DelayRecord, GrantTerms, LeaseRecord, LockRecord, WaiterRecord } from "../../core/messages.ts";
+import { fencingToken } from "../../core/scalars.ts";
+import type { Blocker, Demand, Outcome } from "../../formats/operations.ts";
+import { holdAlarm } from "../../rules/alarms.ts";
 import { lowestLimit, type Permits } from "../table/permits.ts";
 import { demandOn, firstParked, lastBefore, longestDelay, park, queueLength, unpark } from "../table/queue-table.ts";
 import { holder, putLock, type QueuePosition, type Table } from "../table/table.ts";

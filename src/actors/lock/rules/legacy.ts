@@ -2,8 +2,8 @@
 // itself. They are translated here and not before they are proposed, because the logs of releases contain them, and a
 // node of a release must store the same outcome for them.
 
-import type { Outcome } from "../../operations.ts";
-import { millis, type RequestId } from "../../scalars.ts";
+import { millis, type RequestId } from "../../core/scalars.ts";
+import type { Outcome } from "../../formats/operations.ts";
 import { endOf } from "../table/deduplication.ts";
 import { grantOn, grantUnder, holder, leaseOf } from "../table/table.ts";
 import { type ApplyContext, termsOf } from "./apply-context.ts";

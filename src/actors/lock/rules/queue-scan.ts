@@ -3,11 +3,11 @@
 // the table continues to change. Locks without a queue cost nothing.
 
 import { firstOf, sizeOf } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { CallId } from "../../messages.ts";
-import type { Outcome, QueuesQuery, QueueView } from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
-import { type LogIndex, type Millis, millis } from "../../scalars.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { CallId } from "../../core/messages.ts";
+import { type LogIndex, type Millis, millis } from "../../core/scalars.ts";
+import type { Outcome, QueuesQuery, QueueView } from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { compareNames, type Queue, type Table } from "../table/table.ts";
 import { isInElection, pageOf } from "./views.ts";
 

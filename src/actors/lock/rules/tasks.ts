@@ -1,11 +1,11 @@
 // The tasks of a log entry, which handle any number of grants and requests. They run in small steps, so that the other
 // actors of the thread can run in between.
 
-import { yieldAlarm } from "../../alarms.ts";
 import { firstOf } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { LockRecord } from "../../messages.ts";
-import { isImplicit } from "../../scalars.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { LockRecord } from "../../core/messages.ts";
+import { isImplicit } from "../../core/scalars.ts";
+import { yieldAlarm } from "../../rules/alarms.ts";
 import { firstUnder } from "../table/queue-table.ts";
 import { grantAfter, removeLease } from "../table/table.ts";
 import {

@@ -1,10 +1,10 @@
 // Keeps principals apart: decides whose lease a request may use, and whether its principal has room for what it adds.
 
 import { countUntil, itemsFrom, sizeOf } from "../../collections/sorted-list.ts";
-import type { LeaseRecord } from "../../messages.ts";
-import { addsState, type Outcome, type Write } from "../../operations.ts";
-import { isWithin, mayUse, type Principal } from "../../principals.ts";
-import { fencingToken, type LeaseId } from "../../scalars.ts";
+import type { LeaseRecord } from "../../core/messages.ts";
+import { fencingToken, type LeaseId } from "../../core/scalars.ts";
+import { addsState, type Outcome, type Write } from "../../formats/operations.ts";
+import { isWithin, mayUse, type Principal } from "../../formats/principals.ts";
 import { bytesRefusal, recordBytesMax } from "../table/accounts.ts";
 import { partyBytes } from "../table/digest.ts";
 import { adoptLease } from "../table/queue-table.ts";

@@ -3,7 +3,8 @@
 // previous page ended, and a page ends early if few records match.
 
 import { countUntil, itemsFrom, sizeOf } from "../../collections/sorted-list.ts";
-import type { LockRecord, WaiterRecord } from "../../messages.ts";
+import type { LockRecord, WaiterRecord } from "../../core/messages.ts";
+import { type FencingToken, fencingToken, type LeaseId, leaseId, type Millis, millis } from "../../core/scalars.ts";
 import type {
   DelayView,
   GrantView,
@@ -16,9 +17,8 @@ import type {
   WaitEdge,
   WaiterView,
   WaitView,
-} from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
-import { type FencingToken, fencingToken, type LeaseId, leaseId, type Millis, millis } from "../../scalars.ts";
+} from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { queueLength } from "../table/queue-table.ts";
 import { grantOn, hasCharges, holder, holdersOf, payerOf, type Table } from "../table/table.ts";
 import { termsOf } from "./apply-context.ts";

@@ -2,9 +2,9 @@
 // other requests of these queues. So a limit cuts the tails of queues, and a long queue hides no other one.
 
 import { firstOf, itemAt, sizeOf } from "../../collections/sorted-list.ts";
-import type { WaiterRecord } from "../../messages.ts";
-import type { LocalQuery, Outcome, WaitView } from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
+import type { WaiterRecord } from "../../core/messages.ts";
+import type { LocalQuery, Outcome, WaitView } from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { partyKey, type Table } from "../table/table.ts";
 import { waitsOf } from "./deadlock.ts";
 import { charactersOfWait, type Examined, pageOf, type SinceWait, waitView } from "./views.ts";

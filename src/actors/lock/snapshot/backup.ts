@@ -1,11 +1,11 @@
 // Backups: sends the lock table of this node to a client, slice by slice, and defines how a new cluster starts from it.
 // The client reads one slice at a time, so a slow one costs no memory beyond the captured references.
 
-import { type Effect, send } from "../../actor.ts";
-import { counterAt, headStartUnit, perSecond } from "../../counters.ts";
-import { chargeLevel } from "../../members.ts";
-import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../messages.ts";
-import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../scalars.ts";
+import { type Effect, send } from "../../core/actor.ts";
+import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../core/messages.ts";
+import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../core/scalars.ts";
+import { chargeLevel } from "../../formats/members.ts";
+import { counterAt, headStartUnit, perSecond } from "../../rules/counters.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import type { Table } from "../table/table.ts";
 import { type Capture, captureForBackup, nextSlice, release } from "./snapshot.ts";

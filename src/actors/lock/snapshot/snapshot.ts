@@ -4,10 +4,7 @@
 // names, and the former holder of a lock that changes before its turn is kept.
 
 import { countUntil, find, sliceOf } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import { type CapturedLeaderTime, captureLeaderTime, partOf, type SpanId } from "../../leader-time.ts";
-import { bytesOf } from "../../limits.ts";
-import type { Membership } from "../../members.ts";
+import { invariant } from "../../core/invariant.ts";
 import type {
   DelayRecord,
   EndedGrant,
@@ -18,7 +15,10 @@ import type {
   SnapshotPosition,
   SnapshotSlice,
   WaiterRecord,
-} from "../../messages.ts";
+} from "../../core/messages.ts";
+import type { Membership } from "../../formats/members.ts";
+import { type CapturedLeaderTime, captureLeaderTime, partOf, type SpanId } from "../../rules/leader-time.ts";
+import { bytesOf } from "../../rules/limits.ts";
 import { blockingLock } from "../rules/grant-rules.ts";
 import { allOutcomes, putEnded, putOutcome } from "../table/deduplication.ts";
 import { setMarks } from "../table/log-time.ts";

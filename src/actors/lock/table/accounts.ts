@@ -1,10 +1,10 @@
 // Charges the memory of the lock table to principals, and decides how much of it each may take. The accounts are derived
 // from the records, so every replica has the same.
 
-import type { EndedGrant, RememberedOutcome } from "../../messages.ts";
-import type { Outcome } from "../../operations.ts";
-import type { Principal } from "../../principals.ts";
-import type { FencingToken, RequestId } from "../../scalars.ts";
+import type { EndedGrant, RememberedOutcome } from "../../core/messages.ts";
+import type { FencingToken, RequestId } from "../../core/scalars.ts";
+import type { Outcome } from "../../formats/operations.ts";
+import type { Principal } from "../../formats/principals.ts";
 import { add, type Digest, emptyDigest, endedHash, outcomeHash, subtract } from "./digest.ts";
 import { RecordQueue } from "./record-queue.ts";
 

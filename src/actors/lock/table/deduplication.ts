@@ -3,10 +3,10 @@
 // resend the request, and in bounded memory. A retry that arrives even later is recognised by its `committedAtArrival`.
 
 import type { LargeMap } from "../../collections/large-map.ts";
-import type { Retention } from "../../config.ts";
-import type { EndedGrant, RememberedOutcome } from "../../messages.ts";
-import type { Outcome, Write } from "../../operations.ts";
-import { type FencingToken, isGatewayRequestId, type LogIndex, logIndex, type RequestId } from "../../scalars.ts";
+import type { Retention } from "../../core/config.ts";
+import type { EndedGrant, RememberedOutcome } from "../../core/messages.ts";
+import { type FencingToken, isGatewayRequestId, type LogIndex, logIndex, type RequestId } from "../../core/scalars.ts";
+import type { Outcome, Write } from "../../formats/operations.ts";
 import {
   type Account,
   type AccountOwner,

@@ -4,9 +4,18 @@
 //
 // A third sum is the memory that the records use. Replicas do not compare it, but their decisions depend on it.
 
-import type { Field, Layout } from "../../fields.ts";
-import { invariant } from "../../invariant.ts";
-import { blocker, demand, hold, holder, type OutcomeRow, outcomeRows, partyId, waitEdge } from "../../operations.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { Field, Layout } from "../../formats/fields.ts";
+import {
+  blocker,
+  demand,
+  hold,
+  holder,
+  type OutcomeRow,
+  outcomeRows,
+  partyId,
+  waitEdge,
+} from "../../formats/operations.ts";
 import {
   delayRecord,
   endedGrant,
@@ -15,7 +24,7 @@ import {
   type RememberedOutcome,
   terms,
   waiterRecord,
-} from "../../records.ts";
+} from "../../formats/records.ts";
 
 /** Two numbers of 32 bits each, and a number of bytes. */
 export interface Digest {

@@ -1,9 +1,9 @@
 // Log time: the time according to the `elapsed` entries of the log. It determines the age of an entry. It is equal on
 // every replica, and depends only on the clocks of the leaders.
 
-import type { Retention } from "../../config.ts";
-import type { TimeMark } from "../../messages.ts";
-import { type LogIndex, logIndex, type Millis, millis } from "../../scalars.ts";
+import type { Retention } from "../../core/config.ts";
+import type { TimeMark } from "../../core/messages.ts";
+import { type LogIndex, logIndex, type Millis, millis } from "../../core/scalars.ts";
 
 export interface LogTime {
   /** The `elapsed` entries that are still needed, oldest first, with the log time after each. */

@@ -1,7 +1,7 @@
 // Adds up the permits of several grants or lock-delays of one lock, and finds the lowest of their limits.
 
 import { type Compare, find, firstOf, put, remove, type Sorted, sortedOf } from "../../collections/sorted-list.ts";
-import type { Demand } from "../../operations.ts";
+import type { Demand } from "../../formats/operations.ts";
 
 type Limit = Pick<Demand, "limit">;
 

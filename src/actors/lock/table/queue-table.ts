@@ -1,7 +1,6 @@
 // The waiting requests and lock-delays of the lock table. Like table.ts, this file keeps the derived indexes and the
 // digest consistent, and contains no rule about which requests are granted.
 
-import { delayAlarm } from "../../alarms.ts";
 import {
   type Compare,
   countUntil,
@@ -14,10 +13,11 @@ import {
   sizeOf,
   sortedOf,
 } from "../../collections/sorted-list.ts";
-import { invariant } from "../../invariant.ts";
-import type { DelayRecord, LeaseRecord, WaiterRecord } from "../../messages.ts";
-import type { Demand } from "../../operations.ts";
-import type { LeaseId } from "../../scalars.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { DelayRecord, LeaseRecord, WaiterRecord } from "../../core/messages.ts";
+import type { LeaseId } from "../../core/scalars.ts";
+import type { Demand } from "../../formats/operations.ts";
+import { delayAlarm } from "../../rules/alarms.ts";
 import { countRecord } from "./accounts.ts";
 import { delayHash, waiterHash } from "./digest.ts";
 import { countPermits, noPermits } from "./permits.ts";

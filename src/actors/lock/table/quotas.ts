@@ -1,8 +1,8 @@
 // Counts the leases, locks and waiting requests of each principal, and compares them with its quotas. The counts are
 // derived from the records of the lock table, so every replica has the same.
 
-import type { Outcome } from "../../operations.ts";
-import type { Principal, Quotas } from "../../principals.ts";
+import type { Outcome } from "../../formats/operations.ts";
+import type { Principal, Quotas } from "../../formats/principals.ts";
 
 /**
  * What a principal has. Its locks include those for which its requests wait, because they are granted later, and those

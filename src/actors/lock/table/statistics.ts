@@ -2,10 +2,10 @@
 // Only the leader counts, and only entries of its own term. So the sum over all nodes has every event at most once,
 // also after a node has applied its log again.
 
-import type { Inspection } from "../../actor.ts";
 import { emptyHistogram, type Histogram, record } from "../../collections/histogram.ts";
-import type { Ending, Outcome } from "../../operations.ts";
-import { type FencingToken, type Instant, instant, type LogIndex } from "../../scalars.ts";
+import type { Inspection } from "../../core/actor.ts";
+import { type FencingToken, type Instant, instant, type LogIndex } from "../../core/scalars.ts";
+import type { Ending, Outcome } from "../../formats/operations.ts";
 import type { Table } from "./table.ts";
 import { mark, momentOf, type Timeline, timelineFrom } from "./timeline.ts";
 

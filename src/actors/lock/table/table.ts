@@ -18,11 +18,9 @@ import {
   sizeOf,
   sortedOf,
 } from "../../collections/sorted-list.ts";
-import type { Retention } from "../../config.ts";
-import { invariant } from "../../invariant.ts";
-import { type LeaderTimeOwner, leaderTimeBytes, trackChange } from "../../leader-time.ts";
-import type { AlarmId, DelayRecord, LeaseChange, LeaseRecord, LockRecord, WaiterRecord } from "../../messages.ts";
-import type { Ending, Holder, PartyId } from "../../operations.ts";
+import type { Retention } from "../../core/config.ts";
+import { invariant } from "../../core/invariant.ts";
+import type { AlarmId, DelayRecord, LeaseChange, LeaseRecord, LockRecord, WaiterRecord } from "../../core/messages.ts";
 import {
   type FencingToken,
   fencingToken,
@@ -35,7 +33,9 @@ import {
   type RequestId,
   type Term,
   term,
-} from "../../scalars.ts";
+} from "../../core/scalars.ts";
+import type { Ending, Holder, PartyId } from "../../formats/operations.ts";
+import { type LeaderTimeOwner, leaderTimeBytes, trackChange } from "../../rules/leader-time.ts";
 import { type Account, charge, countRecord } from "./accounts.ts";
 import { emptyHistory, type History, rememberEnd } from "./deduplication.ts";
 import { add, type Digest, digestText, emptyDigest, leaseHash, lockHash } from "./digest.ts";

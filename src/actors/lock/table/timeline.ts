@@ -2,7 +2,7 @@
 // index. So the age of a grant or a waiting request is known without a time in its record, which would take memory for
 // every lock. Older marks are thinned out: an age is at most 1/32 too high, and there are at most a few thousand marks.
 
-import type { Instant } from "../../scalars.ts";
+import type { Instant } from "../../core/scalars.ts";
 
 /** The values from `values[n]` on were reached at `moments[n]` or later. Both lists are in ascending order. */
 export interface Timeline {

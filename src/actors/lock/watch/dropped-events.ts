@@ -2,7 +2,7 @@
 // watches of another. When there are too many names, similar ones are merged into their common prefix, which can only
 // end more watches, never fewer.
 
-import { type LogIndex, logIndex } from "../../scalars.ts";
+import { type LogIndex, logIndex } from "../../core/scalars.ts";
 
 /** Locks with this prefix may have lost events up to the revision `through`. */
 interface Loss {

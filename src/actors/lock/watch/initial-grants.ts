@@ -2,10 +2,10 @@
 // position while the table changes.
 
 import { countUntil, itemsFrom } from "../../collections/sorted-list.ts";
-import type { LockRecord } from "../../messages.ts";
-import type { LockEvent, WatchOptions } from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
-import { type FencingToken, fencingToken, millis } from "../../scalars.ts";
+import type { LockRecord } from "../../core/messages.ts";
+import { type FencingToken, fencingToken, millis } from "../../core/scalars.ts";
+import type { LockEvent, WatchOptions } from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { termsOf } from "../rules/apply-context.ts";
 import { queueLength } from "../table/queue-table.ts";
 import { holdersOf, type Table } from "../table/table.ts";

@@ -2,8 +2,8 @@
 // thousands of watches at once. So after a certain amount of work, further searches wait for the next turn of the event
 // loop, and log entries are applied in between.
 
-import { type Effect, setTimer } from "../../actor.ts";
-import { millis } from "../../scalars.ts";
+import { type Effect, setTimer } from "../../core/actor.ts";
+import { millis } from "../../core/scalars.ts";
 import type { Table } from "../table/table.ts";
 import { continueWatch, endOf, eventsKept, type Watching, type WatchMessage, watch } from "./watches.ts";
 

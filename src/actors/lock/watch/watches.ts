@@ -7,7 +7,6 @@
 // only the watches that it concerns. Watches get deadlocks only on request, because existing clients treat every event
 // as a change.
 
-import { type Effect, type Inbox, send } from "../../actor.ts";
 import {
   dropOldest,
   emptyFifo,
@@ -18,10 +17,11 @@ import {
   pushLast,
   takeAll,
 } from "../../collections/fifo.ts";
-import type { CallId, LeaseRecord } from "../../messages.ts";
-import type { LockEvent, WatchOptions } from "../../operations.ts";
-import { isWithin } from "../../principals.ts";
-import { fencingToken, type LeaseId, type LogIndex, logIndex } from "../../scalars.ts";
+import { type Effect, type Inbox, send } from "../../core/actor.ts";
+import type { CallId, LeaseRecord } from "../../core/messages.ts";
+import { fencingToken, type LeaseId, type LogIndex, logIndex } from "../../core/scalars.ts";
+import type { LockEvent, WatchOptions } from "../../formats/operations.ts";
+import { isWithin } from "../../formats/principals.ts";
 import { type ChargedEvent, excessOf, payerOfEvent } from "../rules/event-shares.ts";
 import { charactersOfCycle } from "../rules/views.ts";
 import { addToSet, removeFromSet, type Table } from "../table/table.ts";

@@ -1,7 +1,7 @@
 // Admission control for the memory that clients use: unfinished requests, unsent responses, large reads, and watches.
 // Each has a limit for the node. Every I/O thread has an equal part of it, which is divided among its connections.
 
-import { type Instant, type Millis, millis } from "../../../actors/scalars.ts";
+import { type Instant, type Millis, millis } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { newShares, type Shares } from "./fair-share.ts";
 import { newReads, pages, type Reads, singleLocks, waitingMax, waitingMin } from "./large-reads.ts";

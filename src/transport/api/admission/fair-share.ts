@@ -2,7 +2,7 @@
 // connections leave 1/(n+1) to all others, without a separate limit per connection.
 // A principal can open any number of connections, so all of them together also have a share.
 
-import { isWithinShare } from "../../../actors/limits.ts";
+import { isWithinShare } from "../../../actors/rules/limits.ts";
 
 export interface Shares {
   readonly used: () => number;

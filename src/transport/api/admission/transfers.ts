@@ -2,7 +2,7 @@
 // takes too long is aborted.
 
 import { LargeMap } from "../../../actors/collections/large-map.ts";
-import type { Instant, Millis } from "../../../actors/scalars.ts";
+import type { Instant, Millis } from "../../../actors/core/scalars.ts";
 import type { Shares } from "./fair-share.ts";
 
 export interface Transfer {

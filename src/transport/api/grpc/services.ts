@@ -3,8 +3,8 @@
 
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { type MethodDefinition, status } from "@grpc/grpc-js";
-import type { CallId } from "../../../actors/messages.ts";
-import type { Instant } from "../../../actors/scalars.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import type { Instant } from "../../../actors/core/scalars.ts";
 import type { Caller } from "../../security/access.ts";
 import type { LongCall } from "../admission/long-calls.ts";
 import type { Meter } from "../metrics.ts";

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import type { DescMessage } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { Result } from "../../../actors/operations.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
 import type { CampaignResponse } from "../../generated/lockmgr/v1/election.ts";
 import type { AcquireResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Queued } from "../calls.ts";

@@ -12,7 +12,7 @@ import {
   fastify,
   type RouteHandlerMethod,
 } from "fastify";
-import type { Inspection } from "../../../actors/actor.ts";
+import type { Inspection } from "../../../actors/core/actor.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { listen, trackConnections } from "../../../host/listen.ts";
 import type { Caller } from "../../security/access.ts";

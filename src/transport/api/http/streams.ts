@@ -1,6 +1,6 @@
 // The routes whose response is a stream: watches as Server-Sent Events, and backups as a file to download.
 
-import type { WatchOptions } from "../../../actors/operations.ts";
+import type { WatchOptions } from "../../../actors/formats/operations.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import { methodNamed } from "../descriptors.ts";
 import { serveBackup } from "../v1/backup.ts";

@@ -3,8 +3,8 @@
 // stream.
 
 import { status } from "@grpc/grpc-js";
-import type { CallId } from "../../../actors/messages.ts";
-import { type Instant, millis } from "../../../actors/scalars.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import { type Instant, millis } from "../../../actors/core/scalars.ts";
 import { HeartbeatRequest, HeartbeatResponse } from "../../generated/lowkey/v1/lock.ts";
 import { grpcError, type Service } from "../grpc/call.ts";
 import { bidiStream, strictly } from "../grpc/services.ts";

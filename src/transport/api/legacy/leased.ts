@@ -2,9 +2,9 @@
 // Every outcome except success is an error.
 
 import { hostname } from "node:os";
-import type { RegionView } from "../../../actors/messages.ts";
-import type { Result } from "../../../actors/operations.ts";
-import { type Millis, memberId, memberName, type NodeId, nodeId } from "../../../actors/scalars.ts";
+import type { RegionView } from "../../../actors/core/messages.ts";
+import { type Millis, memberId, memberName, type NodeId, nodeId } from "../../../actors/core/scalars.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as lock from "../../generated/lowkey/v1/lock.ts";
 import type { WatchResult } from "../calls.ts";

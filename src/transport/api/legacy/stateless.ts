@@ -1,7 +1,7 @@
 // The stateless interface, `com.geastalt.lock.grpc.LockService`: locks by id, without leases. Every grant opens an
 // implicit lease. Outcomes are fields of the response; only transport errors are gRPC errors.
 
-import { type Millis, millis, type WallTime } from "../../../actors/scalars.ts";
+import { type Millis, millis, type WallTime } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as lock from "../../generated/com/geastalt/lock/grpc/lock.ts";
 import { errorMessage } from "../error-messages.ts";

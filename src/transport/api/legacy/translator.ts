@@ -4,9 +4,9 @@
 
 import { createHash } from "node:crypto";
 import type { MethodDefinition } from "@grpc/grpc-js";
-import type { CallId } from "../../../actors/messages.ts";
-import { isWrite, type Result } from "../../../actors/operations.ts";
-import { millis, type RequestId, requestId, type WallTime } from "../../../actors/scalars.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import { millis, type RequestId, requestId, type WallTime } from "../../../actors/core/scalars.ts";
+import { isWrite, type Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import type { Failure } from "../status-codes.ts";

@@ -2,7 +2,7 @@
 // readings of the meters, so a request does no work for it.
 
 import { countOf, emptyHistogram, quantileMsOf } from "../../../actors/collections/histogram.ts";
-import type { WallTime } from "../../../actors/scalars.ts";
+import type { WallTime } from "../../../actors/core/scalars.ts";
 import { type CallEnds, overLimit, type Reading } from "../metrics.ts";
 
 export const intervalMs = 5_000;

@@ -2,8 +2,8 @@
 // the loss of a critical member would stop the cluster. The list of members, the metrics and the log report them.
 
 import type { Logger } from "pino";
-import type { Inspection } from "../../../actors/actor.ts";
-import { between, type Instant } from "../../../actors/scalars.ts";
+import type { Inspection } from "../../../actors/core/actor.ts";
+import { between, type Instant } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 

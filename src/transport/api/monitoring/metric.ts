@@ -1,8 +1,8 @@
 // What a row of the table of metrics is, and how it is written in the text format of Prometheus.
 
 import { bucketCount, bucketEndMs, sumMsOf } from "../../../actors/collections/histogram.ts";
-import type { RegionView } from "../../../actors/messages.ts";
-import type { Instant } from "../../../actors/scalars.ts";
+import type { RegionView } from "../../../actors/core/messages.ts";
+import type { Instant } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import type { HostedActor } from "../../../host/placement.ts";

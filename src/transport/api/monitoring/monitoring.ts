@@ -2,9 +2,9 @@
 // once, in the thread that serves HTTP, and asks the other threads for their numbers.
 
 import type { Logger } from "pino";
-import type { Inspection } from "../../../actors/actor.ts";
-import type { ClusterStatus } from "../../../actors/operations.ts";
-import type { Term } from "../../../actors/scalars.ts";
+import type { Inspection } from "../../../actors/core/actor.ts";
+import type { Term } from "../../../actors/core/scalars.ts";
+import type { ClusterStatus } from "../../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import type { Identity } from "../../security/access-file.ts";
 import type { Metrics } from "../metrics.ts";

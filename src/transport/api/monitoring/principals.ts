@@ -1,7 +1,7 @@
 // What each principal uses, for the metrics, and who may see it. Names come only from access files, so clients cannot
 // add series.
 
-import { isWithin } from "../../../actors/principals.ts";
+import { isWithin } from "../../../actors/formats/principals.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import type { Identity } from "../../security/access-file.ts";
 import { callsKey } from "../metrics.ts";

@@ -1,6 +1,6 @@
 // All metrics of a node. `/metrics` is written from this table, and a test compares it with docs/operate/MONITORING.md.
 
-import type { RegionView } from "../../../actors/messages.ts";
+import type { RegionView } from "../../../actors/core/messages.ts";
 import { principalRefusals, type Reading } from "../metrics.ts";
 import { reasonWord } from "../status-codes.ts";
 import type { MemberRisks } from "./member-risks.ts";

@@ -6,12 +6,12 @@
 import { randomUUID } from "node:crypto";
 import { promisify } from "node:util";
 import { deflateRaw } from "node:zlib";
+import type { CallId, SnapshotSlice } from "../../../actors/core/messages.ts";
+import { requestId } from "../../../actors/core/scalars.ts";
+import { chargeLevel, formatLevel } from "../../../actors/formats/members.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
 import { backupMark } from "../../../actors/gateway/accounts.ts";
 import { readableAt } from "../../../actors/lock/snapshot/backup.ts";
-import { chargeLevel, formatLevel } from "../../../actors/members.ts";
-import type { CallId, SnapshotSlice } from "../../../actors/messages.ts";
-import type { Result } from "../../../actors/operations.ts";
-import { requestId } from "../../../actors/scalars.ts";
 import { slice as sliceCodec } from "../../../host/codec/replication.ts";
 import { decode, encode } from "../../../host/codec/schema.ts";
 import { type BackupHeader, newBackupEncoder } from "../../../storage/backup/format.ts";

@@ -2,10 +2,10 @@
 // Without a leader it responds with the second part alone. Nothing is collected before a client calls it. This node
 // also adds the risks of the members, here and in `ListMembers`.
 
-import type { Inspection } from "../../../actors/actor.ts";
-import type { LinkView } from "../../../actors/members.ts";
-import type { CallId } from "../../../actors/messages.ts";
-import { millis } from "../../../actors/scalars.ts";
+import type { Inspection } from "../../../actors/core/actor.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import { millis } from "../../../actors/core/scalars.ts";
+import type { LinkView } from "../../../actors/formats/members.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import {
   GetClusterRequest,

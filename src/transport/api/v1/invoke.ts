@@ -1,15 +1,15 @@
 // Runs a call: sends the operation of a request to the gateway, and converts the result to a response. gRPC, sessions
 // and HTTP share it; they differ in how a client waits. The older interfaces translate their calls to it.
 
-import type { CallId } from "../../../actors/messages.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import { type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
 import {
   isLocalQuery,
   isViewQuery,
   type Operation,
   type Result,
   type WatchOptions,
-} from "../../../actors/operations.ts";
-import { type Millis, millis, type RequestId } from "../../../actors/scalars.ts";
+} from "../../../actors/formats/operations.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
 import { redactEvent } from "../../security/permits.ts";

@@ -2,8 +2,8 @@
 // field its limit, and the OpenAPI document states it. An error message names the field, its value and the limit. A
 // 64-bit number that cannot be represented never matches an existing lease or token.
 
-import type { Result } from "../../../actors/operations.ts";
-import { type FencingToken, fencingToken, type LeaseId, leaseId } from "../../../actors/scalars.ts";
+import { type FencingToken, fencingToken, type LeaseId, leaseId } from "../../../actors/core/scalars.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 
 /** The longest id, name or owner, in bytes of UTF-8. */

@@ -1,8 +1,8 @@
 // Converts outcomes and their parts to messages of the native interface. Durations are rounded to whole milliseconds.
 
-import type { MemberView } from "../../../actors/members.ts";
-import type * as domain from "../../../actors/operations.ts";
-import { logIndex, type Millis, millis, type WallTime } from "../../../actors/scalars.ts";
+import { logIndex, type Millis, millis, type WallTime } from "../../../actors/core/scalars.ts";
+import type { MemberView } from "../../../actors/formats/members.ts";
+import type * as domain from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { wallTimeAt } from "../../../host/timers.ts";
 import { type Member, MemberRole } from "../../generated/lockmgr/v1/cluster.ts";

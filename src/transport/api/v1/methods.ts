@@ -5,18 +5,7 @@
 import { hash } from "node:crypto";
 import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { MethodDefinition } from "@grpc/grpc-js";
-import type { CallId } from "../../../actors/messages.ts";
-import type {
-  ClusterStatus,
-  LocalQuery,
-  Operation,
-  Outcome,
-  PartyId,
-  QueuesQuery,
-  Result,
-  ViewQuery,
-  WatchOptions,
-} from "../../../actors/operations.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
 import {
   type LeaseId,
   type LogIndex,
@@ -32,7 +21,18 @@ import {
   requestId as requestIdOf,
   type WallTime,
   wallTime,
-} from "../../../actors/scalars.ts";
+} from "../../../actors/core/scalars.ts";
+import type {
+  ClusterStatus,
+  LocalQuery,
+  Operation,
+  Outcome,
+  PartyId,
+  QueuesQuery,
+  Result,
+  ViewQuery,
+  WatchOptions,
+} from "../../../actors/formats/operations.ts";
 import { id as idKind, type Kind, peerAddress } from "../../../config/kinds.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";

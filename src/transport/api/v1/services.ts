@@ -2,7 +2,7 @@
 // from the table in methods.ts, watches from watch.ts, and sessions from session/.
 
 import type { MethodDefinition } from "@grpc/grpc-js";
-import { holdLevel } from "../../../actors/members.ts";
+import { holdLevel } from "../../../actors/formats/members.ts";
 import { levelMetadata } from "../../../storage/backup/format.ts";
 import { ClusterServiceService } from "../../generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService, ObserveRequest } from "../../generated/lockmgr/v1/election.ts";

@@ -1,8 +1,8 @@
 // `GetUsage`: who the caller is, what the principals use, and how full the lock table of this node is. The usage comes
 // from the lock table, and the limits from the access file. It needs no leader.
 
-import type { UsageView } from "../../../actors/operations.ts";
-import { isWithin } from "../../../actors/principals.ts";
+import type { UsageView } from "../../../actors/formats/operations.ts";
+import { isWithin } from "../../../actors/formats/principals.ts";
 import { GetUsageRequest, type GetUsageResponse, type PrincipalUsage } from "../../generated/lockmgr/v1/cluster.ts";
 import type { Identity } from "../../security/access-file.ts";
 import type { RequestContext } from "../request-context.ts";

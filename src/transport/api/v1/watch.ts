@@ -2,7 +2,7 @@
 // election is derived from the events of its lock. An observer first gets the current leader, or none, and then every
 // change. Events with the same revision are one change.
 
-import type { WatchOptions } from "../../../actors/operations.ts";
+import type { WatchOptions } from "../../../actors/formats/operations.ts";
 import type { Leader, ObserveRequest, ObserveResponse } from "../../generated/lockmgr/v1/election.ts";
 import type { WatchRequest, WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import { type Event, EventKind } from "../../generated/lockmgr/v1/types.ts";

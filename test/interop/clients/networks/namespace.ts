@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "../../../cluster/node-process.ts";
+import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
 import { patienceMs } from "../../../patience.ts";
 import { findOrInstall, iproute, tinyproxy } from "../../debian.ts";
 import type { Report } from "../../report.ts";

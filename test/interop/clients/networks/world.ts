@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { at, leaderOf, others, startCluster, until } from "../../../cluster/cluster.ts";
-import { startLinked } from "../../../cluster/links.ts";
-import { isReady, temporaryDirectory } from "../../../cluster/node-process.ts";
-import { freePort } from "../../../cluster/ports.ts";
+import { at, leaderOf, others, startCluster, until } from "../../../cluster/nodes/cluster.ts";
+import { startLinked } from "../../../cluster/nodes/links.ts";
+import { isReady, temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
+import { freePort } from "../../../cluster/nodes/ports.ts";
 import { newAuthority, writeCertificates } from "../../../transport/security/certificates.ts";
 import { protect } from "../../protection.ts";
 import { startServer } from "../../servers.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { connect } from "../../../../src/client/index.ts";
 import { patient } from "../../../client/time.ts";
-import { at } from "../../../cluster/cluster.ts";
+import { at } from "../../../cluster/nodes/cluster.ts";
 import { type Context, EarlyExpiry, expect, replaceNode, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 

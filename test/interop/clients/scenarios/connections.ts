@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectOther } from "../../../../src/client/index.ts";
-import { at, until, withCluster } from "../../../cluster/cluster.ts";
-import { temporaryDirectory } from "../../../cluster/node-process.ts";
-import { freePort } from "../../../cluster/ports.ts";
+import { at, until, withCluster } from "../../../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
+import { freePort } from "../../../cluster/nodes/ports.ts";
 import { protect } from "../../protection.ts";
 import { brief, expect, optionsFor, patient, type Scenario } from "../scenario.ts";
 

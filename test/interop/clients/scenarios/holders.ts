@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
-import { at, leaderOf, until } from "../../../cluster/cluster.ts";
+import { at, leaderOf, until } from "../../../cluster/nodes/cluster.ts";
 import { type Context, EarlyExpiry, expect, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 

@@ -10,7 +10,7 @@ import { gzipSync } from "node:zlib";
 import { status } from "@grpc/grpc-js";
 import { pino } from "pino";
 import * as assert from "uvu/assert";
-import { instant } from "../../../../src/actors/scalars.ts";
+import { instant } from "../../../../src/actors/core/scalars.ts";
 import { newAdmission, receiveMsMax } from "../../../../src/transport/api/admission/admission.ts";
 import type { ServerCall, Service } from "../../../../src/transport/api/grpc/call.ts";
 import { openGrpcServer } from "../../../../src/transport/api/grpc/server.ts";
@@ -25,7 +25,7 @@ import {
   openStream,
   receivedFrameTypes,
   requestHeaders,
-} from "../../../cluster/raw-http2.ts";
+} from "../../../cluster/clients/raw-http2.ts";
 import { suite } from "../../../suite.ts";
 import { access, audit } from "../../security/callers.ts";
 import { settings } from "../scripted-gateway.ts";

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { suite } from "../../../suite.ts";
 import { callUnary, startServer, type TestServer } from "../scripted-gateway.ts";
 import { acquireRequest, blocker, lockView } from "../v1/context.ts";

@@ -10,7 +10,13 @@ import {
   AcquireLockRequest,
   AcquireLockResponse,
 } from "../../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
-import { flags, frameTypes, http2Frame, openRawConnection, requestHeaders } from "../../../cluster/raw-http2.ts";
+import {
+  flags,
+  frameTypes,
+  http2Frame,
+  openRawConnection,
+  requestHeaders,
+} from "../../../cluster/clients/raw-http2.ts";
 import { suite } from "../../../suite.ts";
 import { http, startServer, type TestServer } from "../scripted-gateway.ts";
 import { granted } from "../v1/session-builders.ts";

@@ -1,9 +1,9 @@
 // Helpers for tests of the native interface over HTTP: JSON requests and event streams.
 
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
-import type { CallId, ClientsToGateway } from "../../../../src/actors/messages.ts";
-import type { Blocker, GrantView, LockEvent, Operation } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
+import type { CallId, ClientsToGateway } from "../../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, logIndex, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Blocker, GrantView, LockEvent, Operation } from "../../../../src/actors/formats/operations.ts";
 import { holder, type TestServer } from "../scripted-gateway.ts";
 
 export interface HttpResult {

@@ -1,8 +1,8 @@
 // The errors of the native interface over HTTP: their status, reason and message.
 
 import * as assert from "uvu/assert";
-import type { Refusal, Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { fencingToken, leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Refusal, Result } from "../../../../src/actors/formats/operations.ts";
 import { suite } from "../../../suite.ts";
 import { holder, startServer, type TestServer } from "../scripted-gateway.ts";
 import { blocker, granted, requestJson } from "./builders.ts";

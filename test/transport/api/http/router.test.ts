@@ -1,8 +1,8 @@
 // The native interface over HTTP: the operation of each request, and the status and body of each response.
 
 import * as assert from "uvu/assert";
-import type { Operation } from "../../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Operation } from "../../../../src/actors/formats/operations.ts";
 import { nativeRequestId } from "../../../../src/transport/api/v1/methods.ts";
 import { fc } from "../../../fast-check.ts";
 import { suite } from "../../../suite.ts";

@@ -2,8 +2,8 @@
 
 import type { AddressInfo } from "node:net";
 import * as assert from "uvu/assert";
-import type { CallId } from "../../../../src/actors/messages.ts";
-import { fencingToken, leaseId, logIndex } from "../../../../src/actors/scalars.ts";
+import type { CallId } from "../../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, logIndex } from "../../../../src/actors/core/scalars.ts";
 import { addNativeRoutes } from "../../../../src/transport/api/http/router.ts";
 import { newHttpServer } from "../../../../src/transport/api/http/server.ts";
 import { newMetrics } from "../../../../src/transport/api/metrics.ts";

@@ -2,8 +2,8 @@
 // position, and can repeat the request with the same id.
 
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { nativeRequestId } from "../../../../src/transport/api/v1/methods.ts";
 import { suite } from "../../../suite.ts";
 import { type Request, startServer, type TestServer } from "../scripted-gateway.ts";

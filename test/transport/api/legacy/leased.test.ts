@@ -2,8 +2,8 @@
 
 import { Metadata, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import type { Refusal, Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { fencingToken, leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Refusal, Result } from "../../../../src/actors/formats/operations.ts";
 import type { GetStatusResponse } from "../../../../src/transport/generated/lowkey/v1/lock.ts";
 import { suite } from "../../../suite.ts";
 import {

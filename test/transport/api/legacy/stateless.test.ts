@@ -2,8 +2,8 @@
 
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { fencingToken, leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import {
   type AcquireLockResponse,
   type CheckLockResponse,

@@ -3,8 +3,8 @@
 import { status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, instant, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { fencingToken, instant, leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { newLeasedMethods } from "../../../../src/transport/api/legacy/leased.ts";
 import { newStatelessMethods } from "../../../../src/transport/api/legacy/stateless.ts";
 import { hashedRequestId, type Procedure } from "../../../../src/transport/api/legacy/translator.ts";

@@ -3,7 +3,7 @@
 import { status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { millis, wallTime } from "../../../../src/actors/scalars.ts";
+import { millis, wallTime } from "../../../../src/actors/core/scalars.ts";
 import { mergeInspections } from "../../../../src/host/control.ts";
 import { newMetrics } from "../../../../src/transport/api/metrics.ts";
 import { newActivity } from "../../../../src/transport/api/monitoring/activity.ts";

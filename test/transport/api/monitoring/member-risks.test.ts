@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { instant } from "../../../../src/actors/scalars.ts";
+import { instant } from "../../../../src/actors/core/scalars.ts";
 import { memberRisks, newCriticalMembers } from "../../../../src/transport/api/monitoring/member-risks.ts";
 import { settingsOf } from "../../../config/builders.ts";
 

@@ -1,7 +1,7 @@
 // What the metrics say about the latency of requests, and about leaders.
 
 import * as assert from "uvu/assert";
-import { leaseId, millis, term } from "../../../../src/actors/scalars.ts";
+import { leaseId, millis, term } from "../../../../src/actors/core/scalars.ts";
 import { lagOf } from "../../../../src/transport/api/monitoring/process-metrics.ts";
 import type { AcquireRequest } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { suite } from "../../../suite.ts";

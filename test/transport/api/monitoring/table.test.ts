@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { overLimit } from "../../../../src/transport/api/metrics.ts";
 import { errorCodes, errorStatuses } from "../../../../src/transport/api/monitoring/activity.ts";
 import { metricTable } from "../../../../src/transport/api/monitoring/table.ts";
-import { at, withCluster } from "../../../cluster/cluster.ts";
+import { at, withCluster } from "../../../cluster/nodes/cluster.ts";
 import { root } from "../../../interop/run.ts";
 import { suite } from "../../../suite.ts";
 

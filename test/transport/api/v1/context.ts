@@ -1,9 +1,9 @@
 // A request context that collects the messages to the gateway, and builders for requests and views of the native
 // interface.
 
-import type { ClientsToGateway } from "../../../../src/actors/messages.ts";
-import type { Blocker, GrantView, LockEvent, LockView, WaitEdge } from "../../../../src/actors/operations.ts";
-import { fencingToken, instant, leaseId, logIndex, millis, wallTime } from "../../../../src/actors/scalars.ts";
+import type { ClientsToGateway } from "../../../../src/actors/core/messages.ts";
+import { fencingToken, instant, leaseId, logIndex, millis, wallTime } from "../../../../src/actors/core/scalars.ts";
+import type { Blocker, GrantView, LockEvent, LockView, WaitEdge } from "../../../../src/actors/formats/operations.ts";
 import type { Settings } from "../../../../src/config/settings.ts";
 import { newAdmission } from "../../../../src/transport/api/admission/admission.ts";
 import { newCalls } from "../../../../src/transport/api/calls.ts";
@@ -11,7 +11,7 @@ import type { RequestContext } from "../../../../src/transport/api/request-conte
 import { OpenStreams } from "../../../../src/transport/api/stream.ts";
 import type { NativeMethod } from "../../../../src/transport/api/v1/methods.ts";
 import type { AcquireRequest } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { acquireRequest as acquireLocks, under } from "../../../cluster/native-calls.ts";
+import { acquireRequest as acquireLocks, under } from "../../../cluster/clients/native-calls.ts";
 import { access, audit } from "../../security/callers.ts";
 import { holder, settings } from "../scripted-gateway.ts";
 

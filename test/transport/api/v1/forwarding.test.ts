@@ -3,7 +3,7 @@
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, millis, requestId } from "../../../../src/actors/scalars.ts";
+import { logIndex, millis, requestId } from "../../../../src/actors/core/scalars.ts";
 import { forwardedRequest } from "../../../../src/host/codec/channels.ts";
 import { decode, encode } from "../../../../src/host/codec/schema.ts";
 import { methodNamed } from "../../../../src/transport/api/descriptors.ts";

@@ -4,13 +4,13 @@
 import { createHash } from "node:crypto";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Operation } from "../../../../src/actors/operations.ts";
-import { leaseId, millis } from "../../../../src/actors/scalars.ts";
+import { leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Operation } from "../../../../src/actors/formats/operations.ts";
 import { nativeBudget } from "../../../../src/transport/api/v1/invoke.ts";
 import { usableMs } from "../../../../src/transport/api/v1/messages.ts";
 import { type NativeMethod, nativeRequestId, newNativeMethods } from "../../../../src/transport/api/v1/methods.ts";
 import { Mode } from "../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { exclusive } from "../../../cluster/native-calls.ts";
+import { exclusive } from "../../../cluster/clients/native-calls.ts";
 import { settings } from "../scripted-gateway.ts";
 import { acquireRequest, arrivedAt, openContext, requestOf } from "./context.ts";
 

@@ -2,8 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis, requestId, wallTime } from "../../../../src/actors/scalars.ts";
+import { fencingToken, leaseId, millis, requestId, wallTime } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { isFailure, reasonWord } from "../../../../src/transport/api/status-codes.ts";
 import { type NativeMethod, newNativeMethods } from "../../../../src/transport/api/v1/methods.ts";
 import { Ending, Mode } from "../../../../src/transport/generated/lockmgr/v1/types.ts";

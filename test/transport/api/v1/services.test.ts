@@ -3,9 +3,9 @@
 import type { ServiceError } from "@grpc/grpc-js";
 import { Metadata, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import type { CallId, ClientsToGateway } from "../../../../src/actors/messages.ts";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, millis } from "../../../../src/actors/scalars.ts";
+import type { CallId, ClientsToGateway } from "../../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import type { ObserveResponse } from "../../../../src/transport/generated/lockmgr/v1/election.ts";
 import type {
   AcquireResponse,

@@ -1,9 +1,9 @@
 // A session without a socket: the frames to its client and the messages to the gateway are lists.
 
 import { status } from "@grpc/grpc-js";
-import type { CallId } from "../../../../src/actors/messages.ts";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { fencingToken, leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
+import type { CallId } from "../../../../src/actors/core/messages.ts";
+import { fencingToken, leaseId, logIndex, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
 import type { Failure } from "../../../../src/transport/api/status-codes.ts";
 import { Stream } from "../../../../src/transport/api/stream.ts";

@@ -3,7 +3,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { CallId, ClientsToGateway } from "../../../../src/actors/messages.ts";
+import type { CallId, ClientsToGateway } from "../../../../src/actors/core/messages.ts";
 import type { ServerMessage } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { startServer } from "../scripted-gateway.ts";
 import { event } from "./context.ts";

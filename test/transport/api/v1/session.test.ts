@@ -2,9 +2,9 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { leaseId, logIndex, millis, term } from "../../../../src/actors/scalars.ts";
+import { leaseId, logIndex, millis, term } from "../../../../src/actors/core/scalars.ts";
 import { openMax } from "../../../../src/transport/api/v1/session/session.ts";
-import { until } from "../../../cluster/cluster.ts";
+import { until } from "../../../cluster/nodes/cluster.ts";
 import { clusterStatus } from "../scripted-gateway.ts";
 import { blocker, event } from "./context.ts";
 import {

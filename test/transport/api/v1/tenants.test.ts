@@ -3,8 +3,8 @@
 import { Socket } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Result } from "../../../../src/actors/operations.ts";
-import { leaseId, logIndex, millis } from "../../../../src/actors/scalars.ts";
+import { leaseId, logIndex, millis } from "../../../../src/actors/core/scalars.ts";
+import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { missingRight } from "../../../../src/transport/api/error-messages.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
 import { beginNative, beginWatch } from "../../../../src/transport/api/v1/invoke.ts";

@@ -3,8 +3,8 @@
 import { status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { LockEvent } from "../../../../src/actors/operations.ts";
-import { fencingToken, logIndex, wallTime } from "../../../../src/actors/scalars.ts";
+import { fencingToken, logIndex, wallTime } from "../../../../src/actors/core/scalars.ts";
+import type { LockEvent } from "../../../../src/actors/formats/operations.ts";
 import { sendMsMax, watchesMax } from "../../../../src/transport/api/admission/admission.ts";
 import type { GrpcError, ServerCall, Service, Services } from "../../../../src/transport/api/grpc/call.ts";
 import { newMetrics } from "../../../../src/transport/api/metrics.ts";

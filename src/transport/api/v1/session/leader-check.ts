@@ -2,8 +2,8 @@
 // sessions of a thread share one read, so it counts for no principal.
 
 import { randomUUID } from "node:crypto";
-import type { Result } from "../../../../actors/operations.ts";
-import { requestId } from "../../../../actors/scalars.ts";
+import { requestId } from "../../../../actors/core/scalars.ts";
+import type { Result } from "../../../../actors/formats/operations.ts";
 import { refusalMessage } from "../../error-messages.ts";
 import { type RequestContext, requestBytesExtra, shared, stopping } from "../../request-context.ts";
 import { type Failure, reasonOf } from "../../status-codes.ts";

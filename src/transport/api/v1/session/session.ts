@@ -5,9 +5,9 @@
 import { randomInt } from "node:crypto";
 import { status } from "@grpc/grpc-js";
 import { LargeMap } from "../../../../actors/collections/large-map.ts";
-import type { CallId } from "../../../../actors/messages.ts";
-import type { WatchOptions } from "../../../../actors/operations.ts";
-import { type Instant, type LogIndex, millis } from "../../../../actors/scalars.ts";
+import type { CallId } from "../../../../actors/core/messages.ts";
+import { type Instant, type LogIndex, millis } from "../../../../actors/core/scalars.ts";
+import type { WatchOptions } from "../../../../actors/formats/operations.ts";
 import { escapeControls } from "../../../../host/logger.ts";
 import type { ClientMessage, Hello, SessionRequest, WatchRequest } from "../../../generated/lockmgr/v1/lock.ts";
 import type { Queued } from "../../calls.ts";

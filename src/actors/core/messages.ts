@@ -1,0 +1,642 @@
+// All messages between actors, in the order in which a request travels: client → gateway → raft → storage and peers →
+// raft → lock → lease → gateway → client. `channelMessages` at the end lists which actor may send which
+// messages to which other actor. A message is written once, as its `type` and its fields: its TypeScript type and its
+// bytes derive from that. Messages are plain data, so they can be copied between threads and read in a trace.
+
+import {
+  type Field,
+  flag,
+  index,
+  integer,
+  type KindOf,
+  kinds,
+  lease,
+  list,
+  mark,
+  measuredSpan,
+  measuredTime,
+  moment,
+  node,
+  nullable,
+  oneOf,
+  optional,
+  record,
+  region,
+  request,
+  span,
+  term,
+  text,
+  type UnionOf,
+  union,
+  type ValueOf,
+} from "../formats/fields.ts";
+import { introduction, linkView, membership, regionView } from "../formats/members.ts";
+import {
+  clusterStatus,
+  counts,
+  type Limit,
+  localQuery,
+  lockEvent,
+  memberChange,
+  operation,
+  type Result,
+  result,
+  role,
+  viewQuery,
+  watchOptions,
+  write,
+} from "../formats/operations.ts";
+import { localQuotas, principal } from "../formats/principals.ts";
+import { leaderTimePart, snapshotPosition, snapshotSlice } from "../formats/records.ts";
+import { command, entry, hardState, raftMessage, since, snapshotChunk, stateDigest } from "../formats/replication.ts";
+
+export type { RegionView } from "../formats/members.ts";
+export type {
+  DelayRecord,
+  EndedGrant,
+  GrantTerms,
+  LeaseRecord,
+  LockRecord,
+  RememberedOutcome,
+  SnapshotCounters,
+  SnapshotPosition,
+  SnapshotSlice,
+  TimeMark,
+  WaiterRecord,
+} from "../formats/records.ts";
+
+/**
+ * The actors of a node. `clients`, `storage` and `peers` do I/O and live outside `src/actors`; `supervisor` is the main
+ * thread.
+ */
+export type ActorName =
+  | "supervisor"
+  | "clients"
+  | "gateway"
+  | "raft"
+  | "storage"
+  | "peers"
+  | "lock"
+  | "lease"
+  | "region";
+
+export type {
+  AlarmId,
+  Command,
+  Entry,
+  HardState,
+  RaftMessage,
+  SnapshotChunk,
+  StateDigest,
+} from "../formats/replication.ts";
+
+// Clients ↔ gateway.
+
+/** Identifies one call of one client. Chosen by `clients`, never used twice. */
+export type CallId = number;
+const call = integer;
+
+const queued = result as Field<Extract<Result, { type: "queued" }>>;
+
+/**
+ * Requests the lock table of this node, slice by slice, as soon as it contains the outcome of the request `after`. This
+ * was a request to the leader, so the backup contains everything that was acknowledged before it.
+ */
+const backUp = { backUp: { call, after: request } };
+export type BackUp = KindOf<typeof backUp>;
+
+const continueWatch = { continueWatch: { call } };
+
+const clientsToGateway = {
+  request: {
+    call,
+    /** Equal for all retries of one request. Null if the client gave none; the gateway then chooses one. */
+    requestId: nullable(request),
+    operation,
+    /** The size of the request in bytes, for admission control. */
+    bytes: integer,
+    /** How long the client waits for the response. */
+    budget: measuredSpan,
+    quotas: optional(localQuotas),
+    /** When the node began to work on it. Absent: just now. */
+    receivedAt: optional(moment),
+    /** Asks for its timing, even if it is not slow: the W3C `traceparent` of its span, or empty if it has none. */
+    trace: optional(text),
+  },
+  /** A request for which the client has no right counts towards its requests per second, and gets a response. */
+  denied: { call, quotas: localQuotas },
+  /** The limits of all principals in the access file. A leader needs them for the requests of other nodes. */
+  quotas: { all: list(localQuotas) },
+  /** Requests the size of this node's lock table. */
+  count: { call },
+  /** Subscribes to events until it is cancelled. */
+  watch: { call, options: watchOptions, quotas: optional(localQuotas) },
+  ...backUp,
+  /** The client has read the last page of its watch, or the last slice of its backup, and can receive the next. */
+  ...continueWatch,
+  /** The client has disconnected or given up. The call gets no response. */
+  cancelled: { call },
+};
+/** The messages about a call. */
+export type ClientsToGateway = Exclude<KindOf<typeof clientsToGateway>, { type: "quotas" }>;
+
+const responded = { responded: { call, result } };
+
+/** To a watcher: all events up to `revision`, or the end of the watch. */
+const watched = {
+  watched: { call, revision: index, events: list(lockEvent) },
+  /** The watch ends, because events after the revision that it started from have been dropped. */
+  watchTooOld: { call, oldest: index },
+};
+export type Watched = KindOf<typeof watched>;
+
+/**
+ * The next slice of a backup. Null if the backup has ended early, because this node is making another one, or has
+ * replaced its lock table by a snapshot.
+ */
+const backedUp = { backedUp: { call, slice: nullable(snapshotSlice) } };
+export type BackedUp = KindOf<typeof backedUp>;
+
+/** What the gateway knows about the time of a request. */
+const timing = record({
+  requestId: request,
+  operation,
+  /** Null if the caller has left without one. */
+  result: nullable(result),
+  attempts: integer,
+  receivedAt: moment,
+  /** Whether it had to wait for a leader, or for a connection to the leader. */
+  lackedLeader: flag,
+  /** When it was first sent to the current leader, and its last attempt. Null if it is held. */
+  sent: nullable(record({ to: node, at: moment, attempt: integer })),
+  endedAt: moment,
+});
+export type Timing = ValueOf<typeof timing>;
+
+/** A slow or traced request gets its first response, or its caller has left. It has `call` or `forwardedBy`. */
+const timed = { timed: { call: optional(integer), forwardedBy: optional(node), trace: optional(text), timing } };
+export type Timed = KindOf<typeof timed>;
+
+const gatewayToClients = {
+  ...responded,
+  /** The request waits in the queues of its locks. `responded` follows when the wait ends. */
+  waiting: { call, result: queued },
+  counted: { call, counts },
+  ...watched,
+  ...backedUp,
+  ...timed,
+  clusterStatus: { clusterStatus },
+};
+export type GatewayToClients = KindOf<typeof gatewayToClients>;
+
+// Gateway ↔ raft, lease, lock.
+
+/** A query of the lock table. It is executed after a round has confirmed that this node still leads. */
+const query = kinds("query", {
+  check: { requestId: request, lock: text },
+  view: { requestId: request, view: viewQuery },
+  /** What a release would free. The response is `probed`. */
+  probe: { requestId: request, attempt: integer, write },
+  /** The state of a lease that the lease actor does not know, or that has no principal. It is unknown if `by` may not use it. */
+  lease: { requestId: request, lease, by: optional(principal) },
+  /**
+   * Confirms only that this node still leads. It passes through the lock actor, so the lease actor receives all earlier
+   * changes before it.
+   */
+  confirm: { ticket: integer },
+});
+export type Query = ValueOf<typeof query>;
+
+/**
+ * A node that does not lead drops proposals and reads. The sender learns from `clusterStatus`, `leading` or `following`
+ * that the leadership has changed, and resends every request that has no response.
+ */
+const gatewayToRaft = {
+  /** `joinsQueue`: the commands are expected only to add requests to the end of a queue. */
+  propose: { commands: list(command), joinsQueue: mark },
+  read: { queries: list(query) },
+  /** Changes the members. `change` is null if only the list is requested. */
+  memberRequest: { requestId: request, change: nullable(memberChange) },
+  transferRequest: { requestId: request, to: nullable(node), from: nullable(node) },
+};
+export type GatewayToRaft = KindOf<typeof gatewayToRaft>;
+
+/** A request to renew a lease. */
+const renewal = record({ requestId: request, lease, by: optional(principal) });
+export type Renewal = ValueOf<typeof renewal>;
+
+const gatewayToLease = { renew: { renewals: list(renewal) } };
+export type GatewayToLease = KindOf<typeof gatewayToLease>;
+
+const gatewayToLock = {
+  count: { call },
+  query: { call, query: localQuery },
+  watch: { call, options: watchOptions },
+  ...backUp,
+  ...continueWatch,
+  unwatch: { call },
+};
+
+/**
+ * Sent at every change of role, term or leader, so that the gateway can resend its pending requests to the new leader.
+ * If only `committed` has changed, it is sent at intervals.
+ */
+const raftToGateway = {
+  clusterStatus: {
+    role,
+    term,
+    /** The node that receives requests. Null while no leader is known, and during a leadership transfer. */
+    leader: nullable(node),
+    /** The highest index that is known to be committed in the group. This node's own log may not reach it yet. */
+    committed: index,
+    isLearner: mark,
+  },
+};
+export type RaftToGateway = KindOf<typeof raftToGateway>;
+
+/** The level of the cluster has changed. Initially it is `firstLevel`. */
+const levelChanged = { level: { level: integer } };
+
+const requestResult = record({
+  requestId: request,
+  result,
+  /**
+   * The attempt that this responds to. Null for the end of a wait, which goes to all callers that have received
+   * `queued`. Absent for reads and renewals, which have a single response.
+   */
+  attempt: optional(nullable(integer)),
+});
+export type RequestResult = ValueOf<typeof requestResult>;
+
+/** The responses to `memberRequest`, and to renewals. */
+const results = { results: { results: list(requestResult) } };
+
+/**
+ * For actors that act only on the leader. `leading` may be repeated in the same term; the receiver then restarts all
+ * its timers.
+ */
+const leadership = {
+  leading: { term },
+  following: { term },
+};
+export type Leadership = KindOf<typeof leadership>;
+export type RaftToLease = Leadership;
+
+// Raft ↔ storage.
+
+const envelope = { send: { to: node, message: raftMessage } };
+export type Envelope = KindOf<typeof envelope>;
+
+const raftToStorage = {
+  append: {
+    /** Null if the term and the vote have not changed. */
+    hardState: nullable(hardState),
+    /** Consecutive. They replace everything that the log holds from the first of their indexes on. */
+    entries: list(entry),
+    /**
+     * How often this node has replaced entries since it started. `persisted` repeats the number, which identifies the
+     * version of the log.
+     */
+    replacements: integer,
+    /** Messages to other nodes. Storage passes them to `peers` once this append and all earlier ones are durable. */
+    release: list(kinds("message", envelope)),
+  },
+  /** The log up to and including `through` is in a snapshot and can be deleted. */
+  compact: { through: index },
+  /** Reads a chunk of the newest snapshot, to be sent to `to`. */
+  readChunk: { to: node, position: nullable(snapshotPosition), chunk: integer },
+  /** A chunk from the leader. After the last one, the snapshot replaces this node's log and lock table. */
+  receiveChunk: { from: node, chunk: snapshotChunk },
+};
+export type RaftToStorage = KindOf<typeof raftToStorage>;
+
+const storageToRaft = {
+  /**
+   * The first message after the start. At the same time storage sends the snapshot to the lock actor, which reports
+   * `restored` when it is complete.
+   */
+  loaded: {
+    /** The id of the data directory. */
+    directory: text,
+    hardState,
+    snapshot: nullable(snapshotPosition),
+    /** The entries after the snapshot. */
+    entries: list(entry),
+    /** The time of day. */
+    loadedAt: optional(measuredTime),
+  },
+  /**
+   * An append and all earlier ones are durable: this hard state, and the log up to this last entry, as of this number
+   * of replacements.
+   */
+  persisted: {
+    replacements: integer,
+    hardState,
+    lastIndex: index,
+    lastTerm: term,
+    /** The time of day, if this append has changed the term or the vote. Every election begins with such a one. */
+    votedAt: optional(measuredTime),
+  },
+  /** A snapshot that this node has taken is durable. */
+  snapshotSaved: { position: snapshotPosition },
+  /** `chunk` is null if the snapshot has been replaced. The transfer then starts again with the newest one. */
+  chunkRead: { to: node, chunk: nullable(snapshotChunk) },
+  /**
+   * The response to `receiveChunk`, unless `snapshotInstalled` is. `next` is the chunk that the leader should send
+   * next. It is null if the leader needs no response, because storage is still processing an earlier chunk.
+   */
+  chunkReceived: { from: node, position: snapshotPosition, next: nullable(integer) },
+  /** The last chunk is stored. The snapshot has replaced this node's log. */
+  snapshotInstalled: { from: node, position: snapshotPosition },
+};
+export type StorageToRaft = KindOf<typeof storageToRaft>;
+
+const limit = oneOf<Record<Limit, number>>("limit", { "disk-full": 0, "log-full": 1, "lock-table-full": 2 });
+
+/** A limit has been reached, or is no longer reached. Sent at every change. Initially no limit is reached. */
+const limitChanged = { limit: { limit, isReached: flag } };
+
+// Raft ↔ raft of another node, through `peers`.
+
+const peersToRaft = {
+  received: { from: node, message: raftMessage },
+  /**
+   * The members of another region by the settings of its nodes. Sent once, before any message from one of them. Raft
+   * ignores this message when the log defines the members.
+   */
+  founders: { region, members: list(node) },
+  /** Whether this node may help to create a cluster. See `NodeConfig.founding`. */
+  founding: { isAllowed: flag },
+  /** Another node has connected. */
+  introduced: { introduction },
+  /** A member has been rejected only because it has this directory instead of the recorded one. */
+  returned: { node, directory: text },
+};
+export type PeersToRaft = KindOf<typeof peersToRaft>;
+
+/** For the log of the leader: a member has lost data, and is being replaced. */
+const dataLost = { dataLost: { node, problem: oneOf("problem", { otherDirectory: 0, forgotEntries: 1 }) } };
+
+/**
+ * The members in the log, or null if it defines none yet. Sent when this node's log is loaded, and at every change.
+ * `peers` connects to these nodes and rejects all others.
+ */
+const members = {
+  members: {
+    membership: nullable(membership),
+    /**
+     * The entry that contains them. Index 0 and term 0 if there is none, or if the founders may have committed nothing
+     * yet. Then another founder can have a log with another list.
+     */
+    since,
+    /** The id of this node's data directory. */
+    directory: nullable(text),
+  },
+};
+
+/** The voters of each region, at every change. */
+const voters = { electorate: { regions: list(record({ region, voters: list(node) })) } };
+
+// Gateway ↔ gateway of another node, through `peers`.
+
+const forwardedFields = {
+  requestId: request,
+  committedAtArrival: index,
+  operation,
+  bytes: integer,
+  budget: measuredSpan,
+  /** The attempt number of the gateway that forwards the request. The response repeats it. */
+  attempt: integer,
+  /** The gateway that forwards the request, identified by the `incarnation` of its node. */
+  gateway: text,
+};
+/** Between nodes, `trace` is outside of this row. */
+export const untracedRequest = record(forwardedFields);
+const forwardedRequest = record({
+  ...forwardedFields,
+  /** The W3C `traceparent` of its span on the node that forwards it. */
+  trace: optional(text),
+});
+export type ForwardedRequest = ValueOf<typeof forwardedRequest>;
+
+/** A response to another gateway. */
+export const attemptResult = record({ requestId: request, result, attempt: integer });
+export type AttemptResult = ValueOf<typeof attemptResult>;
+
+const gatewayToPeers = {
+  forward: { to: node, requests: list(forwardedRequest) },
+  reply: { to: node, results: list(attemptResult) },
+};
+export type GatewayToPeers = KindOf<typeof gatewayToPeers>;
+
+const peersToGateway = {
+  forwarded: { from: node, requests: list(forwardedRequest) },
+  replied: { from: node, results: list(attemptResult) },
+  /** A connection to another node was established, or lost (`clientAddress` is null). */
+  link: { node, clientAddress: nullable(text) },
+};
+export type PeersToGateway = KindOf<typeof peersToGateway>;
+
+// Raft → lock → lease, storage, gateway.
+
+/**
+ * Which attempts the outcomes of entries respond to: those that this node's gateway has proposed, those that it has
+ * forwarded to a leader in another region, or none.
+ */
+const audience = oneOf("audience", { proposer: 0, forwarder: 1, none: 2 });
+export type Audience = ValueOf<typeof audience>;
+
+const raftToLock = {
+  apply: {
+    /** Consecutive and committed. */
+    entries: list(entry),
+    audience,
+  },
+  /** Sent after every entry up to the read index. */
+  read: { queries: list(query) },
+  /** Makes the lock actor send a snapshot of its current state to storage. The position includes `membership`. */
+  takeSnapshot: { membership: optional(membership) },
+};
+export type RaftToLock = KindOf<typeof raftToLock>;
+
+const lockToRaft = {
+  /** The lock table is now the snapshot that storage has sent. Raft sends the entries after `index` next. */
+  restored: { index },
+  digest: { digest: stateDigest },
+};
+export type LockToRaft = KindOf<typeof lockToRaft>;
+
+/**
+ * `applied` is the last entry that the lock table contains. The gateway derives `committedAtArrival` of new requests
+ * from it.
+ */
+/** `frees` is a name for what the release would free; null if nothing. */
+const probed = { probed: { requestId: request, attempt: integer, frees: nullable(text) } };
+export type Probed = KindOf<typeof probed>;
+
+const lockToGateway = {
+  ...probed,
+  results: { applied: index, results: list(requestResult) },
+  /** Grants of requests that have waited. They also come through the lease actor, behind their `queued`. */
+  handedOver: { results: list(requestResult) },
+  counted: { call, counts },
+  /** The outcome of a `query`. */
+  ...responded,
+  ...watched,
+  ...backedUp,
+};
+
+const leaseChange = kinds("change", {
+  opened: { lease, ttl: span, renewals: integer, principal: optional(text) },
+  /** Renewed through the log: the ttl, or this new one, starts again. An expiry with fewer renewals is void. */
+  renewed: { lease, renewals: integer, ttl: optional(span) },
+  ended: { lease },
+  /** The lease actor must propose an `alarm` entry after `span`. */
+  alarmSet: { alarm: text, span },
+  alarmCancelled: { alarm: text },
+  /** The first entry of `term` has been applied. */
+  termBegun: { term },
+  /** A leader has reported its time. */
+  leaderTime: { time: span },
+  /** The cluster has reached `leaderTimeLevel`, or this is a part of a snapshot, after its leases and alarms. */
+  leaderTimeLoaded: { part: leaderTimePart },
+  /** The lock table is replaced by a snapshot. Its leases follow as `opened`. */
+  cleared: {},
+});
+export type LeaseChange = ValueOf<typeof leaseChange>;
+
+/** The state of a lease in the lock table. */
+const leaseOutcome = oneOf("lease outcome", { live: 0, unknown: 1, ended: 2 });
+export type LeaseOutcome = ValueOf<typeof leaseOutcome>;
+
+const lockToLease = {
+  confirmed: { ticket: integer },
+  /** Changes of leases and alarms, in the order of the log. */
+  changed: { changes: list(leaseChange) },
+  /** Results that name a holder. The lease actor adds the remaining time and passes them on to the gateway. */
+  addRemainingTime: { results: list(requestResult) },
+  /** The results of the lease actor's own queries. */
+  leases: { results: list(record({ requestId: request, lease, outcome: leaseOutcome })) },
+};
+export type LockToLease = KindOf<typeof lockToLease>;
+
+const leaseToRaft = {
+  propose: { commands: list(command) },
+  read: { queries: list(query) },
+};
+export type LeaseToRaft = KindOf<typeof leaseToRaft>;
+
+// Region ↔ region of another node, through `peers`. Region → raft, gateway, clients.
+
+const regionMessageRows = {
+  /** `sentAt` is a moment of the sender's clock. The `pong` returns it. */
+  ping: { number: 0, fields: { sentAt: moment } },
+  pong: { number: 1, fields: { sentAt: moment } },
+};
+export const regionMessage = union<RegionMessage>("message", regionMessageRows);
+export type RegionMessage = UnionOf<typeof regionMessageRows>;
+
+const regionToPeers = { sendRegionMessage: { to: node, message: regionMessage } };
+export type RegionToPeers = KindOf<typeof regionToPeers>;
+
+const peersToRegion = {
+  received: { from: node, message: regionMessage },
+  /** A connection to another node was established or lost. */
+  link: { node, isUp: flag, httpUrl: optional(text) },
+};
+
+/** Makes the leader transfer its leadership to one of these nodes, which are in the preferred regions. */
+const regionToRaft = { transfer: { to: list(node) } };
+
+/**
+ * Whether this node can reach a quorum, and the number of regions. Sent at every change. Always true with one region.
+ */
+const regionToGateway = { quorum: { isReachable: flag, regions: integer } };
+
+/**
+ * How this node sees the other regions, and the number of all voters. Sent when the members change. With several
+ * regions also whenever a connection is established or lost, and about twice a second.
+ */
+const regionToClients = { regions: { regions: list(regionView), voters: integer } };
+
+/** Requests this node's connections to the other voters. The response goes to all instances of `clients`. */
+const listLinks = { listLinks: {} };
+
+const links = { links: { links: list(linkView) } };
+export type Links = KindOf<typeof links>;
+
+// Snapshots: lock ↔ storage.
+
+const lockToStorage = { snapshotTaken: { slice: snapshotSlice } };
+export type LockToStorage = KindOf<typeof lockToStorage>;
+
+const storageToLock = {
+  restore: { slice: snapshotSlice },
+  /**
+   * Storage is ready for the next slice of a snapshot. The lock actor waits for it, so that few slices are in memory at
+   * a time.
+   */
+  readyForSlice: {},
+};
+export type StorageToLock = KindOf<typeof storageToLock>;
+
+// Supervisor → raft, gateway.
+
+/** Sent before a clean stop: transfer the leadership if this node has it. */
+const transferLeadership = { transferLeadership: {} };
+
+/** Sent before a clean stop: reject new calls and complete the pending ones. */
+const drain = { drain: {} };
+
+// Channels.
+
+/** Sender → receiver → messages. Sending any other message does not compile. */
+export const channelMessages = {
+  supervisor: { raft: transferLeadership, gateway: drain },
+  clients: { gateway: clientsToGateway, region: listLinks },
+  gateway: {
+    clients: gatewayToClients,
+    raft: { ...gatewayToRaft, ...limitChanged },
+    lease: gatewayToLease,
+    lock: gatewayToLock,
+    peers: gatewayToPeers,
+  },
+  raft: {
+    storage: raftToStorage,
+    peers: { ...envelope, ...members, ...dataLost },
+    lock: raftToLock,
+    lease: leadership,
+    gateway: { ...raftToGateway, ...levelChanged, ...results, ...limitChanged },
+    region: { ...leadership, ...voters },
+  },
+  storage: { raft: storageToRaft, peers: envelope, lock: storageToLock, gateway: limitChanged },
+  peers: { raft: peersToRaft, gateway: peersToGateway, region: peersToRegion },
+  lock: {
+    raft: lockToRaft,
+    lease: lockToLease,
+    gateway: { ...lockToGateway, ...limitChanged },
+    storage: lockToStorage,
+  },
+  lease: { raft: leaseToRaft, gateway: results },
+  region: {
+    raft: regionToRaft,
+    gateway: regionToGateway,
+    peers: regionToPeers,
+    clients: { ...regionToClients, ...links },
+  },
+};
+type Rows = typeof channelMessages;
+export type Channels = { [From in keyof Rows]: { [To in keyof Rows[From]]: KindOf<Rows[From][To]> } };
+
+/** The timers of each actor. */
+export interface Timers {
+  supervisor: never;
+  clients: never;
+  gateway: "deadline" | "resend";
+  raft: "election" | "heartbeat" | "append" | "confirm" | "transfer" | "snapshot";
+  storage: never;
+  peers: never;
+  lock: "apply" | "scan" | "watch";
+  lease: "tick";
+  region: "tick";
+}

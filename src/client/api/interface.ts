@@ -1,0 +1,254 @@
+// The objects of the SDK: a client, locks and leadership. Only interfaces; the other files implement them.
+
+import type { LockError, LossReason } from "../errors.cts";
+import type {
+  AskOptions,
+  DetachedOptions,
+  ElectOptions,
+  ForceOptions,
+  LeaseFilter,
+  LimitOptions,
+  ListFilter,
+  LockOptions,
+  ManyOptions,
+  Metadata,
+  TryOptions,
+  Wanted,
+  WatchFilter,
+  WatchOptions,
+  WithLockOptions,
+  YieldOptions,
+} from "./options.ts";
+import type {
+  Blocker,
+  BlockingDelay,
+  Ending,
+  Leader,
+  LeaseInfo,
+  LockEvent,
+  LockInfo,
+  Verdict,
+  WaiterInfo,
+  WaitGraph,
+  YieldAsked,
+} from "./views.ts";
+
+/**
+ * The state of a lock. `at-risk` means that renewals fail and little time is left. From there the lock is either `held`
+ * again, or `lost` for good.
+ */
+export type LockState = "held" | "at-risk" | "lost" | "released";
+
+/** How a lock ended. */
+export type Ended = "released" | LossReason;
+
+/**
+ * A lock that this client holds, or several locks that were granted together.
+ *
+ * `state`, `remainingMs`, `signal.aborted` and `signal.reason` check the deadline of the lease whenever they
+ * are read. They are therefore correct even right after the program has blocked its event loop or was suspended.
+ */
+export interface Lock extends AsyncDisposable {
+  /** The name of the lock. For several locks, the first name. */
+  readonly name: string;
+  readonly names: readonly string[];
+  /** The fencing token, greater than that of every earlier grant. Send it with every write that the lock protects. */
+  readonly token: number;
+  readonly leaseId: number;
+  readonly state: LockState;
+  /** Null unless the lock is lost. */
+  readonly lossReason: LossReason | null;
+  /** How long the lock is still safe if no further renewal succeeds. 0 once it is lost or released. */
+  readonly remainingMs: number;
+  /**
+   * Aborted when the lock is lost, with a `LockError` of code `LOST` as its reason. If the lease expires, this happens
+   * before another client can get the lock. If the lock is taken (`forced`, `revoked`), it can happen after that.
+   * `release` does not abort the signal.
+   */
+  readonly signal: AbortSignal;
+  /** Throws a `LockError` with code `LOST` or `NOT_HELD` unless the lock is held. */
+  throwIfLost(): void;
+  /**
+   * Releases the lock and returns how it ended. Never throws. If the service does not respond, it resolves when the
+   * lease has expired.
+   */
+  release(): Promise<Ended>;
+  /** Changes the metadata of the lock, or of each of several locks. */
+  proclaim(metadata: Metadata, options?: AskOptions): Promise<void>;
+  /** Calls `listener` at every change of the state. Returns a function that removes the listener. */
+  on(event: "state", listener: (state: LockState, reason: LossReason | null) => void): () => void;
+  /**
+   * Calls `listener` when the release of the lock is requested (`askYield`), also if that was before this call.
+   * Returns a function that removes the listener.
+   */
+  on(event: "yield", listener: (asked: YieldAsked) => void): () => void;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/**
+ * The argument of the function in `withLock`. The function can call `lock.release()` to release the lock early;
+ * `withLock` then still returns its result.
+ */
+export interface Held {
+  readonly token: number;
+  readonly signal: AbortSignal;
+  readonly lock: Lock;
+}
+
+/** The result of `tryAcquire`. Check `acquired` before you use `lock`. */
+export type Attempt =
+  | { readonly acquired: true; readonly lock: Lock }
+  | {
+      readonly acquired: false;
+      /** The first lock that is not available. */
+      readonly name: string;
+      /** A holder of that lock; null if it is free, but delayed or reserved for waiting requests. */
+      readonly holder: Blocker | null;
+      readonly delay: BlockingDelay | null;
+      readonly queueLength: number;
+    };
+
+/** A grant that is not renewed. */
+export interface DetachedGrant {
+  readonly token: number;
+  readonly leaseId: number;
+  readonly ttlMs: number;
+  /** How long the locks are safe to use, counted from before the call. */
+  readonly usableMs: number;
+}
+
+/** Leadership: an exclusive lock that publishes a value. */
+export interface Leadership extends AsyncDisposable {
+  readonly name: string;
+  /** The fencing token. */
+  readonly token: number;
+  /** The published value. */
+  readonly value: string;
+  /** Aborted when leadership is lost, like `Lock.signal`. */
+  readonly signal: AbortSignal;
+  readonly state: LockState;
+  readonly lock: Lock;
+  /** Changes the published value. */
+  proclaim(value: Metadata, options?: AskOptions): Promise<void>;
+  /** Steps down, so that the next candidate leads. Returns the same as `Lock.release`. */
+  resign(): Promise<Ended>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/**
+ * A connection to the service with a lease, and the locks that are held under it.
+ *
+ * Tokens, lease ids and revisions belong to the cluster from which this client has got them. If the service is another
+ * cluster now, such a token is not current, a watch throws `REVISION_GONE`, and other calls reject with `NOT_FOUND`.
+ */
+export interface Client extends AsyncDisposable {
+  readonly owner: string;
+  /** The id of the client's lease. After the lease is lost, the id changes when there is a new one. 0: it has none. */
+  readonly leaseId: number;
+  /** Tells clusters apart, whose lease ids may be equal. Empty with nodes of release 9e4d005c. */
+  readonly clusterUid: string;
+  /** Why the client is not connected, according to its last attempts. Null while it is connected. */
+  readonly connectionError: LockError | null;
+  /** Aborted when the client is closed. */
+  readonly closed: AbortSignal;
+  /**
+   * Calls `listener` once when the connection is lost. The client reconnects by itself, and keeps its locks if it
+   * succeeds before their deadline. Returns a function that removes the listener.
+   */
+  on(event: "disconnected", listener: (error: LockError) => void): () => void;
+  /** Calls `listener` when the connection is restored. Returns a function that removes the listener. */
+  on(event: "reconnected", listener: (endpoint: string) => void): () => void;
+
+  /**
+   * Waits for one lock or several, calls `use` while they are held, and releases them. Rejects with the error of `use`,
+   * or with `LOST` if the lock was lost before `use` ended. It also waits for promises and processes in the result,
+   * unless `coverReturnedWork` is false. A returned generator or unread stream runs after the release.
+   */
+  withLock<Result>(names: string | readonly Wanted[], use: (held: Held) => Promise<Result> | Result): Promise<Result>;
+  withLock<Result>(
+    names: string | readonly Wanted[],
+    options: WithLockOptions,
+    use: (held: Held) => Promise<Result> | Result,
+  ): Promise<Result>;
+  /**
+   * Waits for a lock. `await using lock = await client.acquire(name)` releases it at the end of the block. If the
+   * client's lease is lost while the request waits, the request moves to the end of the queue under a new lease.
+   */
+  acquire(names: string | readonly Wanted[], options?: LockOptions): Promise<Lock>;
+  /** Acquires a lock if it is available now. */
+  tryAcquire(names: string | readonly Wanted[], options?: TryOptions): Promise<Attempt>;
+  /** Waits until all of several locks are available, and acquires them together with one fencing token. */
+  acquireMany(names: readonly Wanted[], options?: ManyOptions): Promise<Lock>;
+  /**
+   * Acquires locks that outlive this client and are not renewed, for scripts. Does not wait: rejects with `LOCKED` or
+   * `LOCK_DELAYED` if a lock is not available. There is no signal, so the caller must stop after `usableMs`. End the
+   * grant with `releaseGrant`.
+   */
+  acquireDetached(names: string | readonly Wanted[], options: DetachedOptions): Promise<DetachedGrant>;
+  /**
+   * Releases a grant by its lease and fencing token, also one of another client. Returns how the grant ended; if it had
+   * ended before, `leaseId` is not checked. Rejects with `NOT_HELD` if the grant belongs to another lease, or if `name`
+   * is given and the grant is for another lock.
+   */
+  releaseGrant(
+    grant: { readonly leaseId: number; readonly token: number; readonly name?: string },
+    options?: AskOptions,
+  ): Promise<Ending>;
+
+  /** Waits until this client is the leader. */
+  elect(name: string, options?: ElectOptions): Promise<Leadership>;
+  /**
+   * Yields the current leader, or null if there is none, and then every change. If the service no longer has the next
+   * changes, it continues with the current leader, unless `afterRevision` is set.
+   */
+  observe(name: string, options?: WatchOptions): AsyncIterable<Leader | null>;
+  /**
+   * Yields the events of locks in order, each exactly once, also across reconnects. The watch starts when the loop asks
+   * for the first event. Throws `REVISION_GONE` if the service no longer has all events.
+   */
+  watch(filter: WatchFilter, options?: WatchOptions): AsyncIterable<LockEvent>;
+
+  /** Returns the holders, lock delays and queue length of a lock. */
+  check(name: string, options?: AskOptions): Promise<LockInfo>;
+  /** Checks whether a fencing token is current. */
+  verify(name: string, token: number, options?: AskOptions): Promise<Verdict>;
+  /** Lists the locks that are held, delayed or waited for, by name. */
+  list(filter?: ListFilter): Promise<LockInfo[]>;
+  /** Lists the requests that wait for a lock, in queue order. */
+  waiters(name: string, options?: LimitOptions): Promise<WaiterInfo[]>;
+  /** Lists the active leases. */
+  leases(filter?: LeaseFilter): Promise<LeaseInfo[]>;
+  /** Returns which tasks wait for which other tasks. */
+  waitGraph(options?: LimitOptions): Promise<WaitGraph>;
+
+  /** Ends a lease. Returns the number of locks that it held. */
+  revokeLease(leaseId: number, options?: AskOptions): Promise<number>;
+  /** Takes a lock away from its holders. Returns the fencing tokens of the grants that ended. */
+  forceRelease(name: string, options: ForceOptions): Promise<number[]>;
+  /** Asks the holders of a lock to release it. Returns the fencing tokens of their grants. */
+  askYield(name: string, options: YieldOptions): Promise<number[]>;
+  /**
+   * Cancels a waiting request of any client, by `WaiterInfo.request`. Its caller gets `ABORTED`. Does nothing if the
+   * request has already been granted.
+   */
+  cancelWait(request: string, options?: AskOptions): Promise<void>;
+  /**
+   * Undoes a request that was made over HTTP or gRPC, by the request id that its client chose. Returns the fencing
+   * token of the grant that was released, or null. For requests of this SDK use their `signal` or `cancelWait`.
+   */
+  cancel(
+    request: {
+      readonly requestId: string;
+      /** @deprecated Has no effect: the request id identifies the request, also with several regions. */
+      readonly name?: string;
+    } & ({ readonly leaseId: number; readonly owner?: never } | { readonly leaseId?: never; readonly owner: string }),
+    options?: AskOptions,
+  ): Promise<number | null>;
+
+  /**
+   * Releases all locks, ends the lease and disconnects. Locks that were still held are lost with reason `closed`. A
+   * warning names each lock whose release the service has not confirmed within a few seconds.
+   */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}

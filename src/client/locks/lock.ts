@@ -1,0 +1,171 @@
+// A lock as the program sees it. Every read first takes the waiting messages of the keeper, and compares the deadline
+// with the clock. A lock that is lost is never held again.
+
+import type { Ended, Lock, LockState } from "../api/interface.ts";
+import type { YieldAsked } from "../api/views.ts";
+import { optionsIn } from "../arguments/option-checks.ts";
+import { metadataIn } from "../arguments/validation.ts";
+import { LockError, type LossReason } from "../errors.cts";
+import type { Log } from "../telemetry.ts";
+import { type Granted, grantGone } from "../threads/messages.ts";
+import { nowMs } from "../threads/monotonic.ts";
+import type { CallMessage, Link } from "../threads/worker.ts";
+import { gettersFor } from "./getters.ts";
+import type { HeldLock, HeldLocks } from "./held-locks.ts";
+import { Listeners } from "./listeners.ts";
+import { checkedSignal } from "./signal.ts";
+
+export interface LockParts {
+  readonly link: Link;
+  readonly heldLocks: HeldLocks;
+  readonly log: Log;
+}
+
+type Computed = Pick<Lock, "state" | "lossReason" | "remainingMs" | "signal">;
+const withGetters = gettersFor<Computed>({
+  state: "readonly",
+  lossReason: "readonly",
+  remainingMs: "readonly",
+  signal: "writable",
+});
+
+export function newLock(
+  { link, heldLocks, log }: LockParts,
+  names: readonly string[],
+  { call, token, lease: view }: Granted,
+): { readonly lock: Lock; readonly onMessage: (message: CallMessage) => void } {
+  const name = names[0] ?? "";
+  const listeners = new Listeners<{ state: [LockState, LossReason | null]; yield: [YieldAsked] }>("state", "yield");
+  let state: LockState = "held";
+  let reason: LossReason | null = null;
+  let onEnded: (ending: Ended) => void;
+  const ended = new Promise<Ended>((resolve) => {
+    onEnded = resolve;
+  });
+
+  const isHeld = () => state === "held" || state === "at-risk";
+  const logState = (shown: LockState, level: "debug" | "warn") =>
+    log(level, () => `${JSON.stringify(name)} is ${shown}${shown === "lost" ? `: ${reason}` : ""} (token ${token})`);
+  const setState = (next: LockState) => {
+    if (next === state) return;
+    state = next;
+    if (!isHeld()) heldLocks.remove(lease, heldLock);
+    logState(next, next === "released" ? "debug" : "warn");
+    listeners.emit("state", next, reason);
+  };
+  const setLost = (lossReason: LossReason, why = "") => {
+    finish(lossReason);
+    if (!isHeld()) return;
+    reason = lossReason;
+    try {
+      setState("lost");
+    } finally {
+      aborting.abort(lostError(name, lossReason, why));
+    }
+  };
+  const finish = (ending: Ended) => {
+    link.endCall(call);
+    onEnded(ending);
+  };
+  /** Returns the remaining time. */
+  const update = (): number => {
+    while (isHeld()) {
+      const before = nowMs();
+      link.drain();
+      if (!isHeld()) break;
+      const { key, deadline, atRiskMs, expectedLoss } = lease.view;
+      const leftMs = deadline - nowMs();
+      if (leftMs > 0) {
+        setState(leftMs <= atRiskMs ? "at-risk" : "held");
+        return leftMs;
+      }
+      // This thread may have paused after it took the messages, and a later deadline may wait.
+      if (deadline > before) continue;
+      link.post({ type: "expired", lease: key });
+      setLost(expectedLoss);
+    }
+    return 0;
+  };
+  const aborting = checkedSignal(update);
+  const heldLock: HeldLock = {
+    call,
+    update,
+    close: () => {
+      update();
+      setLost("closed");
+    },
+  };
+  const lease = heldLocks.add(view, heldLock);
+  logState("held", "debug");
+
+  const onMessage = (message: CallMessage) => {
+    if (message.type === "lost") setLost(message.reason, message.why);
+    else if (message.type === "yieldAsked") listeners.emitAndKeep("yield", message.request);
+    else if (message.type === "ended") finish(message.ending);
+    // The worker thread has ended.
+    else if (message.type === "failed") setLost("closed");
+  };
+
+  const release = (): Promise<Ended> => {
+    update();
+    if (isHeld()) setState("released");
+    link.post({ type: "release", call });
+    return ended;
+  };
+
+  const members: Omit<Lock, keyof Computed> = {
+    name,
+    names,
+    leaseId: view.id,
+    token,
+    throwIfLost: () => {
+      aborting.throwIfAborted();
+      if (state === "released")
+        throw new LockError("NOT_HELD", `${JSON.stringify(name)} has already been released`, {
+          details: { lock: name },
+        });
+    },
+    release,
+    proclaim: async (metadata, options) => {
+      const text = metadataIn(metadata);
+      lock.throwIfLost();
+      const { signal } = optionsIn(options);
+      const value = { leaseId: BigInt(view.id), token: BigInt(token), metadata: text, requestId: "" };
+      await Promise.all(
+        names.map((each) => link.query({ $case: "proclaim", value: { ...value, lock: each } }, "proclaimed", signal)),
+      );
+    },
+    on: listeners.on,
+    [Symbol.asyncDispose]: async () => void (await release()),
+  };
+  const lock: Lock = withGetters(members, {
+    state: () => {
+      update();
+      return state;
+    },
+    lossReason: () => {
+      update();
+      return reason;
+    },
+    remainingMs: update,
+    signal: aborting.signal,
+  });
+  return { lock, onMessage };
+}
+
+const lossTexts: Readonly<Record<LossReason, string>> = {
+  expired: "its lease was not renewed in time",
+  revoked: "its lease was revoked, or the service no longer has it",
+  forced: "it was force-released",
+  closed: "the client was closed",
+  unreachable: "its lease could not be renewed, because the service did not respond",
+};
+
+export function lostError(name: string, reason: LossReason, why = ""): LockError {
+  const [explanation, more] = why === "" ? ["", {}] : [` (${why})`, { why }];
+  const cause =
+    why === grantGone ? `${why}; it was force-released, or lost with data` : lossTexts[reason] + explanation;
+  return new LockError("LOST", `${JSON.stringify(name)} was lost: ${cause}`, {
+    details: { lock: name, reason, ...more },
+  });
+}

@@ -1,0 +1,146 @@
+// The work that the function of `withLock` returns instead of doing it. The lock covers work that has started: promises,
+// pipes, processes and threads. All but promises are stopped when the lock is lost. Work that only the caller would
+// start runs after the release, and causes a warning. No result is refused.
+
+import type { ChildProcess } from "node:child_process";
+import type { Readable, Transform, Writable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
+import type { Lock } from "../api/interface.ts";
+import { onAbort } from "./abort.ts";
+import { searchLimits, type Work, workIn } from "./returned-values.ts";
+
+const slowMs = 10_000;
+
+/** The work that the lock cannot cover, with the remedy. */
+const lateWork = {
+  iterator: {
+    what: "a generator, an unread stream or another async iterator",
+    remedy: "read it inside the function, or call acquire inside the generator",
+  },
+  // Calling `then` is no way to cover it: a query of knex would run again when the caller awaits it.
+  thenable: {
+    what: "a lazy query or another thenable",
+    remedy: "await it inside the function, for example with Promise.all",
+  },
+  transform: { what: "a pipe into a stream that nothing reads yet", remedy: "await pipeline(…) inside the function" },
+  excess: {
+    what: `work beyond the first ${searchLimits.containers} collections or ${searchLimits.values} values`,
+    remedy: "await it inside the function",
+  },
+} as const;
+
+type Late = keyof typeof lateWork;
+
+let hasWarnedOfLateWork = false;
+
+export interface Cover {
+  readonly lock: Pick<Lock, "names" | "signal">;
+  readonly warn: (message: string) => void;
+  /** Returns a function that cancels the timer. */
+  readonly startTimer?: (ms: number, expire: () => void) => () => void;
+}
+
+function startRealTimer(ms: number, expire: () => void): () => void {
+  const timer = setTimeout(expire, ms);
+  return () => clearTimeout(timer);
+}
+
+/** Waits for all work that has started. Its results and errors are left to the caller. */
+export async function finishWork(result: unknown, { lock, warn, startTimer = startRealTimer }: Cover): Promise<void> {
+  if (typeof result !== "object" || result === null) return;
+  const seen = new Set<object>();
+  const found = workIn(result, 0, seen);
+  if (found.length === 0) return;
+  const names = lock.names.map((name) => JSON.stringify(name)).join(", ");
+  const pending = new Set<Work>();
+
+  function warnOfLateWork(late: Late): void {
+    if (hasWarnedOfLateWork) return;
+    hasWarnedOfLateWork = true;
+    const { what, remedy } = lateWork[late];
+    warn(
+      `withLock for ${names} returns ${what}, which runs after the release. If it needs the lock, ${remedy}. ` +
+        "Otherwise set coverReturnedWork: false. This warning appears once per process.",
+    );
+  }
+
+  async function finish(work: Work): Promise<void> {
+    pending.add(work);
+    if (work.kind === "promise") {
+      const [outcome] = await Promise.allSettled([work.promise]);
+      pending.delete(work);
+      if (outcome.status === "fulfilled") await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
+    } else {
+      const late = await finishOther(work, lock.signal);
+      pending.delete(work);
+      if (late !== undefined) warnOfLateWork(late);
+    }
+  }
+
+  const cancelTimer = startTimer(slowMs, () =>
+    warn(
+      `withLock for ${names} has waited ${slowMs / 1_000} s for work that its function returned: ` +
+        `${[...new Set(Array.from(pending, describe))].join(", ")}. ` +
+        "To release the lock when the function ends, set coverReturnedWork: false.",
+    ),
+  );
+  try {
+    await Promise.all(found.map(finish));
+  } finally {
+    cancelTimer();
+  }
+}
+
+function describe(work: Work): string {
+  if (work.kind !== "task") return work.kind === "promise" ? "a promise" : "a stream";
+  return work.task instanceof Worker ? `worker thread ${work.task.threadId}` : `process ${work.task.pid}`;
+}
+
+async function finishOther(work: Exclude<Work, { kind: "promise" }>, lost: AbortSignal): Promise<Late | undefined> {
+  if (work.kind === "stream") return finishWriting(work.stream, lost);
+  if (work.kind === "source") return finishReading(work.source, lost);
+  return work.kind === "task" ? finishRunning(work.task, lost) : work.kind;
+}
+
+/** No event says that a stream which stays open has written everything, and a listener would hide its errors. */
+const pollMs = 5;
+
+/** Waits for a stream that is the target of a pipe, or is ending. Any other stream is a resource. */
+async function finishWriting(stream: Writable, lost: AbortSignal): Promise<Late | undefined> {
+  // `pipe` listens to this event for as long as it is connected.
+  const isPiped = () => stream.listenerCount("unpipe") > 0;
+  // `pipeline` listens to these while it writes what a generator yields. So does the owner of a socket, for ever.
+  const isPumped = () =>
+    !("_read" in stream) && !stream.writableEnded && stream.listenerCount("drain") * stream.listenerCount("finish") > 0;
+  const isFed = () => isPiped() || isPumped() || (stream.writableEnded && !stream.writableFinished);
+  const isOpen = () => !stream.destroyed && !stream.errored;
+  if (!isOpen() || !isFed()) return undefined;
+  if ("_transform" in stream && (stream as Transform).readableFlowing === null)
+    return isPiped() && !stream.writableEnded ? "transform" : undefined;
+  return waitWhile(() => isOpen() && (isFed() || stream.writableLength > 0), lost, destroying(stream));
+}
+
+/** Waits for a stream that something reads, such as the source of a pipe. */
+async function finishReading(source: Readable, lost: AbortSignal): Promise<Late | undefined> {
+  const isOpen = () => !source.destroyed && !source.errored && !source.readableEnded;
+  if (isOpen() && source.readableFlowing === null) return "iterator";
+  return waitWhile(isOpen, lost, destroying(source));
+}
+
+function finishRunning(task: ChildProcess | Worker, lost: AbortSignal): Promise<undefined> {
+  if (task instanceof Worker) return waitWhile(() => task.threadId >= 0, lost, task.terminate.bind(task));
+  const isRunning = () => task.pid !== undefined && task.exitCode === null && task.signalCode === null;
+  return waitWhile(isRunning, lost, () => task.kill());
+}
+
+/** A file stream emits an error if it is destroyed during a write. That must not crash the program, which gets LOST. */
+const destroying = (stream: Readable | Writable) => (): void => void stream.once("error", () => undefined).destroy();
+
+async function waitWhile(isBusy: () => boolean, lost: AbortSignal, stop: () => unknown): Promise<undefined> {
+  if (lost.aborted && isBusy()) stop();
+  const stopListening = onAbort(lost, stop);
+  while (isBusy()) await sleep(pollMs);
+  stopListening();
+  return undefined;
+}

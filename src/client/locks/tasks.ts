@@ -1,0 +1,62 @@
+// Identifies the tasks of a program for deadlock detection. Every call is a task of its own, or else two that wait for
+// each other would look like one. A call inside `withLock` is nested in the tasks around it, which wait for it.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { Lock } from "../api/interface.ts";
+import type { TaskId } from "../api/options.ts";
+import { withinMax } from "../arguments/validation.ts";
+import type { AcquireSpec } from "../threads/messages.ts";
+
+/** A `withLock` whose function has been called. */
+interface Scope {
+  readonly spec: AcquireSpec;
+  readonly lock: Lock;
+  readonly parent: Scope | undefined;
+  hasEnded: boolean;
+}
+
+export class Tasks {
+  readonly #current = new AsyncLocalStorage<Scope>();
+  #started = 0;
+
+  /** The `#` avoids conflicts with names that programs choose. */
+  newContext(): string {
+    return `#${++this.#started}`;
+  }
+
+  /** Nests a request in the locks around the caller. Work that outlives its `withLock` is not nested. */
+  nest(spec: AcquireSpec): AcquireSpec {
+    const innermost = this.#current.getStore();
+    if (innermost === undefined || innermost.hasEnded) return spec;
+    const scopes: Scope[] = [];
+    for (let scope: Scope | undefined = innermost; scope !== undefined; scope = scope.parent) {
+      if (!scope.hasEnded && scope.lock.remainingMs > 0) scopes.push(scope);
+    }
+    const tasks = new Map<string, TaskId>(
+      scopes.map(({ spec: { context }, lock: { leaseId } }) => [`${leaseId} ${context}`, { leaseId, context }]),
+    );
+    if (tasks.size === 0) return spec;
+    const given = spec.within ?? [];
+    const room = withinMax - given.length;
+    // Nodes of release 9e4d005c ignore `within`, but reject a task that waits for itself.
+    const joined = scopes.find((scope) => excludes(scope.spec, spec)) ?? (tasks.size >= room ? scopes[0] : undefined);
+    const within = [...[...tasks.values()].slice(0, room), ...given];
+    return { ...spec, context: joined?.spec.context ?? spec.context, within };
+  }
+
+  /** Calls `run` inside the lock. A task that the program has named is not nested in those around it. */
+  async inside<Result>(lock: Lock, spec: AcquireSpec, isNamed: boolean, run: () => Promise<Result>): Promise<Result> {
+    const around = isNamed ? undefined : this.#current.getStore();
+    const scope: Scope = { spec, lock, parent: around?.hasEnded ? undefined : around, hasEnded: false };
+    try {
+      return await this.#current.run(scope, run);
+    } finally {
+      scope.hasEnded = true;
+    }
+  }
+}
+
+const excludes = (held: AcquireSpec, wanted: AcquireSpec): boolean =>
+  held.demands.some((a) =>
+    wanted.demands.some((b) => a.lock === b.lock && (a.mode === "exclusive" || b.mode === "exclusive")),
+  );

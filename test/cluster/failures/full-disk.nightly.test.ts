@@ -1,0 +1,220 @@
+// Nodes whose disks fill up. When 80 % are used, a node accepts no new locks and leases, but still renews and
+// releases existing ones. A node that cannot write stops with an error and loses nothing that it acknowledged. It
+// starts again when there is space.
+
+import { readdirSync } from "node:fs";
+import { status } from "@grpc/grpc-js";
+import * as assert from "uvu/assert";
+import { patienceMs } from "../../patience.ts";
+import { suite } from "../../suite.ts";
+import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
+import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
+import { recordFault, recordPhase } from "../history/history.ts";
+import { checkHistory, startHistory } from "../history/history-check.ts";
+import {
+  at,
+  type Cluster,
+  leaderOf,
+  others,
+  startSites,
+  statusOf,
+  until,
+  withLogsOnFailure,
+} from "../nodes/cluster.ts";
+import { mountSmallDisks, type SmallDisk } from "../nodes/full-disk.ts";
+import { launch, type NodeProcess, type Site } from "../nodes/node-process.ts";
+
+const test = suite("cluster/full-disk");
+const locksOf = (name: string): string[] => Array.from({ length: 8 }, (_, n) => `${name}-${n}`);
+const diskFailed = 74;
+const cannotWrite = 73;
+
+let cluster: Cluster | null = null;
+let disks: readonly SmallDisk[] = [];
+let unmount = async () => undefined as unknown;
+
+test.before(async () => {
+  const mounted = await mountSmallDisks(3);
+  if (typeof mounted === "string") {
+    console.error(`\nNOT TESTED: a full disk, because no small file system can be mounted here: ${mounted}`);
+    return;
+  }
+  disks = mounted.disks;
+  unmount = mounted.unmount;
+  cluster = await startSites(disks.map(({ site }) => site));
+});
+test.after(async () => {
+  await cluster?.stop();
+  await unmount();
+});
+
+/** Runs `use` with the nodes on small disks, which all tests share. Does nothing if the disks could not be mounted. */
+async function onSmallDisks(use: (cluster: Cluster) => Promise<void>): Promise<void> {
+  const nodes = cluster;
+  if (nodes !== null) await withLogsOnFailure(nodes, () => use(nodes));
+}
+
+/** Runs `use` under load, which starts before and ends after it. */
+async function withLoad(options: WorkloadOptions, use: (workload: Workload) => Promise<void>): Promise<void> {
+  const workload = startWorkload(options);
+  try {
+    recordFault(options.history, "load", "none");
+    await until("there is load", () => successesAfter(options.history, "load") >= 100);
+    await use(workload);
+  } finally {
+    await workload.stop();
+  }
+}
+
+/** The gRPC status and message of a failed call, or null if the call succeeds. */
+async function failureOf(call: Promise<unknown>): Promise<{ code: number; message: string } | null> {
+  try {
+    await call;
+    return null;
+  } catch (error) {
+    return { code: codeOf(error), message: (error as Error).message };
+  }
+}
+
+/** The log lines of a node with the level fatal. */
+const fatalLines = (node: NodeProcess): string[] =>
+  node
+    .stdout()
+    .split("\n")
+    .filter((line) => line.startsWith("{") && (JSON.parse(line) as { level: number }).level === 60);
+
+/** Waits until a node with a full disk has stopped, and checks its exit code and log. */
+async function assertStoppedOnFullDisk(node: NodeProcess): Promise<void> {
+  await until(`${node.site.nodeId} ends`, () => !node.isRunning());
+  assert.equal(await node.ended, { code: diskFailed, signal: null });
+  const lines = fatalLines(node);
+  assert.is(lines.length, 1, `one fatal line, not ${JSON.stringify(lines)}`);
+  assert.match(lines[0] ?? "", /commit|ENOSPC|space/i);
+}
+
+/** Whether the last log line about disk space says that the disk is nearly full. */
+const isDiskSpaceLow = (node: NodeProcess): boolean => {
+  const output = node.stdout();
+  return output.lastIndexOf("disk space is low") > output.lastIndexOf("disk space is sufficient again");
+};
+
+test("a nearly full disk rejects new locks and leases, but not renewals, checks and releases", () =>
+  onSmallDisks(async (cluster) => {
+    const leader = await leaderOf(cluster);
+    for (const node of [leader, at(others(cluster, leader), 0)]) {
+      const { grpc, http } = at(cluster.sites, node);
+      const leases = leaseClient(grpc);
+      const stateless = statelessClient(grpc);
+      const owner = `client-of-${node}`;
+      const under = `under-lease-${node}`;
+      const held = `held-${node}`;
+      const { lease } = await leases.createLease({ owner, ttlSeconds: 300 });
+      await leases.acquire({ lock: under, owner, lease });
+      const { token } = await stateless.acquire({ lock: held, client: owner, timeoutMs: 300_000 });
+
+      await until("a new lease is refused because the leader's disk is nearly full", async () => {
+        at(disks, await leaderOf(cluster)).fill(0.15);
+        const failure = await failureOf(leases.createLease({ owner, ttlSeconds: 1 }));
+        return failure?.code === status.RESOURCE_EXHAUSTED;
+      });
+      // From here on the result does not depend on which node leads.
+      for (const { fill } of disks) fill(0.15);
+      await until("all nodes have noticed it", () => cluster.nodes.every(isDiskSpaceLow));
+      for (const call of [
+        leases.createLease({ owner, ttlSeconds: 1 }),
+        leases.acquire({ lock: "new", owner, lease }),
+        stateless.acquire({ lock: "new", client: owner, timeoutMs: 1_000 }),
+      ]) {
+        const failure = await failureOf(call);
+        assert.is(failure?.code, status.RESOURCE_EXHAUSTED);
+        assert.match(failure?.message ?? "", /the disk is nearly full/);
+      }
+      const body = JSON.stringify({ owner_id: owner, ttl_seconds: 1 });
+      const response = await fetch(`${http}/v1/lease`, { method: "POST", body });
+      assert.is(response.status, 429);
+      assert.is((await leases.renew(lease)).ttlSeconds, 300);
+      assert.is((await stateless.check(held)).token, token);
+      assert.is((await stateless.release({ lock: held, client: owner, token })).status, "OK");
+      assert.ok((await leases.release({ lock: under, lease })).released);
+
+      for (const { empty } of disks) empty();
+      await until("all nodes have noticed the free space", () => !cluster.nodes.some(isDiskSpaceLow));
+      await until("a new lock is granted", async () => {
+        const failure = await failureOf(leases.acquire({ lock: `${under}-again`, owner, lease }));
+        return failure === null;
+      });
+      leases.close();
+      stateless.close();
+    }
+  }));
+
+test("a follower with a full disk stops with exit code 74, and starts again when there is space", () =>
+  onSmallDisks(async (cluster) => {
+    const locks = locksOf("one-full");
+    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const leader = await leaderOf(cluster);
+    const full = at(others(cluster, leader), 0);
+    const site = at(cluster.sites, full);
+    const sites = others(cluster, full).map((node) => at(cluster.sites, node));
+    recordPhase(history, "faults");
+    await withLoad({ history, locks, sites, clients: 6, withinMs: patienceMs, attemptsMax: 1 }, async (patient) => {
+      recordFault(history, "full", site.nodeId);
+      at(disks, full).fill(0);
+      await assertStoppedOnFullDisk(at(cluster.nodes, full));
+      recordFault(history, "ended", site.nodeId);
+      await until("the others are served", () => successesAfter(history, "ended") >= 100);
+      await assertNoStart(site);
+      recordPhase(history, "heal");
+      at(disks, full).empty();
+      await cluster.restart(full);
+      await patient.stop();
+      assert.equal(patient.failures, [], "no call to the other nodes fails");
+    });
+    await until("the follower has caught up", async () => {
+      const counters = await Promise.all(cluster.sites.map(async (each) => (await statusOf(each))?.fencingCounter));
+      return counters.every((counter) => counter !== undefined && counter === counters[0]);
+    });
+    recordPhase(history, "final");
+    await checkAll(history, cluster.sites, locks);
+    checkHistory(history);
+  }));
+
+/** Checks that a node on a full disk exits with an error and adds nothing to its directory. */
+async function assertNoStart(site: Site): Promise<void> {
+  const before = readdirSync(site.dataDir).sort();
+  const node = launch(site);
+  assert.equal(await node.ended, { code: cannotWrite, signal: null }, "no start without free space");
+  assert.match(node.stderr(), /^lockmgr: cannot write to DATA_DIR .*: .*ENOSPC.*\n$/, "one line contains the reason");
+  assert.equal(readdirSync(site.dataDir).sort(), before, "nothing was added");
+}
+
+test("full disks of a quorum stop the service, and lose nothing that was acknowledged", () =>
+  onSmallDisks(async (cluster) => {
+    const locks = locksOf("two-full");
+    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const leader = await leaderOf(cluster);
+    const full = others(cluster, leader);
+    const { sites } = cluster;
+    recordPhase(history, "faults");
+    await withLoad({ history, locks, sites, clients: 6, withinMs: 1_500, attemptsMax: 400 }, async (workload) => {
+      recordFault(history, "full", "followers");
+      for (const node of full) at(disks, node).fill(0);
+      await Promise.all(full.map((node) => assertStoppedOnFullDisk(at(cluster.nodes, node))));
+      await until("the last node steps down", async () => {
+        const state = await statusOf(at(sites, leader));
+        return state !== null && !state.isLeader && state.leaderAddress === "";
+      });
+      for (const node of full) at(disks, node).empty();
+      await Promise.all(full.map((node) => cluster.restart(node)));
+      recordPhase(history, "heal");
+      recordFault(history, "room", "followers");
+      await until("clients are served again", () => successesAfter(history, "room") >= 100);
+      await workload.stop();
+      assert.equal(workload.failures, [], "every request succeeds after retries");
+    });
+    recordPhase(history, "final");
+    await checkAll(history, sites, locks);
+    checkHistory(history);
+  }));
+
+test.run();
