@@ -8,7 +8,12 @@ import { demandsOf, specOf } from "../../src/client/arguments/validation.ts";
 import { endings, eventKinds, modes, waitEnds } from "../../src/client/enums.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
 import { type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
-import type { ClientPayload, FromKeeper, ServerPayload } from "../../src/client/threads/messages.ts";
+import {
+  type ClientPayload,
+  type FromKeeper,
+  type ServerPayload,
+  unverifiable,
+} from "../../src/client/threads/messages.ts";
 import { type ClientMessage, WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import {
   Ending,
@@ -343,6 +348,21 @@ for (const [name, list] of [
     }
   });
 }
+
+test("a lock that may not be verified is lost, and is released without its name only when the program lets go", () => {
+  for (const input of [{ type: "release", call: 1 }, { type: "close" }] as const) {
+    const client = comparing(granted);
+    client.respond("listLocks", locksOf({}));
+    assert.equal(client.respond("verify", error(7, "forbidden")), ["lost"]);
+    assert.equal(client.news.at(-1), { type: "lost", call: 1, reason: "forced", why: unverifiable });
+    renew(client, 3n);
+    client.respond("listLeaseWaiters", waitersOf([]));
+    assert.equal(client.respond("listLocks", locksOf({ a: { token: 3n } })), []);
+    assert.equal(client.step(input), ["release"]);
+    const { message } = client.last("release");
+    assert.equal(message?.$case === "release" && [message.value.token, message.value.lock], [3n, ""]);
+  }
+});
 
 test("a listed lock is kept, and its holder learns once of a request to yield that has no event", () => {
   const client = comparing(granted);

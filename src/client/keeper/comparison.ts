@@ -30,12 +30,6 @@ export function compareAfterRenewal(keeper: Keeper, lease: Lease, term: bigint |
   if (term !== lease.term || (lease.nextComparison !== null && lease.comparison === null)) compare(keeper, lease);
 }
 
-/** After a response that is not the expected one. It is of no use to repeat what the service does not offer. */
-export function compareAgain(lease: Lease, { $case, value }: ServerPayload): void {
-  if ($case === "error" && (value.code === status.unimplemented || value.reason === "forbidden")) return;
-  lease.nextComparison ??= "renewal";
-}
-
 function doubtRequests(keeper: Keeper, lease: Lease): void {
   for (const { stage } of requestsOf(keeper, lease)) if (stage.type === "sent") stage.mustVerify = true;
 }
@@ -66,13 +60,16 @@ export function onCompared(keeper: Keeper, lease: Lease, { payload }: Call, resp
       for (const holder of holders) if (holder.leaseId === lease.id) comparison.grants.push({ lock: name, holder });
     }
     if (value.nextPageToken !== "") comparison.due.push(locksPage(lease, value.nextPageToken));
-  } else if ($case === "verified" && payload.$case === "verify") {
+  } else if (payload.$case === "verify") {
     const lock = lease.locks.get(payload.value.token);
-    if (lock?.name === payload.value.lock) onVerified(keeper, lock, value);
+    if (lock?.name === payload.value.lock) onVerified(keeper, lock, response);
   } else if ($case === "error" && payload.$case === "cancel") {
     // Without the right to cancel it, the request is released after its grant.
     lease.nextComparison ??= "renewal";
-  } else if ($case === "error") compareAgain(lease, response);
+  } else if ($case === "error" && value.code !== status.unimplemented && value.reason !== "forbidden") {
+    // It is of no use to repeat what the service does not offer.
+    lease.nextComparison ??= "renewal";
+  }
   proceed(keeper, lease, comparison);
 }
 

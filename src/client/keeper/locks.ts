@@ -1,11 +1,10 @@
 // The locks of a client, from their grant until the program has released them. A lock that is lost stays lost.
 
-import type { VerifyResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event, Holder } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { Ended } from "../api/interface.ts";
 import { endings, eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
-import { type ClientPayload, grantGone, type ServerPayload } from "../threads/messages.ts";
+import { type ClientPayload, grantGone, type ServerPayload, unverifiable } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
 import { revokeLease, viewOf } from "./leases.ts";
 import {
@@ -26,7 +25,8 @@ const earlyEventsMax = 10_000;
 export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, token: bigint): void {
   const { lease, requestId, mustVerify } = sent;
   const name = spec.demands[0]?.lock ?? "";
-  const lock: HeldLock = { number, name, spec, token, requestId, lease, isAsked: false, stage: { type: "held" } };
+  const stage = { type: "held" } as const;
+  const lock: HeldLock = { number, name, spec, token, requestId, lease, isAsked: false, isForbidden: false, stage };
   // After an old copy, the service can give the token of a grant that it has lost to another one.
   const former = lease.locks.get(token);
   if (former !== undefined) loseLock(keeper, former, "forced", grantGone);
@@ -75,16 +75,21 @@ export function verifyLock(keeper: Keeper, lock: HeldLock): void {
   startCall(keeper, { type: "verify", lease: lock.lease, lock }, verification(lock));
 }
 
-export function onVerified(keeper: Keeper, lock: HeldLock, { current, holder }: VerifyResponse): void {
-  if (lock.stage.type !== "held") return;
-  if (current) onConfirmed(keeper, lock, lock.name, holder);
-  else loseLock(keeper, lock, "forced", grantGone);
+export function onVerified(keeper: Keeper, lock: HeldLock, { $case, value }: ServerPayload): void {
+  if (lock.stage.type !== "held" || lock.isForbidden) return;
+  if ($case === "verified") {
+    if (value.current) onConfirmed(keeper, lock, lock.name, value.holder);
+    else loseLock(keeper, lock, "forced", grantGone);
+  } else if ($case === "error" && value.reason === "forbidden") {
+    lock.isForbidden = true;
+    notify(keeper, { type: "lost", call: lock.number, reason: "forced", why: unverifiable });
+  } else lock.lease.nextComparison ??= "renewal";
 }
 
 export function loseLock(keeper: Keeper, lock: HeldLock, reason: LossReason, why = ""): void {
   if (lock.stage.type === "held") {
     lock.stage = { type: "lost" };
-    notify(keeper, { type: "lost", call: lock.number, reason, why });
+    if (!lock.isForbidden) notify(keeper, { type: "lost", call: lock.number, reason, why });
     // Until the program has released every lock of a lost lease, it may need the time that the service still allows.
     if (lock.lease.phase === "lost") setTimer(keeper, "lock", lock.number, lock.lease.ttlMs);
     else forgetLock(keeper, lock);
@@ -96,7 +101,7 @@ export function loseLock(keeper: Keeper, lock: HeldLock, reason: LossReason, why
 
 export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string): void {
   if (lock.stage.type === "lost") forgetLock(keeper, lock);
-  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.name, traceparent);
+  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.isForbidden ? "" : lock.name, traceparent);
 }
 
 function sendRelease(keeper: Keeper, lock: HeldLock, name: string, traceparent?: string): void {

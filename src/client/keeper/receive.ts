@@ -7,7 +7,7 @@ import { formatDuration } from "../durations.ts";
 import { waitEnds } from "../enums.ts";
 import type { ServerPayload } from "../threads/messages.ts";
 import { acceptResponse, dropCall, sendCall, write } from "./calls.ts";
-import { compare, compareAfterRenewal, compareAgain, onCompared, onWatched } from "./comparison.ts";
+import { compare, compareAfterRenewal, onCompared, onWatched } from "./comparison.ts";
 import { closed, failureFrom, isLeaseGone, isPermanent, status } from "./errors.ts";
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
@@ -231,7 +231,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
       if (keeper.phase === "closing") setCloseTimer(keeper);
       return onReleased(keeper, purpose.lock, call, response);
     case "verify":
-      return $case === "verified" ? onVerified(keeper, purpose.lock, value) : compareAgain(purpose.lease, response);
+      return onVerified(keeper, purpose.lock, response);
     case "open":
       return onOpened(keeper, purpose.opening, response);
     case "renew":

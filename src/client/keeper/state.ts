@@ -235,6 +235,8 @@ export interface HeldLock {
   readonly lease: Lease;
   /** Whether the program has been told of a request to yield. */
   isAsked: boolean;
+  /** It may not be verified, so it is lost for the program. The service may have it, so it stays `held` here. */
+  isForbidden: boolean;
   stage: { readonly type: "held" } | { readonly type: "lost" } | { readonly type: "releasing"; readonly call: Call };
 }
 

@@ -7,7 +7,7 @@ import { optionsIn } from "../arguments/option-checks.ts";
 import { metadataIn } from "../arguments/validation.ts";
 import { LockError, type LossReason } from "../errors.cts";
 import type { Log } from "../telemetry.ts";
-import { type Granted, grantGone } from "../threads/messages.ts";
+import { type Granted, grantGone, unverifiable } from "../threads/messages.ts";
 import { nowMs } from "../threads/monotonic.ts";
 import type { CallMessage, Link } from "../threads/worker.ts";
 import { gettersFor } from "./getters.ts";
@@ -161,10 +161,15 @@ const lossTexts: Readonly<Record<LossReason, string>> = {
   unreachable: "its lease could not be renewed, because the service did not respond",
 };
 
+/** For the losses with the reason `forced` that the client has found itself. */
+const ownTexts: ReadonlyMap<string, string> = new Map([
+  [grantGone, `${grantGone}; it was force-released, or lost with data`],
+  [unverifiable, unverifiable],
+]);
+
 export function lostError(name: string, reason: LossReason, why = ""): LockError {
   const [explanation, more] = why === "" ? ["", {}] : [` (${why})`, { why }];
-  const cause =
-    why === grantGone ? `${why}; it was force-released, or lost with data` : lossTexts[reason] + explanation;
+  const cause = ownTexts.get(why) ?? lossTexts[reason] + explanation;
   return new LockError("LOST", `${JSON.stringify(name)} was lost: ${cause}`, {
     details: { lock: name, reason, ...more },
   });

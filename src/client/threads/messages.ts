@@ -148,4 +148,5 @@ export interface ErrorData {
 }
 
 export const grantGone = "the service no longer has the grant";
+export const unverifiable = "it can no longer be verified, because the right to it was withdrawn";
 export const otherCluster = "the service is another cluster now; its data were lost, replaced or restored";

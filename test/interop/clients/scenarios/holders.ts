@@ -2,9 +2,12 @@
 // says what it leaves behind.
 
 import assert from "node:assert/strict";
-import { cpSync, renameSync, rmSync } from "node:fs";
-import { at, leaderOf, until } from "../../../cluster/nodes/cluster.ts";
-import { type Context, EarlyExpiry, expect, type Scenario } from "../scenario.ts";
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { connect as connectOther } from "../../../../src/client/index.ts";
+import { at, leaderOf, until, withCluster } from "../../../cluster/nodes/cluster.ts";
+import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
+import { protect } from "../../protection.ts";
+import { type Context, EarlyExpiry, expect, patient, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 
 /** Copies the data of the only node. The returned function makes the node return from that copy. */
@@ -128,6 +131,39 @@ export const holderScenarios: readonly Scenario[] = [
       );
       await untilUnused(context, `${name}-unknown`);
       await expect(lock.unlock());
+    },
+  },
+  {
+    rule: "holder: a lock that can no longer be verified is lost, and its grant stays until the program lets go",
+    connect: null,
+    run: async (context) => {
+      const { name, connect, hold, send } = context;
+      const { node: env, token, certificate } = protect(temporaryDirectory());
+      await withCluster({ size: 1, env }, async (cluster) => {
+        const [endpoints, caFile] = [at(cluster.sites, 0).grpc, String(token.LOCKMGR_CA)];
+        await expect(connect({ endpoints, caFile, token: String(token.LOCKMGR_TOKEN) }));
+        const [unlocked, closed, kept] = [`${name}/unlocked`, `${name}/closed`, `${name}/kept`];
+        const [first, second] = [await hold({ names: [unlocked] }), await hold({ names: [closed] })];
+        const third = await hold({ names: [kept] });
+        await cluster.kill(0);
+        const { tokens, certificates } = JSON.parse(readFileSync(String(env.ACCESS_FILE), "utf8")).principals.client;
+        const principals = { client: { tokens, hold: [kept] }, other: { certificates, manage: [""] } };
+        writeFileSync(String(env.ACCESS_FILE), JSON.stringify({ principals }));
+        await cluster.restart(0);
+        await expect(first.lost(), { reason: "forced" });
+        await expect(second.lost(), { reason: "forced" });
+
+        const tls = { caFile, certFile: String(certificate.LOCKMGR_CERT), keyFile: String(certificate.LOCKMGR_KEY) };
+        await using other = await connectOther(endpoints, { ...patient, tls });
+        // A release that the client had sent at the loss would be ahead of this one.
+        await expect(third.unlock());
+        assert.equal((await other.check(unlocked)).holders.length, 1);
+        await expect(first.unlock(), { error: "LOST", reason: "forced" });
+        await untilUnused({ ...context, other }, unlocked);
+        assert.equal((await other.check(closed)).holders.length, 1);
+        await expect(send({ op: "close" }));
+        await untilUnused({ ...context, other }, closed);
+      });
     },
   },
   {
