@@ -55,7 +55,9 @@ test("work that runs after the release is returned unstarted, with a warning tha
   ] as const;
   for (const [index, [make, text]] of cases.entries()) {
     // A new copy of the module has not warned yet.
-    const fresh: { finishWork: typeof finishWork } = await import(`${urlOf(`returned-work.${extension}`)}?${index}`);
+    const fresh: { finishWork: typeof finishWork } = await import(
+      `${urlOf(`locks/returned-work.${extension}`)}?${index}`
+    );
     const { cover, warnings } = newCover();
     await fresh.finishWork(make(), cover);
     await fresh.finishWork(rows(), cover);
