@@ -1,7 +1,9 @@
 // Reads the trace context of a call from its context.Context.
 //
-// This file does not import OpenTelemetry. A program whose go.sum does not list that module would no longer build. So
-// it looks for the key under which OpenTelemetry stores the span, and calls the span by reflection.
+// Released programs must compile unchanged, and keep their traces. An import of OpenTelemetry breaks the build of a
+// program whose go.sum does not list that module, and a package that programs import for tracing ends the traces of
+// those that do not. So this file finds OpenTelemetry's private key for the span, and calls the span by reflection.
+// trace_test.go fails if one of these names changes.
 
 package lockmgr
 
