@@ -420,6 +420,22 @@ test("the watch of a further lease begins again before its locks are listed", ()
   assert.equal(respond("watch", page(5n)), ["listLocks"]);
 });
 
+test("a further lease is also compared if a quota refuses its watch", () => {
+  const { step, respond } = acquiring({ ttlMs: 61_000 });
+  const renewed = () => {
+    step({ type: "timeout", timer: "renewal", id: 61_000 });
+    return respond("renew", { $case: "renewed", value: { ...lease, term: 2n } });
+  };
+  respond("openLease", { $case: "leaseOpened", value: { ...lease, leaseId: 8n } });
+  respond("acquire", granted);
+  renewed();
+  respond("listLeaseWaiters", waitersOf([]));
+  assert.equal(respond("watch", error(8, "quota")), []);
+  assert.equal(renewed(), ["leaseChanged", "listLocks"]);
+  respond("listLocks", locksOf({}));
+  assert.equal(respond("verify", verified(false)), ["lost"]);
+});
+
 test("a session resumes the events of its lease after the last page, also if the log has gone back", () => {
   const { step, respond, reconnect, last } = acquiring();
   for (const revision of [900n, 5n]) respond("hello", { $case: "events", value: { events: [], revision } });

@@ -27,6 +27,8 @@ export function compare(keeper: Keeper, lease: Lease): void {
 
 export function compareAfterRenewal(keeper: Keeper, lease: Lease, term: bigint | undefined): void {
   keeper.term = term;
+  // A quota can refuse the watch for ever. If it begins later, each lock is verified then.
+  if (lease.comparison?.step === "watch") proceed(keeper, lease, lease.comparison);
   if (term !== lease.term || (lease.nextComparison !== null && lease.comparison === null)) compare(keeper, lease);
 }
 
