@@ -138,7 +138,9 @@ func (c *Client) warnOfLeftovers(l *lease, locks map[uint64]*Lock) {
 	if l.check() == Revoked {
 		return
 	}
-	ends, deadline := map[string]time.Time{}, l.deadline // The deadline of a lost lease no longer changes.
+	// A renewal or a hello may have arrived without its response. The deadline of a lost lease no longer changes.
+	deadline := slices.MinFunc([]time.Time{now(), l.deadline}, time.Time.Compare).Add(c.config.TTL)
+	ends := map[string]time.Time{}
 	note := func(r *request, granted time.Time) {
 		for _, name := range r.names {
 			candidates := []time.Time{ends[name], deadline.Add(r.lockDelay), granted.Add(r.holdAtLeast)}

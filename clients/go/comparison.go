@@ -86,10 +86,12 @@ func (c *comparison) compareGrants() {
 				continue // Nodes before 0.2.0 list all holders.
 			}
 			switch lock := locks[h.Token]; {
-			case lock != nil:
+			case lock != nil && slices.Contains(lock.request.names, info.Name):
 				lock.noteYielding(info.Name, h.Yielding)
-			case claims[claim{h.Context, info.Name}] > 0:
+			case lock != nil || claims[claim{h.Context, info.Name}] > 0:
+				// Its token is also that of a grant that is gone, or its response may be on the way.
 				c.lease.isUnsettled.Store(true)
+				continue
 			case !seen[h.Token]:
 				release := &pb.ReleaseRequest{LeaseId: c.lease.id, Token: h.Token, RequestId: rand.Text()}
 				c.start(func() { c.send(&pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}) })
@@ -123,13 +125,14 @@ func (c *comparison) start(call func()) {
 	})
 }
 
-// send returns nil after a failure. A call that the node does not know or does not allow is skipped.
+// send returns nil after a failure. A list that the node does not know or does not allow is skipped.
 func (c *comparison) send(message *pb.ClientMessage) *pb.ServerMessage {
 	if c.lease.check() != "" {
 		return nil // The client forgets a lost lock without a release, which would skip the lock delay.
 	}
 	response, err := c.call(c.lease.ctx, c.lease.cluster, message, nil)
-	if err != nil && err.Code != ErrUnsupported && err.Code != ErrForbidden {
+	// A waiter that the client may not cancel is released after its grant.
+	if err != nil && (err.Code != ErrUnsupported && err.Code != ErrForbidden || message.GetCancel() != nil) {
 		c.lease.isUnsettled.Store(true)
 	}
 	return response
@@ -146,17 +149,30 @@ func (l *Lock) verify() {
 		}
 		message := &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: &pb.VerifyRequest{Lock: name, Token: l.token}}}
 		response, err := c.call(l.lease.ctx, l.lease.cluster, message, nil)
-		if verdict := response.GetVerified(); verdict.GetCurrent() {
-			l.noteYielding(name, verdict.GetHolder().GetYielding())
-		} else if err == nil {
-			l.hasEnded.Store(true)
-			l.check()
-			loss := lostError(l.request.names, Forced)
-			loss.Message += ": the service no longer has this grant"
-			l.fail(loss)
-		} else if l.lease.ctx.Err() == nil {
+		// After an old copy, another lease may have the same token.
+		switch holder := response.GetVerified().GetHolder(); {
+		case response.GetVerified().GetCurrent() && holder.GetLeaseId() == l.lease.id:
+			l.noteYielding(name, holder.Yielding)
+		case err == nil:
+			l.onMissing()
+		case err.Code == ErrForbidden:
+			// The service may still have the grant. Its release needs no right, because it names no lock.
+			l.loseBecause("it can no longer be verified, because the right to it was withdrawn")
+		case l.lease.ctx.Err() == nil:
 			c.log(slog.LevelWarn, "cannot verify a lock", "lock", name, "error", err)
 			l.lease.isUnsettled.Store(true)
 		}
 	}
+}
+
+func (l *Lock) onMissing() {
+	l.hasEnded.Store(true)
+	l.loseBecause("the service no longer has this grant")
+}
+
+func (l *Lock) loseBecause(cause string) {
+	l.check()
+	loss := lostError(l.request.names, Forced)
+	loss.Message += ": " + cause
+	l.fail(loss)
 }

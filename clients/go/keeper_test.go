@@ -37,10 +37,17 @@ type fakeCall struct {
 	replies chan<- *pb.ServerMessage
 }
 
-var anHour = time.Hour.Milliseconds()
+var (
+	anHour    = time.Hour.Milliseconds()
+	forbidden = &pb.CallError{Code: uint32(codes.PermissionDenied), Reason: "forbidden"}
+)
 
 // startFake also begins to connect. The ttl only sets the intervals: nothing times out.
 func startFake(t *testing.T, logger *slog.Logger) *fakeNode {
+	return startFakeWith(t, Config{TTL: time.Second, Logger: logger})
+}
+
+func startFakeWith(t *testing.T, config Config) *fakeNode {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	want(t, err, nil)
 	server := grpc.NewServer()
@@ -48,7 +55,7 @@ func startFake(t *testing.T, logger *slog.Logger) *fakeNode {
 	pb.RegisterLockServiceServer(server, n)
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
-	config := Config{TTL: time.Second, ConnectTimeout: time.Hour, Logger: logger}
+	config.ConnectTimeout = time.Hour
 	if err := config.complete(); err != nil {
 		t.Fatal(err)
 	}
@@ -109,6 +116,8 @@ func (c fakeCall) reply(response any) {
 		reply.Message = &pb.ServerMessage_Locks{Locks: r}
 	case *pb.VerifyResponse:
 		reply.Message = &pb.ServerMessage_Verified{Verified: r}
+	case *pb.CallError:
+		reply.Message = &pb.ServerMessage_Error{Error: r}
 	case codes.Code:
 		reply.Message = &pb.ServerMessage_Error{Error: &pb.CallError{Code: uint32(r)}}
 	}
@@ -198,6 +207,54 @@ func TestNewTermRevealsLossOnTheSameConnection(t *testing.T) {
 	want(t, hello.stream.Err(), nil)
 }
 
+func TestLockThatIsNotConfirmedIsLostAndReleasedWithoutItsName(t *testing.T) {
+	ofAnotherLease := &pb.VerifyResponse{Current: true, Holder: &pb.Holder{LeaseId: 2, Token: 1}}
+	for text, verdict := range map[string]any{"no longer be verified": forbidden, "no longer has": ofAnotherLease} {
+		t.Run(text, func(t *testing.T) {
+			n := startFake(t, nil)
+			lock := n.request(n.welcome(n.next("hello")), "a")(1)
+			n.term.Add(1)
+			n.next("list_lease_waiters").reply(&pb.ListLeaseWaitersResponse{})
+			// The same token on another lock proves nothing.
+			other := &pb.Lock{Name: "b", Holders: []*pb.Holder{{LeaseId: 1, Token: 1}}}
+			n.next("list_locks").reply(&pb.ListLocksResponse{Locks: []*pb.Lock{other}})
+			n.next("verify").reply(verdict)
+			<-lock.Context().Done()
+			if loss := context.Cause(lock.Context()).(*Error); loss.Reason != Forced || !strings.Contains(loss.Message, text) {
+				t.Fatalf("got %v", loss)
+			}
+			n.next("list_lease_waiters") // The grant of "b" is still unexplained.
+			go lock.Release()
+			if release := n.next("release").GetRelease(); release.Token != 1 || release.Lock != "" {
+				t.Fatalf("got %v", release)
+			}
+		})
+	}
+}
+
+func TestRepeatedTokenEndsTheFormerLockButNotTheNewOne(t *testing.T) {
+	n := startFake(t, nil)
+	c := n.welcome(n.next("hello"))
+	former, latest := n.request(c, "a")(1), n.request(c, "b")(1)
+	want(t, former.Context().Err(), context.Canceled)
+	want(t, former.Release(), ErrLost)
+	n.request(c, "no release precedes this")
+	if locks, _ := latest.lease.known(); locks[1] != latest {
+		t.Fatalf("got %v", locks)
+	}
+}
+
+func TestWaiterThatMayNotBeCancelledIsComparedAgain(t *testing.T) {
+	n := startFake(t, nil)
+	n.welcome(n.next("hello"))
+	n.term.Add(1)
+	unknown := &pb.Waiter{Request: "unknown", Demands: []*pb.Demand{{Lock: "a"}}}
+	n.next("list_lease_waiters").reply(&pb.ListLeaseWaitersResponse{Waiters: []*pb.Waiter{unknown}})
+	n.next("cancel").reply(forbidden)
+	n.next("list_locks").reply(&pb.ListLocksResponse{})
+	n.next("list_lease_waiters")
+}
+
 func TestComparisonEndsOnlyWhatNoRequestCanOwn(t *testing.T) {
 	n := startFake(t, nil)
 	c := n.welcome(n.next("hello"))
@@ -249,16 +306,18 @@ func TestBlockedLoggerDelaysNoRenewal(t *testing.T) {
 
 func TestCloseCountsLockDelayAndMinimumHoldIn(t *testing.T) {
 	ends := map[string]time.Time{}
-	n := startFake(t, slog.New(slog.NewTextHandler(writer(func(line string) {
+	n := startFakeWith(t, Config{TTL: time.Hour, Logger: slog.New(slog.NewTextHandler(writer(func(line string) {
 		words := strings.Fields(line)
 		ends[strings.Trim(words[4], `\"`)], _ = time.Parse(time.RFC3339+":", words[9])
-	}), nil)))
-	start := time.Now().Add(-time.Minute)
+	}), nil))})
 	c := n.welcome(n.next("hello"))
 	n.request(c, "plain")(1)
 	n.request(c, "delayed", LockDelay(time.Hour))(2)
 	n.request(c, "long", HoldAtLeast(3*time.Hour))(3)
 	n.request(c, "open")
+	// A renewal may have arrived without its response, so the lease counts from the close.
+	c.state.Load().lease.extend(now().Add(10 * time.Minute))
+	start := time.Now().Add(-30 * time.Minute)
 	want(t, c.Close(), ErrUnreachable)
 	for name, hours := range map[string]int{"plain": 1, "delayed": 2, "long": 3, "open": 1} {
 		if int(ends[name].Sub(start).Hours()) != hours {

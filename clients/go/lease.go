@@ -128,8 +128,17 @@ func (l *lease) removeRequest(id string) {
 func (l *lease) remove(lock *Lock) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.locks, lock.token)
+	if l.locks[lock.token] == lock {
+		delete(l.locks, lock.token)
+	}
 	return len(l.locks)
+}
+
+func (l *lease) isReplaced(lock *Lock) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	current := l.locks[lock.token]
+	return current != nil && current != lock
 }
 
 // known returns the locks and the requests of one moment. A request is only removed after its lock has been added.

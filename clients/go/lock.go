@@ -41,8 +41,9 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 	lock.releaseOnce = sync.OnceValue(lock.release)
 	lock.releaseTrace.Store(r.traceparent)
 	var early *pb.Event
+	var former *Lock
 	loss := l.ifValid(func() {
-		early = l.early[token]
+		early, former = l.early[token], l.locks[token]
 		l.locks[token] = lock
 		lock.unwatch = context.AfterFunc(l.ctx, lock.check)
 		if l.gaps != gaps {
@@ -54,6 +55,9 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 		return nil
 	}
 	c.origins.noteOwn(l.cluster, tokenID(token))
+	if former != nil { // After an old copy, the service can give the token of a grant that it has lost to another one.
+		former.onMissing()
+	}
 	if early != nil {
 		lock.onEvent(early)
 	}
@@ -212,8 +216,8 @@ func (l *Lock) release() error {
 
 // sendRelease returns a reason if another request had already ended the grant.
 func (l *Lock) sendRelease() Reason {
-	if l.lease.check() != "" {
-		return "" // A release would skip the lock delay.
+	if l.lease.check() != "" || l.lease.isReplaced(l) {
+		return "" // A release would skip the lock delay, or end a later grant with the same token.
 	}
 	release := &pb.ReleaseRequest{LeaseId: l.lease.id, Token: l.token, RequestId: rand.Text()}
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
