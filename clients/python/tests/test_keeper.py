@@ -203,6 +203,28 @@ class Comparisons(Case):
         await self.until_more("verify", 3)
         self.assertIsNone(loss())
 
+    async def test_a_lock_that_may_not_be_verified_is_lost_and_released_only_by_the_program(self) -> None:
+        loss = await self.grant(await self.request("a"), 1)
+        self.service.responses["verify"] = lambda _: {"error": {"code": 7, "reason": "forbidden"}}
+        self.service.term += 1
+        await self.until_more("verify")
+        await self.until_more("renew", 2)
+        self.assertEqual((loss(), self.service.all("release")), ("forced", []))
+        self.requests.receive({"type": "end", "number": 0, "is_seen": True, "traceparent": None})
+        release = (await self.until_more("release")).release
+        self.assertEqual((release.token, release.lock), (1, ""))
+
+    async def test_a_repeated_token_ends_the_former_lock_but_not_the_new_one(self) -> None:
+        loss = await self.grant(await self.request("a"), 1)
+        self.posted.clear()
+        await self.grant(await self.request("b"), 1)
+        self.assertEqual(loss(), "forced")
+        self.requests.receive({"type": "end", "number": 0, "is_seen": True, "traceparent": None})
+        await self.until(lambda: {"type": "done", "number": 0, "ending": "forced"} in self.posted)
+        self.assertEqual(self.service.all("release"), [])
+        self.requests.receive({"type": "end", "number": 1, "is_seen": True, "traceparent": None})
+        await self.until(lambda: {"type": "done", "number": 1, "ending": "released"} in self.posted)
+
     async def test_a_request_to_yield_counts_before_its_grant_and_without_its_event(self) -> None:
         def asked() -> list[object]:
             return [message["request"] for message in self.posted if message["type"] == "asked"]

@@ -18,7 +18,10 @@ _EXPLANATIONS: dict[LossReason, str] = {
     "expired": "its lease was not renewed in time",
     "unreachable": "its lease could not be renewed, because the service did not respond",
     "revoked": "its lease was revoked, or the service no longer has it",
-    "forced": "it was force-released, another request has released it with its token, or the service no longer has it",
+    "forced": (
+        "it was force-released, another request has released it with its token, the service no longer has it, "
+        "or it can no longer be verified"
+    ),
     "closed": "the client was closed, its keeper process ended, or this process was forked from the holder",
 }
 

@@ -125,12 +125,20 @@ class Comparison:
         name, token = key
         if not self._is_held(token):
             return
-        verdict = (await self._call(verify={"lock": name, "token": token})).verified
-        if verdict.current and verdict.holder.lease_id in (0, self._lease.id):
-            self._note_yield(name, verdict.holder)
-        elif self._is_held(token):
+        try:
+            verdict = (await self._call(verify={"lock": name, "token": token})).verified
+            if verdict.current and verdict.holder.lease_id in (0, self._lease.id):
+                self._note_yield(name, verdict.holder)
+                return
+            text = "the service no longer has the grant of %r with token %d"
+        except LockError as error:
+            if error.code != "FORBIDDEN":
+                raise
+            # The service may still have the grant. Its release needs no right, because it names no lock.
+            text = "the grant of %r with token %d can no longer be verified, because the right to it was withdrawn"
+        if self._is_held(token):
             self._lease.lose_grant(token, "forced")
-            logger.warning("the service no longer has the grant of %r with token %d", name, token)
+            logger.warning(text, name, token)
 
     async def _release(self, token: int) -> None:
         try:

@@ -73,6 +73,8 @@ class Lease:
             self.lose("revoked")
 
     def add(self, grant: Grant) -> None:
+        if grant.token in self.grants:  # After an old copy, the service can give the token of a lost grant to another.
+            self.lose_grant(grant.token, "forced")
         self.grants[grant.token] = grant
         grant.asked = self._early_yields.pop(grant.token, {})
         self._deadlines.write(grant.slot, self._deadline, self._expected_loss)

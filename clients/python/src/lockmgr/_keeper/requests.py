@@ -255,14 +255,16 @@ class Requests:
         del self._grants[number]
         if not is_seen:  # A release or a revocation alone would leave the minimum hold in force.
             await self._start_call(lease, cancel={"lease_id": lease.id, "request_id": grant.request_id})
-        del lease.grants[token]
         self._free_slots.append(grant.slot)
+        if lease.grants.get(token) is not grant:  # A release would end a later grant with the same token.
+            return grant.lost.result()
+        del lease.grants[token]
         if not lease.is_alive():
             # The program has stopped using all locks of the lease, so other clients need not wait for its expiry.
             if not lease.grants:
                 self._revoke(lease)
             return lease.lost.result()
-        # A force-released grant is released, too: it may have other locks.
+        # A lost grant is released, too: the service may still have one that could not be verified.
         fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
         release = self._start_call(lease, traceparent, release=fields)
         lease.releasing.add(token)
