@@ -44,7 +44,7 @@ func (k *keeper) run(endpoints []endpoint) {
 		}
 		d.choose(a.to)
 		k.begin(a)
-		err := k.renew(a.session)
+		err := k.renew(a.session, a.sent)
 		a.cancel(err)
 		if k.open.Err() == nil {
 			k.log(slog.LevelWarn, "disconnected", "endpoint", a.to.node.String(), "error", err)
@@ -96,11 +96,12 @@ func (k *keeper) begin(a *attempt) {
 	k.publish(state{session: a.session})
 }
 
-// renew returns when the session or the lease is no longer usable.
-func (k *keeper) renew(s *session) *Error {
+// renew returns when the session or the lease is no longer usable. Like the deadline, the first renewal counts from
+// the hello, whose welcome may have been late.
+func (k *keeper) renew(s *session, helloSent time.Time) *Error {
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Renew{Renew: &pb.RenewLeaseRequest{LeaseId: k.lease.id}}}
 	interval := min(k.config.TTL/3, 5*time.Second)
-	for due := now().Add(interval); ; {
+	for due := helloSent.Add(interval); ; {
 		select {
 		case <-s.ctx.Done():
 			return s.err()
