@@ -11,7 +11,7 @@ import {
   type SessionResponse,
   WaitEnd,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Ending, type Event, EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { Ending, type Event, EventKind, Holder } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { patienceMs } from "../patience.ts";
 
 type Stream = ServerDuplexStream<SessionRequest, SessionResponse>;
@@ -201,11 +201,13 @@ async function startFake(credentials: ServerCredentials): Promise<FakeService> {
         const lock = { name: request.value.lock, holders: [], delays: [], queueLength: 0, limit: 0 };
         return reply({ $case: "checked", value: { lock } });
       }
-      case "verify":
-        return reply({
-          $case: "verified",
-          value: { current: holders.get(request.value.lock) === Number(request.value.token), holder: undefined },
-        });
+      case "verify": {
+        const { lock, token } = request.value;
+        const current = holders.get(lock) === Number(token);
+        const leaseId = [...entries.values()].find((entry) => entry.token === Number(token))?.lease ?? 0n;
+        const holder = current ? { ...Holder.decode(Buffer.of()), leaseId, token } : undefined;
+        return reply({ $case: "verified", value: { current, holder } });
+      }
       case "listLeaseWaiters":
       case "listLocks":
         return reply(error(status.UNIMPLEMENTED, ""));

@@ -318,7 +318,10 @@ const locksOf = (grants: Readonly<Record<string, Partial<Holder>>>, nextPageToke
   }));
   return { $case: "locks", value: { locks, nextPageToken } };
 };
-const verified = (current: boolean): ServerPayload => ({ $case: "verified", value: { current, holder: undefined } });
+const verified = (current: boolean, leaseId = 7n): ServerPayload => ({
+  $case: "verified",
+  value: { current, holder: current ? { ...Holder.decode(empty), leaseId } : undefined },
+});
 
 function renew({ step, respond }: Client, term: bigint): string[] {
   step({ type: "timeout", timer: "renewal", id: 60_000 });
@@ -348,6 +351,12 @@ for (const [name, list] of [
     }
   });
 }
+
+test("a lock is lost if its token is current under another lease", () => {
+  const client = comparing(granted);
+  client.respond("listLocks", locksOf({}));
+  assert.equal(client.respond("verify", verified(true, 8n)), ["lost"]);
+});
 
 test("a lock that may not be verified is lost, and is released without its name only when the program lets go", () => {
   for (const input of [{ type: "release", call: 1 }, { type: "close" }] as const) {

@@ -78,7 +78,8 @@ export function verifyLock(keeper: Keeper, lock: HeldLock): void {
 export function onVerified(keeper: Keeper, lock: HeldLock, { $case, value }: ServerPayload): void {
   if (lock.stage.type !== "held" || lock.isForbidden) return;
   if ($case === "verified") {
-    if (value.current) onConfirmed(keeper, lock, lock.name, value.holder);
+    // After an old copy, another lease can have the same token.
+    if (value.holder?.leaseId === lock.lease.id) onConfirmed(keeper, lock, lock.name, value.holder);
     else loseLock(keeper, lock, "forced", grantGone);
   } else if ($case === "error" && value.reason === "forbidden") {
     lock.isForbidden = true;
