@@ -59,6 +59,9 @@ function bundleInterface(format, name) {
     entryPoints: [`${client}/index.js`],
     outfile: `${client}/${name}`,
     format,
+    // The package has this code twice. The names stay, for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 120,
     external: [`./${client}/*.cjs`],
     plugins: [{ name: "errors", setup: ({ onResolve }) => onResolve({ filter: /\/errors\.cjs$/ }, () => errors) }],
     inject: [`${client}/threads/real-timers.js`],
