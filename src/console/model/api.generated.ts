@@ -1434,7 +1434,7 @@ export interface components {
        */
       readonly locks: number;
     };
-    /** @description Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent. */
+    /** @description Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent before its response arrives. */
     readonly SetLeaseTtlRequest: {
       /**
        * Format: int64

@@ -440,7 +440,8 @@ func (x *RenewLeaseResponse) GetTerm() uint64 {
 	return 0
 }
 
-// Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent.
+// Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent
+// before its response arrives.
 type SetLeaseTtlRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lease.

@@ -132,7 +132,10 @@ export interface RenewLeaseResponse {
   term?: bigint | undefined;
 }
 
-/** Changes the ttl of a lease. A shorter ttl voids the `usable_ms` of earlier responses, from when the request is sent. */
+/**
+ * Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent
+ * before its response arrives.
+ */
 export interface SetLeaseTtlRequest {
   /** The lease. */
   leaseId: bigint;
