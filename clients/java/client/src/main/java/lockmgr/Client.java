@@ -255,6 +255,11 @@ final class Client implements LockClient, RawCalls {
   }
 
   @Override
+  public Duration ttl() {
+    return Duration.ofMillis(keeper.settings.ttlMs());
+  }
+
+  @Override
   public long nanoTime() {
     return Clock.now() * 1_000_000;
   }

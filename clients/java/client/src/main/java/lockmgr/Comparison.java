@@ -82,7 +82,8 @@ final class Comparison {
             } else {
               grant.onMissing();
             }
-          });
+          },
+          grant::onUnverifiable);
     }
   }
 
@@ -175,7 +176,13 @@ final class Comparison {
   }
 
   private void send(ClientMessage.Builder message, Consumer<ServerMessage> onResponse) {
+    // An old node has no list of waiters, and a client may lack the right to list.
     boolean isList = message.hasListLeaseWaiters() || message.hasListLocks();
+    send(message, onResponse, () -> isDue |= !isList);
+  }
+
+  private void send(
+      ClientMessage.Builder message, Consumer<ServerMessage> onResponse, Runnable onRefusal) {
     var call = new Calls.Call[1];
     BiConsumer<ServerMessage, LockException> onEnd =
         (response, error) -> {
@@ -185,9 +192,11 @@ final class Comparison {
           }
           if (error == null) {
             onResponse.accept(response);
+          } else if (error.code() == Code.FORBIDDEN
+              || error.code() == Code.UNSUPPORTED && !message.hasVerify()) {
+            onRefusal.run();
           } else {
-            // An old node has no list of waiters, and a client may lack the right to list.
-            isDue |= !isList || error.code() != Code.UNSUPPORTED && error.code() != Code.FORBIDDEN;
+            isDue = true;
           }
           calls.remove(call[0]);
           if (calls.isEmpty() && next != null) {

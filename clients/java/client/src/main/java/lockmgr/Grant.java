@@ -39,9 +39,10 @@ final class Grant implements Leadership {
 
   final long grantedAt = Clock.now();
 
-  /** The service has confirmed that the grant has ended. */
-  boolean isGone;
+  /** The service has confirmed the release. */
+  private boolean isGone;
 
+  private boolean isUnverifiable;
   private final Lease lease;
   private final long token;
   private volatile String value;
@@ -345,6 +346,19 @@ final class Grant implements Leadership {
       lossDetail = "the service no longer has it";
       lose(LossReason.FORCED);
     }
+  }
+
+  /** The service may still have the grant. Its release needs no right, because it names no lock. */
+  void onUnverifiable() {
+    if (!ended.isDone()) {
+      isUnverifiable = true;
+      lossDetail = "it can no longer be verified, because the right to it was withdrawn";
+      lose(LossReason.FORCED);
+    }
+  }
+
+  boolean mayStayHeld() {
+    return !isGone && (isUnverifiable || lossReason().orElse(null) != LossReason.FORCED);
   }
 
   /** The request is cancelled instead of released, which also ends a minimum hold. */

@@ -569,7 +569,7 @@ final class Keeper {
     var rests = new TreeMap<String, Duration>();
     if (lease.loss() != LossReason.REVOKED) {
       leaving.stream()
-          .filter(grant -> !grant.isGone && grant.lossReason().orElse(null) != LossReason.FORCED)
+          .filter(Grant::mayStayHeld)
           .forEach(grant -> addLeftover(rests, grant.request.message, grant.grantedAt));
       calls.claimsUnder(lease).forEach(call -> addLeftover(rests, call.claim, Clock.now()));
     }
@@ -577,11 +577,12 @@ final class Keeper {
   }
 
   private void addLeftover(Map<String, Duration> rests, AcquireRequest request, long grantedAt) {
-    // The latest renewal may have arrived, even if its response has not.
-    long leaseEnd = renewalDueAt - settings.renewalMs() + settings.ttlMs();
+    // A renewal or a hello may have arrived, even if its response has not.
+    long now = Clock.now();
+    long leaseEnd = Math.min(now, lease.deadline()) + settings.ttlMs();
     long end =
         Math.max(leaseEnd + request.getLockDelayMs(), grantedAt + request.getHoldAtLeastMs());
-    var rest = Duration.ofMillis(end - Clock.now());
+    var rest = Duration.ofMillis(end - now);
     if (!rest.isNegative()) {
       for (var demand : request.getDemandsList()) {
         rests.merge(demand.getLock(), rest, BinaryOperator.maxBy(Duration::compareTo));

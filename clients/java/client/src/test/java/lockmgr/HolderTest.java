@@ -9,6 +9,7 @@ import io.grpc.Status;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -79,6 +80,12 @@ class HolderTest {
     service.await(RENEW, service.calls(RENEW).size() + count);
   }
 
+  private static ServerMessage.Builder failure(Status.Code code) {
+    var response = ServerMessage.newBuilder();
+    response.getErrorBuilder().setCode(code.value());
+    return response;
+  }
+
   private static ServerMessage.Builder listing(String lock, long token, String task) {
     var response = ServerMessage.newBuilder();
     var holder = Types.Holder.newBuilder().setLeaseId(FakeService.LEASE).setToken(token);
@@ -132,12 +139,31 @@ class HolderTest {
     service.holdsBack = LIST.or(ClientMessage::hasVerify);
     var lock = connect().acquire("a");
     service.term++;
-    var forbidden = ServerMessage.newBuilder();
-    forbidden.getErrorBuilder().setCode(Status.Code.PERMISSION_DENIED.value());
-    service.await(LIST, 1).respond(forbidden);
-    service.await(ClientMessage::hasVerify, 1).respond(forbidden);
+    service.await(LIST, 1).respond(failure(Status.Code.PERMISSION_DENIED));
+    service.await(ClientMessage::hasVerify, 1).respond(failure(Status.Code.INTERNAL));
     service.await(LIST, 2);
     assertTrue(lock.isHeld());
+  }
+
+  @Test
+  void lockThatMayNotBeVerifiedIsLostAndLeftBehindForATtlFromTheClose() throws Exception {
+    service.holdsBack = ClientMessage::hasVerify;
+    var lock = connect().acquire("a");
+    service.term++;
+    service.await(ClientMessage::hasVerify, 1).respond(failure(Status.Code.PERMISSION_DENIED));
+    assertTrue(lock.awaitEnd(NodeTestBase.LONG));
+    awaitRenewals(2);
+    var error = assertFails(Code.LOST, lock::throwIfLost);
+    assertTrue(error.getMessage().contains("(forced): it can no longer be verified"));
+    assertEquals(List.of(), service.calls(ClientMessage::hasRelease));
+
+    service.holdsBack = message -> true;
+    // A hello or a renewal may arrive long after the last response.
+    Thread.sleep(keeper.settings.ttlMs() + 1);
+    keeper.loop.post(keeper::close);
+    assertEquals("", service.await(ClientMessage::hasRelease, 1).message().getRelease().getLock());
+    keeper.loop.post(() -> keeper.stop(Errors.closed()));
+    assertEquals(Map.of("a", Duration.ofMillis(keeper.settings.ttlMs())), keeper.closed.get());
   }
 
   @Test

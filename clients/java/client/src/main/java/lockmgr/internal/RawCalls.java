@@ -13,6 +13,9 @@ public interface RawCalls {
   /** Returns the timeout of calls that do not wait for a lock. */
   Duration requestTimeout();
 
+  /** Returns the ttl of the client's own lease. */
+  Duration ttl();
+
   /**
    * Returns the clock of deadlines, for differences only. That of a connected client has steps of a
    * millisecond, and also counts the time in which the machine is suspended.

@@ -51,6 +51,9 @@ final class Lease {
 
   private int proposals;
 
+  /** Whether the latest renewal has no response. */
+  private volatile boolean isRenewing;
+
   /** Opens a lease that lasts this long, as far as the service allows such a ttl. */
   Lease(RawCalls calls, String owner, String name, long nanos) {
     this.calls = calls;
@@ -90,10 +93,12 @@ final class Lease {
     return confirmed.after(confirmed.ttlMs);
   }
 
-  /** Is {@link #lastsUntil}, unless a proposed ttl ends later. Any thread may call it. */
+  /** Is {@link #lastsUntil}, unless a request without a response arrives now. For any thread. */
   long mayLastUntil() {
     Period other = proposed;
-    return other == null ? lastsUntil() : later(lastsUntil(), other.after(other.ttlMs));
+    long now = calls.nanoTime();
+    long until = isRenewing ? now + ttlNanos() : lastsUntil();
+    return other == null ? until : later(until, now + TimeUnit.MILLISECONDS.toNanos(other.ttlMs));
   }
 
   /** Returns the fencing token, or 0 if the lock is not available. */
@@ -119,11 +124,13 @@ final class Lease {
   boolean renew() {
     long sentAt = calls.nanoTime();
     var request = RenewLeaseRequest.newBuilder().setLeaseId(id);
+    isRenewing = true;
     var response = unlessEnded(call(ClientMessage.newBuilder().setRenew(request)));
     if (response.hasRenewed()) {
       var renewed = response.getRenewed();
       confirmed = new Period(sentAt, renewed.getTtlMs(), renewed.getUsableMs());
     }
+    isRenewing = false;
     return response.hasRenewed();
   }
 

@@ -304,7 +304,15 @@ final class Tenure {
   }
 
   private void verify() {
-    afterCall(lease.holds(job.token()));
+    try {
+      afterCall(lease.holds(job.token()));
+    } catch (LockException e) {
+      if (e.code() != LockException.Code.FORBIDDEN) {
+        throw e;
+      }
+      // The service may still have the grant, which then stays for as long as the job may use it.
+      job.lose("it can no longer be verified, because the right to it was withdrawn");
+    }
   }
 
   private void afterCall(boolean isKept) {

@@ -358,6 +358,40 @@ class LockmgrLockProviderTest {
   }
 
   @Test
+  void closingCountsAnExtensionWithoutAResponseIn() {
+    for (var most : List.of(ofHours(5), ofHours(7))) {
+      var tap = new Tap(client);
+      var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
+      tap.answer = message -> message.hasVerify() ? null : Tap.failure(Code.UNKNOWN_OUTCOME);
+      tap.pass(ofHours(1));
+      assertThrows(
+          net.javacrumbs.shedlock.support.LockException.class, () -> lock.extend(most, ZERO));
+      tap.pass(ofHours(1));
+      warnings.clear();
+      tap.provider.close(ZERO);
+      var until = Instant.parse(warnings.peek().replaceAll(".* until (\\S+): .*", "$1"));
+      assertTrue(Duration.between(until, Instant.now().plus(most)).abs().toMinutes() < 5);
+      tap.answer = message -> null;
+      lock.unlock();
+    }
+  }
+
+  @Test
+  void aLockThatMayNotBeVerifiedIsLostButStaysUntilItsJobEnds() throws Exception {
+    var tap = new Tap(client);
+    var lock = lock(tap.provider, ofHours(5), ZERO).orElseThrow();
+    var job = LockmgrLockProvider.currentLock();
+    tap.answer = message -> message.hasVerify() ? Tap.failure(Code.FORBIDDEN) : null;
+    assertEquals(Optional.empty(), lock.extend(ofHours(5), ZERO));
+    assertTrue(job.loss().contains("no longer be verified"));
+    int before = tap.sent(ClientMessage::hasVerify).size();
+    until(() -> tap.sent(ClientMessage::hasVerify).size() > before || !isTaken());
+    assertTrue(isTaken());
+    lock.unlock();
+    assertFalse(isTaken());
+  }
+
+  @Test
   void errorsEndNeitherTheUpkeepNorTheNoticeOfALossAfterASuspension() throws Exception {
     var tap = new Tap(client);
     var lock = lock(tap.provider, ofDays(10), ZERO).orElseThrow();

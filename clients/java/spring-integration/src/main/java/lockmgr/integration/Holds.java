@@ -12,6 +12,7 @@ import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
 import lockmgr.internal.Leftovers;
+import lockmgr.internal.RawCalls;
 
 /**
  * The grants of one registry, and how often their threads have entered them. It keeps nothing of a
@@ -31,9 +32,7 @@ final class Holds {
     final HeldLock grant;
     final int task;
     long count = 1;
-
-    /** The end of the lease when the release began, by {@link System#nanoTime}; or null. */
-    volatile Long releasedBy;
+    volatile boolean isReleasing;
 
     Hold(HeldLock grant, int task) {
       this.grant = grant;
@@ -92,7 +91,7 @@ final class Holds {
       throwIfLost(name, hold.grant.lossReason());
       return;
     }
-    hold.releasedBy = System.nanoTime() + hold.grant.remaining().toNanos();
+    hold.isReleasing = true;
     Optional<LossReason> loss = hold.grant.release();
     ThreadTasks.removeGrant(hold.task);
     synchronized (this) {
@@ -131,24 +130,25 @@ final class Holds {
       }
       left = Map.copyOf(holds);
     }
-    left.forEach(Holds::warnOf);
+    left.forEach(this::warnOf);
     closeClientIfUnused();
   }
 
-  private static void warnOf(Key key, Hold hold) {
-    Duration rest = hold.grant.remaining();
-    String reason = "the thread \"" + key.thread.getName() + "\" holds and renews it";
-    if (hold.releasedBy != null) {
-      rest = Duration.ofNanos(hold.releasedBy - System.nanoTime());
-      reason = "its release is not confirmed";
+  private void warnOf(Key key, Hold hold) {
+    if (!hold.isReleasing && !hold.grant.isHeld()) {
+      return;
     }
-    if (rest.compareTo(Duration.ZERO) > 0) {
-      Leftovers.warn(
-          LOG,
-          key.name,
-          rest,
-          "the registry is closed while " + reason + "; a lock-delay may follow");
-    }
+    // A renewal may arrive just now, so the lease counts from here.
+    Duration rest = client instanceof RawCalls calls ? calls.ttl() : hold.grant.remaining();
+    String reason =
+        hold.isReleasing
+            ? "its release is not confirmed"
+            : "the thread \"" + key.thread.getName() + "\" holds and renews it";
+    Leftovers.warn(
+        LOG,
+        key.name,
+        rest,
+        "the registry is closed while " + reason + "; a lock-delay may follow");
   }
 
   /** Closing the client would release the locks of threads that still work. */

@@ -15,6 +15,8 @@ import io.grpc.InsecureChannelCredentials;
 import java.lang.ref.WeakReference;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.ConcurrentModificationException;
 import java.util.List;
@@ -392,6 +394,7 @@ class LockmgrLockRegistryTest {
     var logger = Logger.getLogger(LockmgrLockRegistry.class.getName());
     logger.setFilter(record -> !lines.add(record.getMessage()));
     lock.lock();
+    var leaseEnd = Instant.now().plus(ofMinutes(5)).truncatedTo(ChronoUnit.MILLIS);
     new Worker<>(
             () -> {
               registry.close(ofMillis(10));
@@ -401,6 +404,8 @@ class LockmgrLockRegistryTest {
     logger.setFilter(null);
     assertEquals(1, lines.size());
     assertTrue(lines.peek().contains(PREFIX + key + "\" may stay held until 2"), lines::peek);
+    var until = Instant.parse(lines.peek().replaceAll(".* until (\\S+): .*", "$1"));
+    assertFalse(until.isBefore(leaseEnd), lines::peek);
     assertTrue(lock.isHeldByCurrentThread());
     lock.unlock();
   }
