@@ -18,7 +18,9 @@ export async function checkInstallation({ report, kubernetes }: Bench): Promise<
     "the documented commands install two regions and the mesh configuration, and print the next steps",
     async () => {
       for (const region of ["us-east", "us-west"]) {
-        match(await must(regionCommand(region)), new RegExp(`gRPC {2}lockmgr-${region}\\.lockmgr-${region}\\.svc`));
+        const notes = await must(regionCommand(region));
+        match(notes, new RegExp(`gRPC {2}lockmgr-${region}\\.lockmgr-${region}\\.svc`));
+        match(notes, new RegExp(`every pod:\\n {2}lockmgr-${region}-headless\\.lockmgr-${region}\\.svc\\S+:9090`));
         ok(await has(`/apis/apps/v1/namespaces/lockmgr-${region}/statefulsets/lockmgr-${region}`));
       }
       match(

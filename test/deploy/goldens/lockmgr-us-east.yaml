@@ -269,7 +269,7 @@ spec:
 ---
 # Source: lockmgr/templates/services.yaml
 # For traffic between nodes: each node has its own DNS name, even if it is not ready, because nodes need each other to
-# become ready.
+# become ready. The name of the service has all their addresses, so a client library can avoid a dead machine.
 apiVersion: v1
 kind: Service
 metadata:
