@@ -608,7 +608,7 @@ spec:
         app.kubernetes.io/instance: locks
         lockmgr/cluster: "lockmgr"
       annotations:
-        checksum/config: c4b9e02548809138924dfd74251c2133b5c053d24f3c54057849df2fa15de6f9
+        checksum/config: 46351acafc2efd49ccc42ca7ba5e67fe051335aee3a457f65f1388fd61c26a04
     spec:
       serviceAccountName: locks-lockmgr
       automountServiceAccountToken: false

@@ -630,7 +630,7 @@ spec:
         lockmgr/cluster: "lockmgr"
         sidecar.istio.io/inject: "true"
       annotations:
-        checksum/config: 0ae32d4b39b8d2a062854e4b933db516f2a9e7235f4232717e134a19f3babf89
+        checksum/config: 70c6c86a97bb63ebad0f5b202ae81a3f56e46305d631bae9c0ca8cabf51831ac
         # Kubernetes sends its probes in plain text. With this setting the Istio agent forwards them to the node.
         sidecar.istio.io/rewriteAppHTTPProbers: "true"
         # The proxy starts before the node, and ends after the last connection of the node is closed.
