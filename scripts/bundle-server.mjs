@@ -1,8 +1,7 @@
 // Bundles the server, so that each thread of a node reads one file with only its own code. `npm run build` and the
-// Dockerfile run this after the compiler. The bundles are in dist/server, and dist/src/main.js is replaced by a program
-// that runs them. The other compiled modules stay, for the tests and the command line.
+// Dockerfile run this after the compiler. It writes only to dist/server, where src/main.ts finds the bundles.
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -24,14 +23,7 @@ const unbundled = [
 
 const threads = readdirSync(join(root, "src/transport/threads")).map((file) => `src/transport/threads/${file}`);
 
-await Promise.all(["src/main.ts", "src/storage/database-probe.ts", ...threads].map(bundle));
-writeFileSync(
-  join(root, "dist/src/main.js"),
-  `#!/usr/bin/env node
-import { createRequire } from "node:module";
-createRequire(import.meta.url)("../server/main.cjs");
-`,
-);
+await Promise.all(["src/serve.ts", "src/storage/database-probe.ts", ...threads].map(bundle));
 
 /** CommonJS starts faster than an ES module, and needs less memory. */
 function bundle(entry) {

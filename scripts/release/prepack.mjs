@@ -23,7 +23,9 @@ await fill();
 
 async function fillServer() {
   // Lists the sources, because `dist` still contains the compiled form of files that were deleted.
-  const sources = filesUnder("src").filter((path) => /(?<!\.d)\.c?ts$/.test(path) && !path.startsWith("src/console/"));
+  const sources = filesUnder("src").filter(
+    (path) => /(?<!\.d)\.c?ts$/.test(path) && !/^src\/(console\/|main\.ts)/.test(path),
+  );
   for (const source of sources) copyCompiled(join("dist", source.replace(/ts$/, "js")));
   // All commands share the bundle that `run` has for the thread of the client, so the package contains it once.
   writeFileSync(
@@ -35,19 +37,7 @@ exports.threadSource = "require(" + loader + ").runBundle('thread')";
   // Without the bytecode, which suits only the Node.js of this machine.
   for (const path of filesUnder("dist/src/commonjs")) if (!path.endsWith(".bytecode")) copyCompiled(path);
   // Not the bundles of the server: it runs the libraries that npm installs, so that users can audit and update them.
-  const { build } = await import("esbuild");
-  const setup = ({ onResolve }) =>
-    onResolve({ filter: /^\.\// }, ({ path, kind }) =>
-      kind === "entry-point" ? undefined : { path: path.replace(/ts$/, "js"), external: true },
-    );
-  await build({
-    entryPoints: [join(root, "src/main.ts")],
-    outfile: join(folder, "dist/src/main.js"),
-    bundle: true,
-    platform: "node",
-    format: "esm",
-    plugins: [{ name: "compiled", setup }],
-  });
+  writeFileSync(join(folder, "dist/src/main.js"), '#!/usr/bin/env node\nimport "./serve.js";\n', { mode: 0o755 });
   for (const whole of ["proto", "dist/console"]) cpSync(join(root, whole), join(folder, whole), { recursive: true });
   if (existsSync(join(root, "dist/commit.json"))) copyCompiled("dist/commit.json");
 }
