@@ -354,7 +354,7 @@ function inspect(state: RaftState): Inspection {
     logBytes: logBytes(state.log),
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),
-    voters: state.peers.length + 1,
+    voters: [...state.electorate.values()].flat().length,
     members: members.join(" "),
     membersThatMayFound: withSetting(false),
     membersThatNeverFound: withSetting(true),

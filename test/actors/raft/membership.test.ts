@@ -353,6 +353,12 @@ test("the level rises when all members respond with the next version", () => {
   assert.is(level(), 2);
 });
 
+test("the number of voters, which is also a metric, leaves out learners", () => {
+  const state = leader({ term: 2, log: [2], commitIndex: 1 });
+  request(state, add("d"));
+  assert.equal([members(state), raft.inspect?.(state).voters], [["a", "b", "c", "+d"], 3]);
+});
+
 test("a single node that gets a learner starts to send heartbeats", () => {
   const state = leader({ voters: ["a"], term: 2, log: [2], commitIndex: 1 });
   const effects = request(state, add("b"));

@@ -192,7 +192,7 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     gauge("raft_has_leader", "clients.hasLeader", "1 if this node can reach a leader, otherwise 0."),
     counter("raft_leader_changes_total", "clients.leaderChanges", "Leaders that this node has seen after its first."),
     gauge("raft_term", "raft.term", "The current term, which every election raises to the time."),
-    gauge("raft_voters", "raft.voters", "Voters that this node knows, including itself."),
+    gauge("raft_voters", "raft.voters", "Voters that this node knows, without learners."),
     counter(
       "raft_members_replaced_total",
       "raft.membersReplaced",
