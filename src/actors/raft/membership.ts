@@ -120,14 +120,29 @@ export function updateFollowers(state: RaftState, leader: Leader, now: Instant):
 export function firstMembership(state: RaftState, leader: Leader, now: Instant): Membership {
   const { membership, isFounding } = state;
   if (membership === null) return foundingMembership(state);
-  return upgraded(state, leader, now) ?? (isFounding ? withFoundersDirectories(state, membership) : membership);
+  if (!isFounding) return upgraded(state, leader, now) ?? membership;
+  const { members } = withFoundersDirectories(state, membership);
+  const recorded = members.map((each) => (isOutdated(state, each.node) ? { ...each, directory: null } : each));
+  return { ...membership, members: recorded };
 }
 
-/** The first membership of a new cluster: the founders. */
+/**
+ * Whether a member without a recorded directory has connected with a version below the level. The handshake accepts
+ * such a node while this one does not know the level, or awaits its region. Its directory is not recorded, so it gets
+ * no entry, and its next handshake is rejected.
+ */
+function isOutdated({ membership, introductions }: RaftState, node: NodeId): boolean {
+  const { level, members } = membership as Membership;
+  const isRecorded = members.some((member) => member.node === node && member.directory !== null);
+  return !isRecorded && (introductions.get(node)?.level ?? level) < level;
+}
+
+/** The first membership of a new cluster: the founders, at the level of those that have connected. */
 const foundingMembership = (state: RaftState): Membership => ({
   uid: state.config.node.newClusterUid,
   level: Math.min(
-    ...[...state.founders.values()].flat().map((node) => state.introductions.get(node)?.level ?? firstLevel),
+    state.config.node.level,
+    ...[...state.founders.values()].flat().flatMap((node) => state.introductions.get(node)?.level ?? []),
   ),
   members: [...state.founders].flatMap(([region, nodes]) => nodes.map((node) => founder(state, region, node))),
   awaited: [...state.founders].filter(([, nodes]) => nodes.length === 0).map(([region]) => region),
@@ -270,6 +285,7 @@ export function maintainMembership(state: RaftState, leader: Leader, now: Instan
   const { membership } = state;
   if (membership === null || leader.memberRequests.length > 0 || !mayChange(state, leader)) return [];
   for (const { member, take } of replacementsDue(state, leader, now)) {
+    if (isOutdated(state, member.node)) continue;
     const next = withMember(membership, member);
     // The others must be a quorum also while the member still counts.
     if (!canCommitWith(state, leader, membership, now) || !canCommitWith(state, leader, next, now)) continue;
@@ -331,12 +347,15 @@ function withIntroductions(state: RaftState, leader: Leader, now: Instant): Memb
   return members.every((member, place) => member === membership.members[place]) ? null : { ...membership, members };
 }
 
-/** Raises the level when the last member has been upgraded. */
+/**
+ * Raises the level when the last member has been upgraded. A member that no leader has reached does not count. It has
+ * no log to return to, and is rejected if it starts with an older version.
+ */
 function upgraded(state: RaftState, leader: Leader, now: Instant): Membership | null {
   const membership = state.membership as Membership;
-  const levels = membership.members.map(
-    ({ node }) => currentIntroduction(state, leader, node, now)?.level ?? membership.level,
-  );
+  const levels = membership.members
+    .filter(({ node, directory }) => directory !== null || node === state.self || state.introductions.has(node))
+    .map(({ node }) => currentIntroduction(state, leader, node, now)?.level ?? membership.level);
   const level = Math.min(...levels);
   return level > membership.level ? { ...membership, level } : null;
 }

@@ -9,7 +9,7 @@ import type {
   StorageToRaft,
 } from "../../../src/actors/core/messages.ts";
 import type { NodeId } from "../../../src/actors/core/scalars.ts";
-import type { Membership } from "../../../src/actors/formats/members.ts";
+import { firstLevel, type Membership } from "../../../src/actors/formats/members.ts";
 import { type Electorate, votersOf } from "./electorate.ts";
 import { check, type Witness } from "./observer.ts";
 import { checkQuorumsMeet } from "./raft-rules.ts";
@@ -38,8 +38,8 @@ const changeOf = ({ index, term }: Pick<Entry, "index" | "term">, membership: Me
   voters: votersOf(membership),
 });
 
-/** `upgraded` is null if no node changes its version. */
-export function createMemberLog(upgraded: ReadonlySet<NodeId> | null): MemberLog {
+/** `upgraded` is null if no node changes its version. The other nodes understand `oldLevel`. */
+export function createMemberLog(upgraded: ReadonlySet<NodeId> | null, oldLevel = firstLevel): MemberLog {
   const logs = new Map<NodeId, Change[]>();
   /** The changes that were checked, as `index/term`. */
   const checked = new Set<string>();
@@ -54,6 +54,11 @@ export function createMemberLog(upgraded: ReadonlySet<NodeId> | null): MemberLog
     for (const entry of entries) {
       if (entry.membership === undefined) continue;
       const next = changeOf(entry, entry.membership);
+      check(
+        upgraded === null || upgraded.has(node) || next.membership.level <= oldLevel,
+        "a node gets no log of a level that it does not understand",
+        () => `${node} at ${entry.index}/${entry.term}: ${JSON.stringify(entry.membership)}`,
+      );
       const last = kept.at(-1);
       if (last !== undefined) checkChange(node, last, next);
       kept.push(next);
@@ -66,8 +71,9 @@ export function createMemberLog(upgraded: ReadonlySet<NodeId> | null): MemberLog
     if (checked.has(key)) return;
     checked.add(key);
     const { level, members } = next.membership;
+    const reached = members.filter(({ directory }) => directory !== null);
     check(
-      upgraded === null || level === last.membership.level || members.every(({ node }) => upgraded.has(node)),
+      upgraded === null || level === last.membership.level || reached.every(({ node }) => upgraded.has(node)),
       "the level rises only when all members are upgraded",
       () => `${node} at ${key}: ${JSON.stringify(next.membership)}; ${[...(upgraded ?? [])]}`,
     );

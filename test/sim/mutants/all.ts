@@ -5,6 +5,7 @@ import { electionMutants } from "./elections.ts";
 import { keeperMutants } from "./keeper.ts";
 import { leaderTimeMutants } from "./leader-time.ts";
 import { leaseMutants } from "./leases.ts";
+import { levelMutants } from "./levels.ts";
 import { lockMutants } from "./locks.ts";
 import { memberMutants } from "./members.ts";
 import type { Mutant, Mutants } from "./mutant.ts";
@@ -19,6 +20,7 @@ const groups: readonly Mutants[] = [
   electionMutants,
   regionMutants,
   memberMutants,
+  levelMutants,
   diskMutants,
   leaseMutants,
   leaderTimeMutants,

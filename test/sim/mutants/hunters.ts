@@ -8,6 +8,7 @@ import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
 import * as leaderTime from "./stories-leader-time.ts";
 import * as leases from "./stories-leases.ts";
+import * as levels from "./stories-levels.ts";
 import * as logs from "./stories-logs.ts";
 import * as members from "./stories-members.ts";
 import * as queues from "./stories-queues.ts";
@@ -46,6 +47,7 @@ export const stories = {
   ...queues,
   ...regions,
   ...members,
+  ...levels,
   ...disks,
 } as const;
 
