@@ -1,10 +1,11 @@
 // Creates the worker threads of a node and connects them. Every channel of the topology between two threads becomes one
-// MessageChannel whose ends are given to the two workers, so no message passes through the main thread.
+// MessageChannel whose ends are given to the two workers, so the main thread gets only its own messages.
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { Remote } from "comlink";
 import type { Logger } from "pino";
+import type { Inbox } from "../actors/core/actor.ts";
 import type { ActorName, Channels } from "../actors/core/messages.ts";
 import { channels } from "../actors/core/topology.ts";
 import type { Settings } from "../config/settings.ts";
@@ -23,7 +24,7 @@ import {
 import { collectorFlags, youngHeapMebibytes } from "./heaps.ts";
 import { StartError } from "./io-actor.ts";
 import { problemWith, type ReservedPort, reservePort } from "./listen.ts";
-import { openOutbox } from "./outbox.ts";
+import { openOutbox, type Post, takeMessages } from "./outbox.ts";
 import { type HostedActor, type PlacedThread, threadsOf } from "./placement.ts";
 import type { ChannelEnd } from "./thread.ts";
 
@@ -41,12 +42,13 @@ export interface WorkerExit {
   readonly error: Error | null;
 }
 
+/** The supervisor has no timers. */
+export type SupervisorMessage = Exclude<Inbox<"supervisor">, { type: "timeout" }>;
+
 export interface Threads {
   readonly all: readonly Thread[];
   /** Starts the actors. Resolves with the problems that prevent it; the list is empty if all actors run. */
   readonly start: () => Promise<readonly StartProblem[]>;
-  /** The thread of an actor, or of its first instance. */
-  readonly hosting: (actor: HostedActor) => Thread;
   /** Stops all instances of an I/O actor. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Sends a message from the supervisor. */
@@ -63,13 +65,16 @@ interface SpawnOptions {
   /** The log of the main thread. */
   readonly log: Logger;
   readonly onExit: (exit: WorkerExit) => void;
+  /** Receives the messages to the supervisor, until `end` is called. */
+  readonly onMessage: (message: SupervisorMessage) => void;
   readonly onDiscovery?: NodeControl["restart"];
   /** How long a thread may take to end by itself before it is terminated. */
   readonly exitMsMax: number;
 }
 
 /** Creates the threads. Their actors do not run before `start` is called. */
-export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMsMax }: SpawnOptions): Threads {
+export function spawnThreads(options: SpawnOptions): Threads {
+  const { settings, entry, log, onExit, onMessage, onDiscovery, exitMsMax } = options;
   setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
@@ -86,7 +91,6 @@ export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMs
   const placed = threadsOf(settings);
   const { ends, own } = connectThreads(placed);
   const all = placed.map(spawnWorker);
-  const hosting = (actor: HostedActor): Thread => all.find(({ actors }) => actors.includes(actor)) as Thread;
 
   function spawnWorker(thread: PlacedThread): Thread {
     const { name } = thread;
@@ -129,7 +133,16 @@ export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMs
   }
 
   const outbox = openOutbox();
-  const routes = new Map(own.map(({ to, port }) => [to, outbox.open(port, codecOf("supervisor", to))]));
+  const routes = new Map<ActorName, Post<{ readonly type: string }>>();
+  for (const { from, to, isSender, port } of own) {
+    const codec = codecOf(from, to);
+    if (isSender) routes.set(to, outbox.open(port, codec));
+    else takeMessages({ port, codec }, receive);
+  }
+
+  function receive(messages: readonly unknown[]): void {
+    for (const message of messages) if (!ending) onMessage(message as SupervisorMessage);
+  }
 
   async function start(): Promise<readonly StartProblem[]> {
     const found = await portProblems(settings);
@@ -149,7 +162,6 @@ export function spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMs
   return {
     all,
     start,
-    hosting,
     stop: async (actor) => {
       const hosts = all.filter(({ actors }) => actors.includes(actor));
       await Promise.all(hosts.map(({ control }) => control.stop(actor)));

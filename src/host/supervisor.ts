@@ -10,7 +10,7 @@ import type { StartProblem } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
 import type { Discovery } from "./restart.ts";
-import { spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
+import { type SupervisorMessage, spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
 import { now } from "./timers.ts";
 
 /** How long a clean stop waits for requests in progress. */
@@ -22,7 +22,6 @@ const stopMsMax = 10_000;
  * the same one.
  */
 const sameSignalMs = 2_000;
-const pollMs = 5;
 const healthMs = 1_000;
 /**
  * A thread that misses this many health checks in a row is reported, or stops the node. Checks are counted instead of
@@ -63,7 +62,9 @@ export async function runNode(options: NodeOptions): Promise<void> {
   let phase: "starting" | "running" | "restarting" | "stopping" | "ending" = "starting";
   let stoppingSince = timing.now();
   let stopWatching = (): void => undefined;
-  const spawn = (): Threads => spawnThreads({ settings, entry, log, onExit, onDiscovery, exitMsMax: timing.exitMsMax });
+  const awaited: AwaitedResponses = new Map();
+  const spawn = (): Threads =>
+    spawnThreads({ settings, entry, log, onExit, onMessage, onDiscovery, exitMsMax: timing.exitMsMax });
   let threads = spawn();
 
   function end(exitCode: number): void {
@@ -86,6 +87,15 @@ export async function runNode(options: NodeOptions): Promise<void> {
     else crash(error ?? undefined, "a thread ended unexpectedly", { thread, threadExitCode: exitCode });
   }
 
+  function onMessage(message: SupervisorMessage): void {
+    switch (message.type) {
+      case "transferSettled":
+      case "drained":
+        return awaited.get(message.type)?.();
+    }
+    message satisfies never;
+  }
+
   function onSignal(signal: Signal): void {
     if (phase === "ending") return;
     if (phase === "stopping") {
@@ -101,7 +111,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
     log.info({ signal }, "stopping");
     // The threads are already stopping.
     if (isRestarting) return;
-    stopCleanly({ threads, settings, log, serving }).then(
+    stopCleanly({ threads, settings, log, awaited, serving }).then(
       () => {
         log.info("stopped");
         end(0);
@@ -125,7 +135,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
     const next = settingsAfter(discovery, settings);
     phase = "restarting";
     stopWatching();
-    await stopCleanly({ threads, settings, log, serving: false });
+    await stopCleanly({ threads, settings, log, awaited, serving: false });
     if (!(await within(timing.endMsMax, threads.end()))) return crash(undefined, "its threads do not end");
     if (phase !== "restarting") return end(0);
     phase = "starting";
@@ -151,7 +161,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
     for (const message of new Set(problems.map((problem) => problem.message)))
       writeSync(process.stderr.fd, `lockmgr: ${message}\n`);
     phase = "stopping";
-    await stopCleanly({ threads, settings, log, serving: false });
+    await stopCleanly({ threads, settings, log, awaited, serving: false });
     end(problems[0]?.exitCode ?? exitCodes.broken);
     return new Promise(() => undefined);
   }
@@ -168,29 +178,26 @@ const discoveryMessages: Readonly<Record<Discovery["type"], string>> = {
   otherRegions: "REGION_ID is not set: this node takes the region of the cluster if that has only one",
 };
 
+/** What to call when a response arrives. */
+type AwaitedResponses = Map<"transferSettled" | "drained", () => void>;
+
 interface Stop {
   readonly threads: Threads;
   readonly settings: Settings;
   readonly log: Logger;
+  readonly awaited: AwaitedResponses;
   /** Whether the node has been serving, so that it may be the leader and have requests in progress. */
   readonly serving: boolean;
 }
 
-async function stopCleanly({ threads, settings, log, serving }: Stop): Promise<void> {
-  const { config } = settings;
-  const inspected = async (actor: "raft" | "gateway", key: string) =>
-    (await threads.hosting(actor).control.inspect())[actor]?.[key];
+async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): Promise<void> {
   if (serving) {
     threads.post("raft", { type: "transferLeadership" });
-    // The settings do not say whether the node is alone: it may have joined others, or others may have joined it.
-    const transferred = await holdsWithin(
-      2 * config.node.electionMsMax,
-      async () => (await inspected("raft", "role")) !== "leader" || (await inspected("raft", "voters")) === 1,
-    );
-    if (!transferred) log.warn("leadership transfer timed out");
+    const transferred = new Promise<void>((resolve) => awaited.set("transferSettled", resolve));
+    if (!(await within(2 * settings.config.node.electionMsMax, transferred))) log.warn("leadership transfer timed out");
     threads.post("gateway", { type: "drain" });
-    const drained = await holdsWithin(drainMsMax, async () => (await inspected("gateway", "inflight")) === 0);
-    if (!drained) log.warn("some requests were still in progress when the node stopped");
+    const drained = new Promise<void>((resolve) => awaited.set("drained", resolve));
+    if (!(await within(drainMsMax, drained))) log.warn("some requests were still in progress when the node stopped");
   }
   for (const actor of ["clients", "peers", "storage"] as const) {
     const stopped = await within(stopMsMax, threads.stop(actor));
@@ -215,24 +222,6 @@ function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) =>
   return () => {
     for (const timer of timers) clearInterval(timer);
   };
-}
-
-/** Whether `condition` became true within `ms`. */
-async function holdsWithin(ms: number, condition: () => Promise<boolean>): Promise<boolean> {
-  const deadline = now() + ms;
-  do {
-    let holds = false;
-    const responded = await within(
-      ms,
-      condition().then((value) => {
-        holds = value;
-      }),
-    );
-    if (!responded) return false;
-    if (holds) return true;
-    await new Promise((resolve) => setTimeout(resolve, pollMs));
-  } while (now() < deadline);
-  return false;
 }
 
 /** Whether `work` ended within `ms`. */

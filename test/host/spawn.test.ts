@@ -76,7 +76,12 @@ test("the numbers of all instances of an actor are added up", () => {
 
 test("the main thread keeps only the ends of the supervisor's channels", () => {
   const joined = connectThreads(separate);
-  assert.equal(joined.own.map(name), ["supervisor → raft", "supervisor → gateway"]);
+  assert.equal(joined.own.map(name), [
+    "supervisor → raft",
+    "supervisor → gateway",
+    "gateway → supervisor",
+    "raft → supervisor",
+  ]);
   closeAll(joined);
 });
 

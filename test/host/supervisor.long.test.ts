@@ -63,6 +63,10 @@ const logged = (node: ToyNode, level: number) =>
     .filter((entry) => entry.level === level);
 const plain = (node: ToyNode) => node.lines.filter((line) => !line.startsWith("{"));
 const fatal = 60;
+const timeouts = (node: ToyNode): string[] =>
+  logged(node, 40)
+    .map(({ msg }) => msg)
+    .filter((message) => /timed out|still in progress/.test(message));
 
 const test = suite("transport/supervisor");
 test.after(() => {
@@ -90,7 +94,17 @@ test("a clean stop transfers the leadership, drains, stops clients, peers and st
     plain(node).filter((line) => / (stops|over|drains)$/.test(line)),
     ["raft hands over", "gateway drains", "clients stops", "peers stops", "storage stops"],
   );
+  assert.equal(timeouts(node), []);
   assert.equal(logged(node, fatal), []);
+});
+
+test("a clean stop warns about a transfer that does not end, and goes on", async () => {
+  const node = startToy("transfer never ends");
+  await node.prints("serving");
+  node.process.kill("SIGTERM");
+  assert.is((await node.end).code, 0);
+  assert.is(timeouts(node)[0], "leadership transfer timed out");
+  assert.ok(node.lines.includes("gateway drains"));
 });
 
 for (const [signal, code] of [

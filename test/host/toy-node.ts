@@ -1,7 +1,7 @@
 // The main thread of a toy node, which runs as a separate process. Its argument is the placement.
 
 import { writeSync } from "node:fs";
-import { instant } from "../../src/actors/core/scalars.ts";
+import { instant, millis } from "../../src/actors/core/scalars.ts";
 import { openLog } from "../../src/host/logger.ts";
 import { runNode, type Timing } from "../../src/host/supervisor.ts";
 import { patienceMs } from "../patience.ts";
@@ -20,7 +20,9 @@ function manualClock(): Timing["now"] {
 }
 
 // Like a node that others have joined, it has no peers in its settings.
-const settings = toySettings({ threads: process.argv[2] === "shared" ? "shared" : "separate", peers: [] });
+const patient = toySettings({ threads: process.argv[2] === "shared" ? "shared" : "separate", peers: [] });
+const config = { ...patient.config, node: { ...patient.config.node, electionMsMax: millis(10) } };
+const settings = toy === "transfer never ends" ? { ...patient, config } : patient;
 const log = openLog(settings);
 const timing: Timing = {
   // The other toys do not read standard input, because a child process of the node may need it.

@@ -62,19 +62,19 @@ serveThread({
       };
     }),
   gateway: async () =>
-    pureActor<"gateway", { inflight: number }>({
-      start: () => ({ inflight: 1 }),
-      receive: (state, message) => {
+    pureActor<"gateway", null>({
+      start: () => null,
+      receive: (_, message) => {
         if (message.type === "drain") {
           print("gateway drains");
-          state.inflight = 0;
+          return [send("supervisor", { type: "drained" })];
         }
         if (message.type === "count") return [send("lock", { type: "count", call: message.call })];
         if (message.type === "counted") return [send("clients", message)];
         if (message.type === "clusterStatus") return [send("clients", { type: "clusterStatus", clusterStatus })];
         return [];
       },
-      inspect: ({ inflight }) => ({ inflight }),
+      inspect: () => ({}),
     }),
   peers: async () =>
     ioActor<"peers">(async ({ fail, inspectNode }) => {
@@ -88,12 +88,12 @@ serveThread({
       return idleActor("peers");
     }),
   raft: async () =>
-    pureActor<"raft", { role: string }>({
-      start: () => ({ role: "leader" }),
-      receive: (state, message) => {
+    pureActor<"raft", null>({
+      start: () => null,
+      receive: (_, message) => {
         if (message.type === "transferLeadership") {
           print("raft hands over");
-          state.role = "follower";
+          return toy === "transfer never ends" ? [] : [send("supervisor", { type: "transferSettled" })];
         }
         if (message.type === "loaded") {
           return [
@@ -108,7 +108,7 @@ serveThread({
         }
         return [];
       },
-      inspect: ({ role }) => ({ role }),
+      inspect: () => ({}),
     }),
   storage: async () =>
     ioActor<"storage">(async ({ fail, post }) => {

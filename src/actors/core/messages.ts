@@ -580,13 +580,19 @@ const storageToLock = {
 };
 export type StorageToLock = KindOf<typeof storageToLock>;
 
-// Supervisor → raft, gateway.
+// Supervisor ↔ raft, gateway.
 
 /** Sent before a clean stop: transfer the leadership if this node has it. */
 const transferLeadership = { transferLeadership: {} };
 
+/** The response, as soon as this node does not lead, or has no other voter to transfer the leadership to. */
+const transferSettled = { transferSettled: {} };
+
 /** Sent before a clean stop: reject new calls and complete the pending ones. */
 const drain = { drain: {} };
+
+/** The response, as soon as no request is in progress. Requests that wait for a lock do not count. */
+const drained = { drained: {} };
 
 // Channels.
 
@@ -600,6 +606,7 @@ export const channelMessages = {
     lease: gatewayToLease,
     lock: gatewayToLock,
     peers: gatewayToPeers,
+    supervisor: drained,
   },
   raft: {
     storage: raftToStorage,
@@ -608,6 +615,7 @@ export const channelMessages = {
     lease: leadership,
     gateway: { ...raftToGateway, ...levelChanged, ...results, ...limitChanged },
     region: { ...leadership, ...voters },
+    supervisor: transferSettled,
   },
   storage: { raft: storageToRaft, peers: envelope, lock: storageToLock, gateway: limitChanged },
   peers: { raft: peersToRaft, gateway: peersToGateway, region: peersToRegion },

@@ -80,6 +80,13 @@ const immediately: Instant = instant(Number.NEGATIVE_INFINITY);
 const levelWaitMs: Millis = millis(3_000);
 
 function receive(state: GatewayState, message: Inbox<"gateway">, now: Instant): GatewayEffect[] {
+  const effects = dispatch(state, message, now);
+  if (!state.isDrainAwaited || state.inflight > 0) return effects;
+  state.isDrainAwaited = false;
+  return [...effects, send("supervisor", { type: "drained" })];
+}
+
+function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant): GatewayEffect[] {
   switch (message.type) {
     case "request":
       return onRequest(state, message, now);
@@ -144,6 +151,7 @@ function receive(state: GatewayState, message: Inbox<"gateway">, now: Instant): 
       return [];
     case "drain":
       state.draining = true;
+      state.isDrainAwaited = true;
       return [];
     case "timeout":
       state.timers[message.timer].expiresAt = null;

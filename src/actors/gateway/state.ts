@@ -159,6 +159,8 @@ export interface GatewayState {
   /** The level of the cluster. */
   level: number;
   draining: boolean;
+  /** Whether the supervisor waits for `drained`. */
+  isDrainAwaited: boolean;
   /** The limits that this node has reached. They apply while it leads. */
   readonly limits: Set<Limit>;
   /** When this actor last proposed an `elapsed` entry. */
@@ -194,6 +196,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   committed: logIndex(0),
   level: firstLevel,
   draining: false,
+  isDrainAwaited: false,
   limits: new Set(),
   elapsedProposedAt: instant(Number.NEGATIVE_INFINITY),
   responded: 0,

@@ -71,7 +71,7 @@ import {
   start,
   write,
 } from "./state.ts";
-import { beginTransfer, moveLeadership, onTransferTimeout } from "./transfer.ts";
+import { beginTransfer, moveLeadership, onTransferTimeout, reportTransfer } from "./transfer.ts";
 
 type Received = Extract<PeersToRaft, { type: "received" }>;
 
@@ -119,6 +119,7 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
     case "snapshotInstalled":
       return onSnapshotInstalled(state, message);
     case "transferLeadership":
+      state.isTransferAwaited = true;
       return asLeader(state, (leader) => beginTransfer(state, leader, state.peers, now));
     case "transfer":
       return asLeader(state, (leader) => moveLeadership(state, leader, message.to, now));
@@ -290,6 +291,7 @@ function withConsequences(state: RaftState, effects: RaftEffect[], now: Instant)
     effects.push(send("lease", leadership), send("region", leadership));
   }
   reportStatus(state, effects, now);
+  if (state.isTransferAwaited) effects.push(...reportTransfer(state));
   const isLogFull = isAtLimit(logBytes(state.log), state.config.node.logBytesMax, state.isLogFull);
   if (isLogFull !== state.isLogFull) {
     state.isLogFull = isLogFull;

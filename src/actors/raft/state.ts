@@ -178,6 +178,8 @@ export interface RaftState {
   reportedStatus: RaftToGateway | null;
   reportedStatusAt: Instant;
   reportedLeading: Term | null;
+  /** Whether the supervisor waits for `transferSettled`. */
+  isTransferAwaited: boolean;
 }
 
 export function start(config: Config): RaftState {
@@ -224,6 +226,7 @@ export function start(config: Config): RaftState {
     reportedStatus: null,
     reportedStatusAt: instant(Number.NEGATIVE_INFINITY),
     reportedLeading: null,
+    isTransferAwaited: false,
   };
 }
 

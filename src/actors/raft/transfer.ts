@@ -1,7 +1,7 @@
 // Leadership transfers (thesis §3.10). Proposals, confirmation rounds and reads stop at once. When the log of the
 // transferee is complete, the leader makes it campaign. If it does not win in time, this node continues to lead.
 
-import { setTimer } from "../core/actor.ts";
+import { send, setTimer } from "../core/actor.ts";
 import { between, type Instant, type LogIndex, logIndex, type NodeId } from "../core/scalars.ts";
 import { isMajority } from "../rules/electorate.ts";
 import { lastIndex } from "./log.ts";
@@ -44,6 +44,14 @@ export function beginTransfer(
   leader.rounds.length = 0;
   leader.proposals.length = 0;
   return [setTimer("transfer", state.config.node.electionMsMax), ...transferIfReady(state, leader)];
+}
+
+/** Responds to `transferLeadership` once the node can stop without leaving other voters to wait for an election. */
+export function reportTransfer(state: RaftState): RaftEffect[] {
+  const hasOtherVoter = [...state.electorate.values()].flat().some((voter) => voter !== state.self);
+  if (state.role.type === "leader" && hasOtherVoter) return [];
+  state.isTransferAwaited = false;
+  return [send("supervisor", { type: "transferSettled" })];
 }
 
 /** The region actor wants the leader among `preferred`. It does not go to a node that would have to hand over again. */

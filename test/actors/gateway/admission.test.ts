@@ -127,14 +127,20 @@ test("a request from another node is rejected if the gateway is overloaded", () 
   ]);
 });
 
+const drained = { type: "send", to: "supervisor", message: { type: "drained" } } as const;
+
 test("a draining node rejects new calls, and completes pending ones and those of other nodes", () => {
   const state = gatewayAfter(...leading, request(1, acquire("x")));
   expect(state, 0, { type: "drain" }, []);
   expect(state, 0, request(2, acquire("x")), [responded(2, refusal("stopping"))]);
-  expect(state, 1, applied(8, to("i.1", granted)), [responded(1, granted)]);
+  expect(state, 1, applied(8, to("i.1", granted)), [responded(1, granted), drained]);
   expect(state, 1, forwarded("b", forwardedRequest("b-1", acquire("y"))), [
     proposed({ id: "b-1", write: acquire("y"), attempt: 2 }),
   ]);
+});
+
+test("a node without requests in progress is drained at once", () => {
+  expect(gatewayAfter(...leading), 0, { type: "drain" }, [drained]);
 });
 
 test("when its disk is nearly full, the leader rejects new work, but still releases, renews and reads", () => {

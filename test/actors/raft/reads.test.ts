@@ -116,6 +116,23 @@ test("a transfer stops proposals and confirmations at once, and is reported to a
   assert.equal(raft.receive(state, received("b", ack(1)), at(2)), [], "the waiting read was dropped");
 });
 
+const settled: RaftEffect = { type: "send", to: "supervisor", message: { type: "transferSettled" } };
+
+test("a follower and the only voter have no leadership to transfer, and say so at once", () => {
+  expect(build.follower(), 0, { type: "transferLeadership" }, [settled]);
+  expect(leader({ voters: ["a"], term: 2, log: [2], commitIndex: 1 }), 0, { type: "transferLeadership" }, [settled]);
+});
+
+test("the supervisor learns once that the leader has stepped down", () => {
+  const state = leader({ term: 2, log: [2], commitIndex: 1 });
+  raft.receive(state, { type: "transferLeadership" }, at(0));
+  const reports = (term: number) =>
+    raft
+      .receive(state, received("b", appendResponse({ term })), at(1))
+      .filter((effect) => effect.type === "send" && effect.to === "supervisor");
+  assert.equal([reports(3), reports(4)], [[settled], []]);
+});
+
 test("a follower that needs a snapshot cannot be the transferee", () => {
   const state = leader({ term: 2, log: [2, 2], commitIndex: 2, matched: { b: 0 } });
   build.progressOf(state, "b").mode = "snapshot";
