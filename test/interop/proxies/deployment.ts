@@ -1,5 +1,5 @@
-// Three nodes with TLS and an access file, behind nginx and HAProxy. The proxies run with the files that
-// docs/operate/DEPLOYMENT.md shows. Only addresses, paths and the user are changed.
+// Three nodes with TLS and an access file, behind nginx and HAProxy. The proxies run with the files of
+// deploy/proxies. Only addresses, paths and the user are changed.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
@@ -9,7 +9,6 @@ import { credentials, Metadata } from "@grpc/grpc-js";
 import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { freePort } from "../../cluster/nodes/ports.ts";
-import { blocksOf } from "../../docs/page.ts";
 import { patienceMs } from "../../patience.ts";
 import type { Proof } from "../clients/scenario.ts";
 import { findOrInstall, haproxy, nginx } from "../debian.ts";
@@ -38,11 +37,17 @@ const temporaryPaths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
 const programs = [
   {
     wanted: nginx,
+    settings: "nginx.conf",
     // Debian's paths need root. A single process leaves no worker behind when it is killed.
     adapt: (text: string) => text.replace("http {", `http { access_log off; ${temporaryPaths.join(" ")}`),
     args: (file: string) => ["-p", ".", "-c", file, "-e", "stderr", "-g", "daemon off; master_process off; pid pid;"],
   },
-  { wanted: haproxy, adapt: (text: string) => text, args: (file: string) => ["-db", "-f", file] },
+  {
+    wanted: haproxy,
+    settings: "haproxy.cfg",
+    adapt: (text: string) => text,
+    args: (file: string) => ["-db", "-f", file],
+  },
 ];
 
 /** Returns null, or the reason why this machine has no proxies. */
@@ -63,11 +68,11 @@ export async function withDeployment(use: (deployment: Deployment) => Promise<vo
     const servers: Server[] = [];
     const proxies: ReverseProxy[] = [];
     try {
-      for (const { wanted, folder, adapt, args } of installed) {
+      for (const { wanted, settings, folder, adapt, args } of installed) {
         const proxy = { name: wanted.program, grpcPort: await freePort(), httpPort: await freePort() };
         const directory = temporaryDirectory();
         const file = join(directory, "settings");
-        writeFileSync(file, adapt(settingsOf(proxy, cluster, secrets)));
+        writeFileSync(file, adapt(settingsOf(settings, proxy, cluster, secrets)));
         const program = join(folder, wanted.program);
         servers.push(await startServer(directory, { program, args: args(file), port: proxy.httpPort, env: {} }));
         proxies.push(proxy);
@@ -83,20 +88,17 @@ export async function withDeployment(use: (deployment: Deployment) => Promise<vo
   return null;
 }
 
-function settingsOf(proxy: ReverseProxy, { sites }: Cluster, secrets: string): string {
-  const page = readFileSync(join(root, "docs/operate/DEPLOYMENT.md"), "utf8");
-  const block = blocksOf(page).find(({ text }) => text.startsWith(`# /etc/${proxy.name}/`));
-  if (block === undefined) throw new Error(`DEPLOYMENT.md has no settings for ${proxy.name}`);
+function settingsOf(name: string, proxy: ReverseProxy, { sites }: Cluster, secrets: string): string {
   const onLoopback = (port: string, { grpcPort, httpPort }: Omit<ReverseProxy, "name">) =>
     `127.0.0.1:${port === "9090" ? grpcPort : httpPort}`;
-  const text = block.text
+  const text = readFileSync(join(root, "deploy", "proxies", name), "utf8")
     .replace(/^ *user .*$/m, "")
     .replaceAll("/etc/lockmgr", secrets)
     .replace(/\b10\.0\.0\.(\d):(9090|8080)\b/g, (_, node, port) => onLoopback(port, at(sites, node - 1)))
     .replace(/\b(listen|bind) :?(9090|8080)\b/g, (_, word, port) => `${word} ${onLoopback(port, proxy)}`);
   const elsewhere = /^ *(listen (?!lockmgr-)|bind |server (?!\{))(?!.*127\.0\.0\.1:).*/m.exec(text);
   if (elsewhere !== null) throw new Error(`cannot move this address to loopback: ${elsewhere[0]}`);
-  return `${text}\n`;
+  return text;
 }
 
 export const addressOf = ({ grpcPort }: ReverseProxy): string => `127.0.0.1:${grpcPort}`;

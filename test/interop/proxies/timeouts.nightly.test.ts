@@ -1,4 +1,4 @@
-// With their defaults, proxies end a call that is silent for a minute. The settings of docs/operate/DEPLOYMENT.md must
+// With their defaults, proxies end a call that is silent for a minute. The settings of deploy/proxies must
 // not. The calls run at the same time, through both proxies.
 
 import assert from "node:assert/strict";
