@@ -129,6 +129,11 @@ const clientsToGateway = {
   quotas: { all: list(localQuotas) },
   /** Requests the size of this node's lock table. */
   count: { call },
+  /**
+   * Requests `caughtUp` as soon as this node's lock table contains what is known to be committed now. `call` is the
+   * number of the instance of `clients`, which has one such request at a time.
+   */
+  catchUp: { call },
   /** Subscribes to events until it is cancelled. */
   watch: { call, options: watchOptions, quotas: optional(localQuotas) },
   ...backUp,
@@ -138,9 +143,11 @@ const clientsToGateway = {
   cancelled: { call },
 };
 /** The messages about a call. */
-export type ClientsToGateway = Exclude<KindOf<typeof clientsToGateway>, { type: "quotas" }>;
+export type ClientsToGateway = Exclude<KindOf<typeof clientsToGateway>, { type: "quotas" | "catchUp" }>;
 
 const responded = { responded: { call, result } };
+
+const caughtUp = { caughtUp: { call } };
 
 /** To a watcher: all events up to `revision`, or the end of the watch. */
 const watched = {
@@ -182,6 +189,7 @@ const gatewayToClients = {
   /** The request waits in the queues of its locks. `responded` follows when the wait ends. */
   waiting: { call, result: queued },
   counted: { call, counts },
+  ...caughtUp,
   ...watched,
   ...backedUp,
   ...timed,
@@ -230,6 +238,7 @@ export type GatewayToLease = KindOf<typeof gatewayToLease>;
 
 const gatewayToLock = {
   count: { call },
+  catchUp: { call, committed: index },
   query: { call, query: localQuery },
   watch: { call, options: watchOptions },
   ...backUp,
@@ -480,6 +489,7 @@ const lockToGateway = {
   /** Grants of requests that have waited. They also come through the lease actor, behind their `queued`. */
   handedOver: { results: list(requestResult) },
   counted: { call, counts },
+  ...caughtUp,
   /** The outcome of a `query`. */
   ...responded,
   ...watched,

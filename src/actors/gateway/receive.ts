@@ -102,6 +102,8 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       return onProbed(state, message, now);
     case "count":
       return [send("lock", { type: "count", call: message.call })];
+    case "catchUp":
+      return [send("lock", { type: "catchUp", call: message.call, committed: state.committed })];
     case "watch":
       return onWatch(state, message, now);
     case "backUp":
@@ -123,6 +125,7 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
     case "handedOver":
       return sendResults(state, message.results, null, now);
     case "counted":
+    case "caughtUp":
     case "responded":
       return [send("clients", message)];
     case "forwarded":
@@ -435,7 +438,6 @@ export const gateway: Behaviour<"gateway", GatewayState> = {
     refusedNoQuorum: state.refused["no-quorum"] ?? 0,
     refusedNotUpgraded: state.refused["not-upgraded"] ?? 0,
     refusedStopping: state.refused.stopping ?? 0,
-    committed: state.committed,
     ...Object.fromEntries(
       [...state.accounts.byName.values()]
         .filter(({ name, logged }) => name !== "" && logged.count > 0)

@@ -40,7 +40,8 @@ interface Slice extends Budget {
 }
 
 function receive(state: LockState, message: Inbox<"lock">, now: Instant): Effects {
-  const effects = dispatch(state, message, now);
+  let effects = dispatch(state, message, now);
+  if (state.catchUps.size > 0) effects = [...effects, ...reportCaughtUp(state)];
   const isFull = isAtLimit(state.table.digest.bytes, state.lockTableBytesMax, state.isFull);
   if (isFull === state.isFull) return effects;
   state.isFull = isFull;
@@ -92,6 +93,9 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
       return state.restoration === null ? onRead(state, message.queries, slice.now) : [];
     case "count":
       return onCount(state, message.call);
+    case "catchUp":
+      state.catchUps.set(message.call, message.committed);
+      return [];
     case "query":
       return onQuery(state, message.call, message.query, slice.now);
     case "watch":
@@ -258,6 +262,16 @@ function reportToGateway(state: LockState, results: readonly RequestResult[]): E
 function onCount({ table }: LockState, call: number): Effects {
   const counts = { leases: table.leases.size, locks: table.locks.size, fencingCounter: table.fencingToken };
   return [send("gateway", { type: "counted", call, counts })];
+}
+
+function reportCaughtUp({ catchUps, table }: LockState): Effects {
+  const effects: Effects = [];
+  for (const [call, committed] of catchUps) {
+    if (table.index < committed) continue;
+    catchUps.delete(call);
+    effects.push(send("gateway", { type: "caughtUp", call }));
+  }
+  return effects;
 }
 
 /** One snapshot at a time: a request for another one is ignored while one is in progress. */

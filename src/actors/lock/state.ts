@@ -3,7 +3,7 @@
 import { emptyFifo, type Fifo } from "../collections/fifo.ts";
 import type { Inbox } from "../core/actor.ts";
 import type { Config } from "../core/config.ts";
-import type { Audience, Entry } from "../core/messages.ts";
+import type { Audience, CallId, Entry } from "../core/messages.ts";
 import { type LogIndex, logIndex } from "../core/scalars.ts";
 import type { Application } from "./rules/apply.ts";
 import type { ApplyContext } from "./rules/apply-context.ts";
@@ -43,6 +43,8 @@ export interface LockState {
   isFull: boolean;
   /** Whether an `elapsed` entry was applied since the gateway last received the applied index. */
   isGatewayBehind: boolean;
+  /** The index that each `catchUp` waits for. There is at most one for each instance of `clients`. */
+  readonly catchUps: Map<CallId, LogIndex>;
   readonly watching: Watching;
   /** For locks with a queue: the time of the last grant, and the average time between two grants. Not replicated. */
   readonly paces: Map<string, Pacing>;
@@ -84,6 +86,7 @@ export function startLock({ cluster, node }: Config): LockState {
     restoredIndex: logIndex(0),
     isFull: false,
     isGatewayBehind: false,
+    catchUps: new Map(),
     watching: noWatching(),
     paces: new Map(),
     waitEnds: { recent: new Map(), older: new Map() },

@@ -88,8 +88,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     leaderWaitMs: settings.config.node.leaderWaitMs,
     hasRegions: () => regions.views().length > 0,
     onChange: addHealth(services, context, serviceNames),
-    // Not the shared one, which may have begun before the leader was known.
-    inspectNode: () => actor.nodeStarted().then(inspectNode),
+    // A node is not ready while some of its threads still start.
+    catchUp: () => void actor.nodeStarted().then(() => actor.post("gateway", { type: "catchUp", call: instance })),
   });
   const certificates = settings.tls === null ? null : openCertificates(settings.tls, "TLS_CERT", log);
   const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
@@ -137,6 +137,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
         case "backedUp":
         case "counted":
           return calls.watched(message);
+        case "caughtUp":
+          return readiness.caughtUp();
         case "regions":
           return regions.update(message);
         case "links":

@@ -4,15 +4,15 @@
 // only after it has loaded its data, so a rolling restart waits for that. It also waits until a new node is a voter,
 // and until the lock table has applied what was committed when the leader became known.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Millis } from "../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
-import type { NodeInspection } from "../../host/control.ts";
 
 export interface Readiness {
   /** Why the node is not ready; null if it is. */
   readonly problem: () => string | null;
   readonly update: (clusterStatus: ClusterStatus) => void;
+  /** The response to `catchUp`. */
+  readonly caughtUp: () => void;
   /** What a node without data waits for; null for other nodes. It is the problem while no leader is known. */
   readonly setWaitingReason: (reason: string | null) => void;
   readonly stop: () => void;
@@ -23,7 +23,8 @@ interface ReadinessOptions {
   /** Whether there are several regions now. */
   readonly hasRegions: () => boolean;
   readonly onChange: (isReady: boolean) => void;
-  readonly inspectNode: () => Promise<NodeInspection>;
+  /** Requests a call of `caughtUp` when the lock table has applied what is committed now. */
+  readonly catchUp: () => void;
 }
 
 interface Following {
@@ -31,10 +32,7 @@ interface Following {
   isApplied: boolean;
 }
 
-/** How often the node is inspected while it applies its log. */
-const pollMs = 20;
-
-export function newReadiness({ leaderWaitMs, hasRegions, onChange, inspectNode }: ReadinessOptions): Readiness {
+export function newReadiness({ leaderWaitMs, hasRegions, onChange, catchUp }: ReadinessOptions): Readiness {
   let problem: string | null = "the node is starting";
   /** Whether later changes of the leader are ignored. */
   let isSettled = false;
@@ -55,6 +53,8 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, inspectNode }
   let waiting: NodeJS.Timeout | undefined;
   /** Null without a leader. Otherwise the latest status, and whether the log is applied. */
   let following: Following | null = null;
+  /** What `following` was at the last `catchUp`. Null once that has its response. */
+  let asking: Following | null = null;
 
   function decide({ status, isApplied }: Following): void {
     const next = status.isLearner ? "this node is not a voter yet" : isApplied ? null : "this node is applying its log";
@@ -62,14 +62,11 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, inspectNode }
     else setProblem(next);
   }
 
-  async function awaitLog(own: Following): Promise<void> {
-    let committed: number | undefined;
-    for (; following === own && !isSettled; await sleep(pollMs, null, { ref: false })) {
-      const { gateway, lock } = await inspectNode();
-      committed ??= Number(gateway?.committed ?? 0);
-      own.isApplied = Number(lock?.appliedIndex ?? 0) >= committed;
-      if (own.isApplied && following === own && !isSettled) return decide(own);
-    }
+  /** One request at a time, however often the leader changes. */
+  function awaitLog(): void {
+    if (asking !== null || following === null) return;
+    asking = following;
+    catchUp();
   }
 
   return {
@@ -87,10 +84,18 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, inspectNode }
       waiting = undefined;
       if (following === null) {
         following = { status, isApplied: false };
-        // An inspection fails only if the node stops.
-        awaitLog(following).catch(() => undefined);
+        awaitLog();
       }
       following.status = status;
+      decide(following);
+    },
+    caughtUp: () => {
+      const asked = asking;
+      asking = null;
+      if (isSettled || following === null) return;
+      // The leader was lost since the request, and more may have been committed.
+      if (asked !== following) return awaitLog();
+      following.isApplied = true;
       decide(following);
     },
     setWaitingReason: (reason) => {

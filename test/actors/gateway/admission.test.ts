@@ -3,7 +3,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { send } from "../../../src/actors/core/actor.ts";
-import { fencingToken } from "../../../src/actors/core/scalars.ts";
+import { fencingToken, logIndex } from "../../../src/actors/core/scalars.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import {
   acquire,
@@ -252,6 +252,12 @@ test("a count goes to the lock actor, and its result to the call", () => {
   const counts = { leases: 1, locks: 2, fencingCounter: fencingToken(3) };
   expect(state, 0, { type: "count", call: 9 }, [send("lock", { type: "count", call: 9 })]);
   expect(state, 0, { type: "counted", call: 9, counts }, [send("clients", { type: "counted", call: 9, counts })]);
+});
+
+test("a request to catch up goes to the lock actor with the commit index, and its response to the caller", () => {
+  const state = gatewayAfter(...leading, applied(8));
+  expect(state, 0, { type: "catchUp", call: 2 }, [send("lock", { type: "catchUp", call: 2, committed: logIndex(8) })]);
+  expect(state, 0, { type: "caughtUp", call: 2 }, [send("clients", { type: "caughtUp", call: 2 })]);
 });
 
 test.run();

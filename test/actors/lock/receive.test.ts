@@ -20,6 +20,7 @@ import {
   release,
   replica,
   second,
+  snapshotOf,
   writeCommand,
 } from "./build.ts";
 
@@ -192,6 +193,35 @@ test("a count returns leases, locks and the fencing counter", () => {
       message: { type: "counted", call: 5, counts: { leases: 1, locks: 1, fencingCounter: 2 } },
     },
   ]);
+});
+
+const catchUp = (call: number, committed: number): LockMessage => ({
+  type: "catchUp",
+  call,
+  committed: logIndex(committed),
+});
+const caughtUp = (effects: ReturnType<typeof receive>): number[] =>
+  effects.flatMap((effect) =>
+    effect.type === "send" && effect.message.type === "caughtUp" ? effect.message.call : [],
+  );
+
+test("each request to catch up gets one response, as soon as the table contains its index", () => {
+  const state = replica();
+  assert.equal([...receive(state, catchUp(0, 2)), ...receive(state, catchUp(1, 1))], []);
+  const responses = [noop, noop, noop].map((command) => caughtUp(applyNext(state, command)));
+  assert.equal(responses, [[1], [0], []]);
+  assert.equal(receive(state, catchUp(0, 3)), [
+    { type: "send", to: "gateway", message: { type: "caughtUp", call: 0 } },
+  ]);
+});
+
+test("a table catches up through a snapshot only with its last slice", () => {
+  const source = replica({ sliceRecords: 2 });
+  for (const owner of ["anna", "bert"]) applyWrite(source, openLease(owner));
+  const state = replica();
+  receive(state, catchUp(0, 1));
+  const responses = snapshotOf(source).map((slice) => caughtUp(receive(state, { type: "restore", slice })));
+  assert.equal(responses, [[], [0]]);
 });
 
 test.run();

@@ -72,7 +72,7 @@ function registered(): string[] {
       leaderWaitMs: millis(1),
       hasRegions: () => false,
       onChange: () => undefined,
-      inspectNode: async () => ({}),
+      catchUp: () => undefined,
     }),
   );
   addNativeRoutes(app, { context, metrics });

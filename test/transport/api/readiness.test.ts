@@ -16,48 +16,61 @@ const following = (leader: string | null): ClusterStatus => ({
   leaderReachable: leader !== null,
 });
 
+const applying = "this node is applying its log";
+
 function start(hasRegions: boolean) {
-  const node = { committed: 100, appliedIndex: 0, inspections: 0 };
+  let requests = 0;
   const readiness = newReadiness({
     leaderWaitMs: millis(60_000),
     hasRegions: () => hasRegions,
     onChange: () => undefined,
-    inspectNode: async () => {
-      node.inspections += 1;
-      return { gateway: { committed: node.committed }, lock: { appliedIndex: node.appliedIndex } };
+    catchUp: () => {
+      requests += 1;
     },
   });
-  const inspected = async (): Promise<void> => {
-    for (const before = node.inspections; node.inspections === before; ) await new Promise(setImmediate);
-    await new Promise(setImmediate);
-  };
-  return { node, readiness, inspected };
+  return { readiness, seen: () => [readiness.problem(), requests] };
 }
 
 for (const hasRegions of [false, true]) {
-  test(`a node is not ready before it has applied its log (regions: ${hasRegions})`, async () => {
-    const { node, readiness, inspected } = start(hasRegions);
+  test(`a node is not ready before it has applied its log (regions: ${hasRegions})`, () => {
+    const { readiness, seen } = start(hasRegions);
     readiness.update(following("b"));
-    await inspected();
-    assert.is(readiness.problem(), "this node is applying its log");
-    // Under load, the lock table is always a little behind.
-    Object.assign(node, { committed: 200, appliedIndex: 100 });
-    await inspected();
-    assert.is(readiness.problem(), null);
+    assert.equal(seen(), [applying, 1]);
+    // Under load, the lock table is always a little behind. So the node asks only once.
+    readiness.update(following("c"));
+    readiness.caughtUp();
+    assert.equal(seen(), [null, 1]);
   });
 }
 
-test("a node that was cut off catches up before it is ready again", async () => {
-  const { node, readiness, inspected } = start(false);
+test("a node that was cut off catches up before it is ready again", () => {
+  const { readiness, seen } = start(false);
   readiness.update(following("b"));
-  node.appliedIndex = 100;
-  await inspected();
+  readiness.caughtUp();
   readiness.update(following(null));
-  node.committed = 500;
   readiness.update(following("c"));
-  await inspected();
-  assert.is(readiness.problem(), "this node is applying its log");
+  assert.equal(seen(), [applying, 2]);
+  readiness.caughtUp();
+  assert.equal(seen(), [null, 2]);
+});
+
+test("the response to a request from before the leader was lost does not make a node ready", () => {
+  const { readiness, seen } = start(false);
+  for (const leader of ["b", null, "c", null, "b"]) readiness.update(following(leader));
+  assert.equal(seen(), [applying, 1]);
+  readiness.caughtUp();
+  assert.equal(seen(), [applying, 2]);
+  readiness.update(following(null));
+  readiness.caughtUp();
+  assert.equal(seen(), ["no leader is known", 2]);
+});
+
+test("a node that stops does not become ready", () => {
+  const { readiness, seen } = start(false);
+  readiness.update(following("b"));
   readiness.stop();
+  readiness.caughtUp();
+  assert.equal(seen(), ["the node is stopping", 1]);
 });
 
 test.run();

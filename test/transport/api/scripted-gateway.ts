@@ -3,7 +3,7 @@
 import { request as httpRequest } from "node:http";
 import { type Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { pino } from "pino";
-import type { CallId, ClientsToGateway } from "../../../src/actors/core/messages.ts";
+import type { CallId, Channels, ClientsToGateway } from "../../../src/actors/core/messages.ts";
 import {
   fencingToken,
   instant,
@@ -117,12 +117,10 @@ export async function startServer(changes: Partial<Settings> = {}): Promise<Test
   const waiting: { condition: (messages: readonly ClientsToGateway[]) => boolean; resolve: () => void }[] = [];
   let script: Script = () => free;
   let clockOffset = 0;
-  const post = (
-    _to: string,
-    message: ClientsToGateway | { readonly type: "listLinks" } | { readonly type: "quotas" },
-  ): void => {
+  const post = (_to: string, message: Channels["clients"]["gateway" | "region"]): void => {
     if (message.type === "quotas") return;
     if (message.type === "listLinks") return actor.receive({ type: "links", links: [] });
+    if (message.type === "catchUp") return actor.receive({ type: "caughtUp", call: message.call });
     messages.push(message);
     for (const wait of waiting) if (wait.condition(messages)) wait.resolve();
     if (message.type === "count") {
