@@ -8,7 +8,7 @@ import { formatLevel } from "../actors/formats/members.ts";
 import { counterAt } from "../actors/rules/counters.ts";
 import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
-import { addressIn, path, unquoted } from "./kinds.ts";
+import { addressIn, addressText, path, unquoted } from "./kinds.ts";
 import { nearMisses } from "./near-misses.ts";
 import { readOtlpProtocol } from "./otlp.ts";
 import { type ResolvedPath, resolvePath } from "./paths.ts";
@@ -175,6 +175,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
   const founders = [values.NODE_ID, ...values.RAFT_PEERS.map(({ nodeName }) => nodeName)];
   const isJoining = values.JOIN.length > 0;
   const restoreId = own.restoreIdIn(values.DATA_DIR);
+  const peers = peersOf(values, memberOf);
   return {
     nodeName: values.NODE_ID,
     config: {
@@ -195,8 +196,14 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
         level: formatLevel,
         incarnation: own.incarnation,
         newClusterUid: restoreId ?? own.incarnation,
+        ...(restoreId !== null && { isRestored: true }),
         // A restore asks for a new cluster.
-        founding: isJoining || (values.CREATE_CLUSTER === "false" && restoreId === null) ? "never" : "afterAsking",
+        founding: isJoining
+          ? "join"
+          : values.CREATE_CLUSTER === "false" && restoreId === null
+            ? "never"
+            : "afterAsking",
+        peerAddresses: peers.map(addressText),
         hashSeed: own.hashSeed,
         ...((restoreId !== null || values.FIRST_TOKEN === "clock") && { counter: counterAt(own.startedAt) }),
         electionMsMin: millis(values.RAFT_ELECTION_TIMEOUT_MS),
@@ -222,7 +229,7 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
     },
     ...addresses,
     ...securityOf(values),
-    peers: peersOf(values, memberOf),
+    peers,
     join: values.JOIN,
     neverFounds: isJoining || values.CREATE_CLUSTER === "false",
     dataDir: values.DATA_DIR,

@@ -6,7 +6,6 @@ import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import type { Inspection } from "../actors/core/actor.ts";
 import type { Settings } from "../config/settings.ts";
 import type { HostedActor, PlacedThread } from "./placement.ts";
-import type { Discovery } from "./restart.ts";
 import type { ChannelEnd } from "./thread.ts";
 
 /** The state that each actor of a node reports for metrics, by actor. */
@@ -36,8 +35,6 @@ export interface NodeControl {
   readonly nodeStarted: () => Promise<void>;
   /** Resolves when all threads use this level. */
   readonly setLogLevel: (level: Settings["logLevel"]) => Promise<void>;
-  /** Makes the supervisor end all threads, and start them again. */
-  readonly restart: (discovery: Discovery) => void;
 }
 
 /** The contents of a `StartError`. An error would lose its exit code when it is sent to another thread. */

@@ -22,10 +22,7 @@ export interface ActorContext<Self extends ActorName> {
   readonly post: <To extends keyof Channels[Self]>(to: To, message: Channels[Self][To]) => void;
   /** This machine's monotonic clock. */
   readonly now: () => Instant;
-  /**
-   * Stops the node immediately with this error. For errors after which it must not continue, such as a failed flush.
-   * After a `DiscoveryError`, the node starts again in the same process.
-   */
+  /** Stops the node immediately with this error. For errors after which it must not continue, such as a failed flush. */
   readonly fail: (error: Error) => void;
   /** The state that each actor of the node reports, by actor. It queries all threads, and is meant for `/metrics`. */
   readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;

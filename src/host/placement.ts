@@ -18,6 +18,7 @@ const separate: Placement = {
   lease: "lease",
   region: "region",
   peers: "peers",
+  founding: "peers",
   clients: "clients",
   gateway: "clients",
 };
@@ -26,6 +27,7 @@ const shared: Placement = {
   clients: "shared",
   gateway: "shared",
   peers: "shared",
+  founding: "shared",
   raft: "shared",
   storage: "shared",
   lock: "shared",

@@ -67,14 +67,13 @@ interface SpawnOptions {
   readonly onExit: (exit: WorkerExit) => void;
   /** Receives the messages to the supervisor, until `end` is called. */
   readonly onMessage: (message: SupervisorMessage) => void;
-  readonly onDiscovery?: NodeControl["restart"];
   /** How long a thread may take to end by itself before it is terminated. */
   readonly exitMsMax: number;
 }
 
 /** Creates the threads. Their actors do not run before `start` is called. */
 export function spawnThreads(options: SpawnOptions): Threads {
-  const { settings, entry, log, onExit, onMessage, onDiscovery, exitMsMax } = options;
+  const { settings, entry, log, onExit, onMessage, exitMsMax } = options;
   setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
@@ -85,7 +84,6 @@ export function spawnThreads(options: SpawnOptions): Threads {
     inspectNode: () => inspect(),
     nodeStarted: () => started,
     setLogLevel,
-    restart: (discovery) => onDiscovery?.(discovery),
   };
   const batchTimes = newBatchTimes();
   const placed = threadsOf(settings);

@@ -1,15 +1,15 @@
 // The main thread of a node. It starts the worker threads, stops them in order after a signal, and stops the node at
 // once if one of them fails. A failed thread is never restarted: the process ends, and a service manager starts it
-// again. Only after a discovery (see restart.ts) do all threads start again in this process.
+// again. Only after a `Discovery` do all threads start again in this process.
 
 import { writeSync } from "node:fs";
 import type { Logger } from "pino";
+import type { Discovery } from "../actors/core/messages.ts";
 import { between, type Instant } from "../actors/core/scalars.ts";
 import type { Settings } from "../config/settings.ts";
 import type { StartProblem } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
-import type { Discovery } from "./restart.ts";
 import { type SupervisorMessage, spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
 import { now } from "./timers.ts";
 
@@ -63,8 +63,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   let stoppingSince = timing.now();
   let stopWatching = (): void => undefined;
   const awaited: AwaitedResponses = new Map();
-  const spawn = (): Threads =>
-    spawnThreads({ settings, entry, log, onExit, onMessage, onDiscovery, exitMsMax: timing.exitMsMax });
+  const spawn = (): Threads => spawnThreads({ settings, entry, log, onExit, onMessage, exitMsMax: timing.exitMsMax });
   let threads = spawn();
 
   function end(exitCode: number): void {
@@ -92,6 +91,9 @@ export async function runNode(options: NodeOptions): Promise<void> {
       case "transferSettled":
       case "drained":
         return awaited.get(message.type)?.();
+      case "otherCluster":
+      case "otherRegions":
+        return onDiscovery(message);
     }
     message satisfies never;
   }
@@ -127,7 +129,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   }
 
   async function restart(discovery: Discovery): Promise<void> {
-    // Other threads may still be starting. The one that has made the discovery has halted, and does not repeat it.
+    // Other threads may still be starting. The founding actor does not repeat a discovery.
     await starting;
     if (phase !== "running") return;
     const { type, ...details } = discovery;
@@ -174,7 +176,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
 
 const discoveryMessages: Readonly<Record<Discovery["type"], string>> = {
   otherCluster:
-    "another cluster names this node: it stops serving its own, and joins the other if nothing was written here",
+    "another cluster names this node or a member: it stops serving its own, and joins the other if nothing was written here",
   otherRegions: "REGION_ID is not set: this node takes the region of the cluster if that has only one",
 };
 

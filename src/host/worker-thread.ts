@@ -10,7 +10,6 @@ import { giveBackMemory } from "./give-back.ts";
 import { limitHeapGrowth } from "./heaps.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
-import { DiscoveryError } from "./restart.ts";
 import { type ActorRegistry, type Failure, type HostedThread, hostThread } from "./thread.ts";
 import { machineClockwork } from "./timers.ts";
 
@@ -28,7 +27,6 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
   for (const actor of actors) void registry[actor]();
 
   const fail = ({ actor, error, cause }: Failure): void => {
-    if (error instanceof DiscoveryError) return void node.restart(error.discovery);
     log.fatal({ actor, thread, err: error }, "node stops: an actor failed");
     process.exit(cause === "io" ? exitCodes.io : exitCodes.broken);
   };

@@ -19,3 +19,5 @@ export const lock: ActorRegistry["lock"] = async () =>
 export const lease: ActorRegistry["lease"] = async () => pureActor((await import("../actors/lease/receive.ts")).lease);
 export const region: ActorRegistry["region"] = async () =>
   pureActor((await import("../actors/region/receive.ts")).region);
+export const founding: ActorRegistry["founding"] = async () =>
+  pureActor((await import("../actors/founding/receive.ts")).founding);

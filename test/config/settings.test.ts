@@ -30,6 +30,7 @@ const defaults = {
       level: 4,
       newClusterUid: "i",
       founding: "afterAsking",
+      peerAddresses: [],
       incarnation: "i",
       hashSeed: 1,
       electionMsMin: 500,
@@ -204,7 +205,8 @@ test("every variable has a flag for the same setting", () => {
       node: {
         ...defaults.config.node,
         nodeId: "r/n",
-        founding: "never",
+        founding: "join",
+        peerAddresses: ["host-b:4", "[::1]:5", "host-s:6", "[::1]:7", "host-t:6"],
         counter: counterAt(wallTime(1_800_000_000_000)),
         address: "this.example:10",
         electionMsMin: 600,

@@ -78,7 +78,7 @@ for (const threads of ["separate", "shared"] as const) {
     const node = startToy("", threads);
     await node.prints("inspected");
     await node.prints("counted 42");
-    assert.ok(node.lines.includes("inspected clients gateway lease lock peers raft region storage"));
+    assert.ok(node.lines.includes("inspected clients founding gateway lease lock peers raft region storage"));
     node.process.kill("SIGTERM");
     assert.is((await node.end).code, 0);
   });
@@ -174,7 +174,7 @@ test("an unhandled rejection stops the node", async () => {
   assert.is((await node.end).code, 70);
   assert.equal(
     logged(node, fatal).map(({ actors, err }) => [actors, err.message]),
-    [[["peers"], "a socket broke"]],
+    [[["peers", "founding"], "a socket broke"]],
   );
 });
 

@@ -37,6 +37,7 @@ function actorsOf(parts: Partial<ActorRegistry>): ActorRegistry {
     lock: extra,
     lease: extra,
     region: extra,
+    founding: extra,
     ...parts,
   };
 }

@@ -9,10 +9,9 @@ import { threadId } from "node:worker_threads";
 import { send } from "../../src/actors/core/actor.ts";
 import { InvariantError } from "../../src/actors/core/invariant.ts";
 import type { ActorName } from "../../src/actors/core/messages.ts";
-import { fencingToken, logIndex, term } from "../../src/actors/core/scalars.ts";
+import { fencingToken, logIndex, nodeId, term } from "../../src/actors/core/scalars.ts";
 import type { ClusterStatus } from "../../src/actors/formats/operations.ts";
 import { exitCodes, type IoActor, StartError } from "../../src/host/io-actor.ts";
-import { DiscoveryError } from "../../src/host/restart.ts";
 import { ioActor, pureActor } from "../../src/host/thread.ts";
 import { serveThread } from "../../src/host/worker-thread.ts";
 
@@ -77,11 +76,13 @@ serveThread({
       inspect: () => ({}),
     }),
   peers: async () =>
-    ioActor<"peers">(async ({ fail, inspectNode }) => {
+    ioActor<"peers">(async ({ post, inspectNode }) => {
       if (toy === "early discovery" && !existsSync(discovered)) {
-        fail(new DiscoveryError({ type: "otherCluster", caller: "b" }));
-        // With the response, the supervisor has received the discovery. Only then does `clients` finish its start.
-        void inspectNode().then(() => writeFileSync(discovered, ""));
+        post("founding", { type: "secondCluster", uid: "", caller: nodeId("b") });
+        // With the second response, the supervisor has the discovery. Only then does `clients` finish its start.
+        void inspectNode()
+          .then(inspectNode)
+          .then(() => writeFileSync(discovered, ""));
       }
       if (toy === "unexpected error") setImmediate(() => Promise.reject(new Error("a socket broke")));
       if (toy === "thread exits") setImmediate(() => process.exit(3));
@@ -146,5 +147,11 @@ serveThread({
       );
     return pureActor<"lease", null>({ start: () => null, receive: () => [], inspect: () => ({}) });
   },
+  founding: async () =>
+    pureActor<"founding", null>({
+      start: () => null,
+      receive: () => [send("supervisor", { type: "otherCluster", caller: nodeId("b") })],
+      inspect: () => ({}),
+    }),
   region: async () => pureActor<"region", null>({ start: () => null, receive: () => [], inspect: () => ({}) }),
 });

@@ -2,7 +2,9 @@
 // nodes.
 
 import { connect, createServer, type Socket } from "node:net";
-import { logIndex, nodeId, term } from "../../src/actors/core/scalars.ts";
+import type { Inbox } from "../../src/actors/core/actor.ts";
+import { instant, logIndex, nodeId, term } from "../../src/actors/core/scalars.ts";
+import { founding } from "../../src/actors/founding/receive.ts";
 import type { Settings } from "../../src/config/settings.ts";
 import { Writer } from "../../src/host/codec/bytes.ts";
 import { helloTo } from "../../src/transport/peers/handshake.ts";
@@ -39,10 +41,24 @@ export const longTimeouts: PeerTimeouts = {
 
 const noEntry = { index: logIndex(0), term: term(0) };
 
-/** `isLoaded`: raft has loaded an empty log. */
-export async function start(of: Settings, timeouts = longTimeouts, { isLoaded = true } = {}) {
+/**
+ * `peers` with the founding actor, which has listened long enough at once. `isLoaded`: raft has loaded an empty log.
+ * `isBlank`: nothing was written to the log.
+ */
+export async function start(of: Settings, timeouts = longTimeouts, { isLoaded = true, isBlank = true } = {}) {
   const room = testContext<"peers">(of);
-  const peers = await startPeers(room, timeouts);
+  const state = founding.start(of.config);
+  const tell = (message: Inbox<"founding">): void => {
+    for (const effect of founding.receive(state, message, instant(0))) {
+      if (effect.type !== "send") tell({ type: "timeout", timer: "listen" });
+      else if (effect.to === "peers") peers.receive(effect.message);
+      else if (effect.message.type === "readLog") tell({ type: "logRead", ticket: effect.message.ticket, isBlank });
+      else if (effect.to !== "clients") room.post(effect.to as never, effect.message as never);
+    }
+  };
+  const post: typeof room.post = (to, message) =>
+    to === "founding" ? queueMicrotask(() => tell(message as never)) : room.post(to, message);
+  const peers = await startPeers({ ...room, post }, timeouts);
   if (isLoaded)
     peers.receive({ type: "members", membership: null, since: noEntry, directory: `disk of ${of.nodeName}` });
   return { room, peers, port: Number(peers.inspect().port) };

@@ -44,7 +44,7 @@ interface CancelTimer<Timer> {
   readonly timer: Timer;
 }
 
-export const send = <To extends ActorName, Message>(to: To, message: Message): Send<To, Message> => ({
+export const send = <To extends ActorName, const Message>(to: To, message: Message): Send<To, Message> => ({
   type: "send",
   to,
   message,

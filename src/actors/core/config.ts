@@ -56,11 +56,15 @@ export interface NodeConfig {
   readonly incarnation: string;
   /** The id of the cluster if this node creates it: random, or that of the backup with which all its nodes start. */
   readonly newClusterUid: string;
+  /** Whether the node has started with a backup. */
+  readonly isRestored?: true;
   /**
-   * When a node whose log defines no members may vote and campaign, and so help to create a cluster. `afterAsking`: while
-   * `peers` allows it. `atOnce` is for hosts that know that no cluster exists.
+   * What a node does whose log defines no members. `afterAsking`: it helps to create a cluster if it finds none. `atOnce`
+   * is for hosts that know that none exists. `joinInAnyRegion`: its region counts only once the cluster confirms it.
    */
-  readonly founding: "afterAsking" | "never" | "atOnce";
+  readonly founding: "afterAsking" | "atOnce" | "never" | "join" | "joinInAnyRegion";
+  /** The addresses of other nodes in its settings, as host:port. */
+  readonly peerAddresses?: readonly string[];
   /** Different at every start, and unknown to clients. See `LargeMap`. */
   readonly hashSeed: number;
   /**

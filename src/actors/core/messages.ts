@@ -78,7 +78,8 @@ export type ActorName =
   | "peers"
   | "lock"
   | "lease"
-  | "region";
+  | "region"
+  | "founding";
 
 export type {
   AlarmId,
@@ -374,8 +375,6 @@ const peersToRaft = {
    * ignores this message when the log defines the members.
    */
   founders: { region, members: list(node) },
-  /** Whether this node may help to create a cluster. See `NodeConfig.founding`. */
-  founding: { isAllowed: flag },
   /** Another node has connected. */
   introduced: { introduction },
   /** A member has been rejected only because it has this directory instead of the recorded one. */
@@ -575,6 +574,83 @@ const listLinks = { listLinks: {} };
 const links = { links: { links: list(linkView) } };
 export type Links = KindOf<typeof links>;
 
+// Founding ↔ peers, raft. Founding → clients, supervisor.
+
+/** What another node says in its handshake. */
+const contact = record({
+  node,
+  clusterId: text,
+  uid: nullable(text),
+  /** Whether its log shows that its cluster exists. */
+  isMember: flag,
+  /** Whom it expects at this address. `toNode` is null if it knows only the region. */
+  toRegion: region,
+  toNode: nullable(node),
+  /** Whether it is known to be a node, or could do the same harm as a client. */
+  isProven: flag,
+});
+export type Contact = ValueOf<typeof contact>;
+
+/** A message with a ticket gets an `answer`. `peers` also passes on `members`, so that both use the same list. */
+const peersToFounding = {
+  ...members,
+  /** A handshake in either direction, whether it is accepted or not. */
+  met: { contact, ticket: nullable(integer) },
+  /** An address of the settings has responded, or cannot be reached. `hasCluster`: it has rejected this node so. */
+  asked: { place: text, hasCluster: flag },
+  /** A cluster asks whether it could add this node. `differing` is a setting that must be equal, but is not. */
+  inquired: { ticket: integer, contact, differing: nullable(text) },
+  /** The members of the cluster in JOIN, before a node without REGION_ID asks to be added. */
+  listed: { ticket: integer, members: list(record({ node, region })) },
+  /** A member of the cluster `uid` has met `caller`, whose cluster is older. */
+  secondCluster: { uid: text, caller: node },
+};
+
+const foundingAnswer = {
+  answer: {
+    ticket: integer,
+    /** `starting` makes a caller try again soon. `showCluster`: it gets the handshake of this node, and no stream. */
+    code: oneOf("answer", { goOn: 0, starting: 1, showCluster: 2, canJoin: 3, cannotJoin: 4 }),
+    reason: text,
+  },
+};
+export type FoundingAnswer = KindOf<typeof foundingAnswer>;
+
+const foundingNotice = oneOf("notice", { neverCreates: 0, clusterFound: 1, joinedByOthers: 2, doubtfulCall: 3 });
+export type FoundingNotice = ValueOf<typeof foundingNotice>;
+
+const foundingToPeers = {
+  ...foundingAnswer,
+  /** Whether to ask the members in JOIN to add this node. */
+  joining: { isOn: flag },
+  /** Sends `secondCluster` to these nodes, and then accepts nothing more. */
+  giveWay: { uid: text, caller: node, tell: list(node) },
+  /** For the log. */
+  notice: { notice: foundingNotice, peer: text },
+};
+
+const foundingToRaft = {
+  /** Whether this node may vote and campaign, although no list of members records its directory. */
+  founding: { isAllowed: flag },
+  readLog: { ticket: integer },
+};
+
+/** Whether the log contains only the first entries of leaders. */
+const logRead = { logRead: { ticket: integer, isBlank: flag } };
+
+/** Sent when the log is loaded, and at every change. `uid` may still change unless the node is a member. */
+const ownCluster = { cluster: { uid: nullable(text), isMember: flag, waitingReason: nullable(text) } };
+export type OwnCluster = KindOf<typeof ownCluster>;
+
+/** What contradicts the way in which the node has started. Its threads then end, and start again in the same process. */
+const discoveries = {
+  /** The node serves a cluster that must give way to that of `caller`. */
+  otherCluster: { caller: node },
+  /** The node joins without REGION_ID, and the cluster has these regions. */
+  otherRegions: { regions: list(region) },
+};
+export type Discovery = KindOf<typeof discoveries>;
+
 // Snapshots: lock ↔ storage.
 
 const lockToStorage = { snapshotTaken: { slice: snapshotSlice } };
@@ -626,9 +702,10 @@ export const channelMessages = {
     gateway: { ...raftToGateway, ...levelChanged, ...results, ...limitChanged },
     region: { ...leadership, ...voters },
     supervisor: transferSettled,
+    founding: logRead,
   },
   storage: { raft: storageToRaft, peers: envelope, lock: storageToLock, gateway: limitChanged },
-  peers: { raft: peersToRaft, gateway: peersToGateway, region: peersToRegion },
+  peers: { raft: peersToRaft, gateway: peersToGateway, region: peersToRegion, founding: peersToFounding },
   lock: {
     raft: lockToRaft,
     lease: lockToLease,
@@ -642,6 +719,7 @@ export const channelMessages = {
     peers: regionToPeers,
     clients: { ...regionToClients, ...links },
   },
+  founding: { raft: foundingToRaft, peers: foundingToPeers, clients: ownCluster, supervisor: discoveries },
 };
 type Rows = typeof channelMessages;
 export type Channels = { [From in keyof Rows]: { [To in keyof Rows[From]]: KindOf<Rows[From][To]> } };
@@ -657,4 +735,5 @@ export interface Timers {
   lock: "apply" | "scan" | "watch";
   lease: "tick";
   region: "tick";
+  founding: "listen";
 }

@@ -43,7 +43,7 @@ import {
   onSnapshotResponse,
   propose,
 } from "./leader.ts";
-import { append, emptyLog, hasOnlyFirstEntries, lastIndex, logBytes, membershipAt, termAt } from "./log.ts";
+import { append, emptyLog, hasOnlyFirstEntries, lastIndex, logBytes, termAt } from "./log.ts";
 import {
   onFounders,
   onIntroduced,
@@ -96,6 +96,8 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
       return onReturned(state, message, now);
     case "founding":
       return onFounding(state, message.isAllowed, now);
+    case "readLog":
+      return [send("founding", { type: "logRead", ticket: message.ticket, isBlank: hasOnlyFirstEntries(state.log) })];
     case "memberRequest":
       return asLeader(state, (leader) => onMemberRequest(state, leader, message, now));
     case "transferRequest":
@@ -185,7 +187,7 @@ function onLoaded(state: RaftState, message: Extract<StorageToRaft, { type: "loa
 }
 
 function onFounding(state: RaftState, isAllowed: boolean, now: Instant): RaftEffect[] {
-  state.mayFound = isAllowed && state.config.node.founding !== "never";
+  state.mayFound = isAllowed;
   if (mayVote(state)) return electAlone(state, now);
   return state.role.type === "candidate" ? becomeFollower(state, { term: state.term, leader: null }, now) : [];
 }
@@ -344,15 +346,12 @@ function inspect(state: RaftState): Inspection {
   return {
     role: role.type,
     leader: state.leader ?? "",
-    // Until an entry is committed, several founders may have their own ids.
-    clusterUid: (state.commitIndex > 0 && membershipAt(state.log, state.commitIndex)?.uid) || "",
     term: state.term,
     commitIndex: state.commitIndex,
     lastIndex: lastIndex(state.log),
     durableIndex: state.durableIndex,
     snapshotIndex: state.snapshot.index,
     logEntries: state.log.entries.length,
-    isLogBlank: hasOnlyFirstEntries(state.log) ? 1 : 0,
     logBytes: logBytes(state.log),
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),

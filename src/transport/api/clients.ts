@@ -2,9 +2,9 @@
 // messages to responses. It makes no decisions about locks. A node can have several instances, which serve gRPC on the
 // same port. Only the first has what a node needs once: HTTP with the metrics, and the log.
 
+import type { OwnCluster } from "../../actors/core/messages.ts";
 import { type NodeId, wallTime } from "../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
-import type { NodeInspection } from "../../host/control.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
 import { openAccess } from "../security/access.ts";
@@ -55,6 +55,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const log = isFirst ? actor.log : withOwnLevel(actor.log, "silent");
   const observer = await openRequestObserver(actor);
   let clusterStatus: ClusterStatus | null = null;
+  let cluster: OwnCluster | null = null;
   const calls = newCalls(observer.post, { instance, instances: settings.ioThreads });
   const admission = newAdmission(settings, now);
   const regions = newRegions(settings.config.cluster, log, now);
@@ -70,6 +71,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     admission,
     streams,
     clusterStatus: () => clusterStatus,
+    cluster: () => cluster,
     regions,
     links: links.list,
     inspectNode: shared(() => actor.nodeStarted().then(inspectNode)),
@@ -103,9 +105,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   };
 
   const grpc = await openGrpcServer({ services, ...context }, certificates, log);
-  const onInspected = ({ peers }: NodeInspection): void =>
-    readiness.setWaitingReason(String(peers?.waitingReason ?? "") || null);
-  const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode, log, onInspected }) : null;
+  const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode, log }) : null;
   const http = monitoring
     ? await openHttp(monitoring).catch(async (error) => {
         monitoring.stop();
@@ -143,6 +143,9 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           return regions.update(message);
         case "links":
           return links.received(message.links);
+        case "cluster":
+          cluster = message;
+          return readiness.setWaitingReason(message.waitingReason);
         case "clusterStatus":
           clusterStatus = message.clusterStatus;
           log.info(clusterStatus, describe(clusterStatus, settings.config.node.nodeId));

@@ -28,9 +28,10 @@ export async function postAfterInquiry(
   addition: Addition,
   { message, carrier, caller, refuse }: Request,
 ): Promise<void> {
-  const { calls, post, now, audit } = context;
+  const { settings, cluster, calls, post, now, audit } = context;
   const since = now();
-  const failure = await verdictOn(context, addition, Math.min(inquiryMsMax, message.budget / 2)).then(
+  const withinMs = Math.min(inquiryMsMax, message.budget / 2);
+  const failure = await inquire(addition, { settings, uid: cluster()?.uid ?? null, withinMs }).then(
     (verdict) => failureOf(verdict, addition),
     (error: Error) => undecided(`cannot ask the node at ${addition.address}: ${error.message}`),
   );
@@ -40,17 +41,6 @@ export async function postAfterInquiry(
   calls.cancel(message.call);
   audit.operation(caller, addition, failure.reason);
   refuse(failure);
-}
-
-async function verdictOn(
-  { settings, inspectNode }: RequestContext,
-  addition: Addition,
-  withinMs: number,
-): Promise<Verdict> {
-  const { peers } = await inspectNode();
-  // Without that actor, this node calls no other.
-  if (peers === undefined) return { type: "noObjection" };
-  return inquire(addition, { settings, uid: String(peers.cluster ?? "") || null, withinMs });
 }
 
 function failureOf(verdict: Verdict, { node, address }: Addition): Failure | null {

@@ -1,7 +1,7 @@
 // What the calls of all interfaces share: the services of the node that they use, and the time that a request may take.
 
 import type { Inspection } from "../../actors/core/actor.ts";
-import type { ClientsToGateway } from "../../actors/core/messages.ts";
+import type { ClientsToGateway, OwnCluster } from "../../actors/core/messages.ts";
 import { type Instant, type Millis, millis, type WallTime } from "../../actors/core/scalars.ts";
 import type { LinkView } from "../../actors/formats/members.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
@@ -23,6 +23,8 @@ export interface RequestContext extends StreamContext {
   readonly wallNow: () => WallTime;
   /** The latest cluster status of this node; null until there is one. */
   readonly clusterStatus: () => ClusterStatus | null;
+  /** The cluster that this node belongs to; null until it has loaded its log. */
+  readonly cluster: () => OwnCluster | null;
   readonly access: Access;
   readonly audit: Audit;
   /** The level of the log. `set` resolves when all threads use it. */

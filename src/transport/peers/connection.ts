@@ -30,6 +30,7 @@ export interface Link {
   /** Closes the stream, because another one leads to the same node. Reconnects after `wake`, or after `restMs`. */
   readonly rest: () => void;
   readonly wake: () => void;
+  readonly isUp: () => boolean;
   readonly inspect: () => {
     readonly up: boolean;
     readonly isClearText: boolean;
@@ -222,6 +223,7 @@ export function openLink(options: LinkOptions): Link {
       resting = false;
       if (socket === null) dialAfter(0);
     },
+    isUp: () => upAt !== null,
     inspect: () => ({
       up: upAt !== null,
       isClearText: upAt !== null && !(socket instanceof TLSSocket),

@@ -124,7 +124,7 @@ export function openConnections(options: ConnectionsOptions): Connections {
         if (route.node === null) return;
         removeWay(route.node, link);
         const others = othersTo(route);
-        if (!others.some((other) => other.link.inspect().up)) for (const other of others) other.link.wake();
+        if (!others.some((other) => other.link.isUp())) for (const other of others) other.link.wake();
       },
     });
     const route: Route = { target, link, node };
@@ -141,7 +141,7 @@ export function openConnections(options: ConnectionsOptions): Connections {
       for (const { link } of closed) void link.close();
     },
     reconnect: () => {
-      for (const { link } of routes.filter((route) => route.link.inspect().up)) {
+      for (const { link } of routes.filter((route) => route.link.isUp())) {
         link.rest();
         link.wake();
       }

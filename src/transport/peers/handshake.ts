@@ -3,6 +3,7 @@
 // the settings of all nodes must agree on the members, and this node learns those of other regions.
 
 import type { Config } from "../../actors/core/config.ts";
+import type { Contact } from "../../actors/core/messages.ts";
 import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import type { Introduction, Member, Membership } from "../../actors/formats/members.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
@@ -120,7 +121,25 @@ export const introductionOf = ({
   ...(avoidsLeading && { avoidsLeading }),
 });
 
-export const mustBeEqual = [
+export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
+  // It becomes part of messages for people.
+  node: theirs.nodeId.slice(0, 200).replace(/\p{C}/gu, "?") as NodeId,
+  clusterId: theirs.clusterId,
+  uid: theirs.uid,
+  isMember: theirs.since.index > 0,
+  toRegion: theirs.toRegionId,
+  toNode: theirs.toNodeId,
+  isProven,
+});
+
+export const areOfTwoClusters = (theirs: Hello, ours: Hello): boolean =>
+  theirs.uid !== null && ours.uid !== null && theirs.uid !== ours.uid;
+
+/** A setting that must be equal on two nodes, but is not. */
+export const differingSetting = (theirs: Hello, ours: Hello): string | null =>
+  mustBeEqual.find((field) => field !== "version" && theirs[field] !== ours[field]) ?? null;
+
+const mustBeEqual = [
   "version",
   "clusterId",
   "clockRateErrorMax",
@@ -240,7 +259,7 @@ export function newAdmission(
       if (differences.length > 0) return differences.join("; ");
       if (theirs.nodeId === ours.nodeId) return `${theirs.nodeId} is also the id of this node; node ids must be unique`;
       if (membership === null && theirs.uid !== ours.uid) return strangerProblem(theirs, ours);
-      if (theirs.uid !== null && ours.uid !== null && theirs.uid !== ours.uid) return foreignProblem(theirs, ours);
+      if (areOfTwoClusters(theirs, ours)) return foreignProblem(theirs, ours);
       if (isNewer(theirs, ours)) return null;
       if (membership === null || membership.awaited.includes(theirs.regionId)) return founderProblem(theirs);
       return memberProblem(membership, theirs, onReturned);

@@ -3,16 +3,16 @@
 
 import { createSecureContext, type SecureContext } from "node:tls";
 import { Metadata, type MethodDefinition } from "@grpc/grpc-js";
-import { type RegionId, regionId } from "../../actors/core/scalars.ts";
+import { nodeId, regionId } from "../../actors/core/scalars.ts";
 import { addressText } from "../../config/kinds.ts";
 import type { Address, Settings, TlsFiles } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
-import { DiscoveryError, type StartSettings } from "../../host/restart.ts";
 import { openChannel } from "../../system/channel.ts";
 import { addressesInTurn } from "../../system/names.ts";
 import { readText } from "../../system/text-files.ts";
-import { ClusterServiceService, type Member } from "../generated/lockmgr/v1/cluster.ts";
+import { ClusterServiceService } from "../generated/lockmgr/v1/cluster.ts";
 import { isClearText, readTlsFiles } from "../security/certificates.ts";
+import type { Questions } from "./questions.ts";
 
 const timeoutMs = 10_000;
 const retryMs = 1_000;
@@ -25,7 +25,8 @@ interface Target {
 
 /** Returns a function that stops it. */
 export function joinCluster(
-  { settings, log, fail }: Pick<ActorContext<"peers">, "log" | "fail"> & { readonly settings: StartSettings },
+  { settings, log }: Pick<ActorContext<"peers">, "settings" | "log">,
+  { ask }: Questions,
   directoryId: string,
 ): () => void {
   const { config, join, nodeName } = settings;
@@ -41,13 +42,12 @@ export function joinCluster(
   let lastProblem = "";
 
   async function askToJoin(target: Target, proof: Proof): Promise<void> {
-    if (settings.isRegionOpen) {
-      const regions = otherRegions((await call(target, listMembers, {}, proof)).members, settings);
+    if (config.node.founding === "joinInAnyRegion") {
+      const { members: listed } = await call(target, listMembers, {}, proof);
       if (isStopped) return;
-      if (regions !== null) {
-        isStopped = true;
-        return fail(new DiscoveryError({ type: "otherRegions", regions }));
-      }
+      const members = listed.map((member) => ({ node: nodeId(member.nodeId), region: regionId(member.regionId) }));
+      // If the region is wrong, the node starts again, and no answer comes.
+      await ask((ticket) => ({ type: "listed", ticket, members }));
     }
     await call(target, addMember, request, proof);
   }
@@ -96,13 +96,6 @@ export function joinCluster(
     isStopped = true;
     clearTimeout(timer);
   };
-}
-
-/** The regions of the members. Null if this node is one of them, or is in their only region. */
-function otherRegions(members: readonly Member[], { config }: Settings): RegionId[] | null {
-  const isMember = members.some(({ nodeId }) => nodeId === config.node.nodeId);
-  const regions = [...new Set(members.map((member) => regionId(member.regionId)))].sort();
-  return isMember || regions.every((region) => region === config.cluster.regionId) ? null : regions;
 }
 
 type Proof = Pick<Settings, "tls" | "joinTokenFile">;

@@ -2,7 +2,7 @@
 // the log. It connects to them when raft has loaded the log. See connections.ts for the streams.
 
 import { X509Certificate } from "node:crypto";
-import type { AttemptResult, ForwardedRequest } from "../../actors/core/messages.ts";
+import type { AttemptResult, Contact, ForwardedRequest } from "../../actors/core/messages.ts";
 import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
@@ -10,12 +10,20 @@ import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
 import { type Certificates, openCertificates, peerSettingOf } from "../security/certificates.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
-import { newFounding, waitingReason } from "./founding.ts";
-import { helloTo, type Identity, introductionOf, newAdmission } from "./handshake.ts";
+import {
+  areOfTwoClusters,
+  contactOf,
+  differingSetting,
+  helloTo,
+  type Identity,
+  introductionOf,
+  newAdmission,
+} from "./handshake.ts";
 import { type HostCheck, newHostCheck } from "./hosts.ts";
-import { isNodeCertificate, newLoneNode, trustsEveryCaller } from "./lone-node.ts";
 import { newOwnAddress, type OwnAddress } from "./own-address.ts";
-import type { Hello, PeerItem } from "./protocol.ts";
+import { isNodeCertificate, trustsEveryCaller } from "./proof.ts";
+import { type Answer, type Hello, inquiryVersion, type PeerItem } from "./protocol.ts";
+import { lastAnswer, newNotices, newQuestions } from "./questions.ts";
 import { openServer, type PeerServer } from "./server.ts";
 import { defaultTimeouts } from "./stream.ts";
 
@@ -48,9 +56,6 @@ const founderReport =
 
 const ownChain = ({ options }: Certificates): Chain => [new X509Certificate(options().cert as Buffer)];
 
-/** The place at which a node without peers asks for a cluster. */
-const ownPort = "REGION_PORT";
-
 const lossMessages = {
   otherDirectory: "a member has lost its data: it is replaced, and votes again when it has received the log",
   forgotEntries:
@@ -82,6 +87,7 @@ function deliver({ post }: ActorContext<"peers">, from: NodeId, items: readonly 
     else if (item.type === "result") results.push(item.result);
     else if (item.type === "raft") post("raft", { type: "received", from, message: item.message });
     else if (item.type === "region") post("region", { type: "received", from, message: item.message });
+    else if (item.type === "secondCluster") post("founding", item);
   }
   if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
   if (results.length > 0) post("gateway", { type: "replied", from, results });
@@ -124,32 +130,33 @@ export async function startPeers(
     onFound: (theirs) => post("raft", { type: "introduced", introduction: introductionOf(hello(theirs)) }),
     reconnect: () => connections.reconnect(),
   });
-  const loneNode = newLoneNode(context, {
-    hello,
-    membership,
-    isProven: (theirs, chain) =>
-      hostsFor(chain) === null ? trustsEveryCaller(settings) : !hostProblem(theirs, chain) || isOfNode(chain),
-  });
+  const questions = newQuestions(context);
+  const notice = newNotices(log);
+  const isProven = (theirs: Hello, chain: Chain): boolean =>
+    hostsFor(chain) === null ? trustsEveryCaller(settings) : !hostProblem(theirs, chain) || isOfNode(chain);
+  const contact = (theirs: Hello, chain: Chain): Contact => contactOf(theirs, isProven(theirs, chain));
 
-  const places = settings.peers.length > 0 ? settings.peers.map(addressText) : [ownPort];
-  const founding = newFounding({
-    places,
-    restoreId: settings.restoreId,
-    onAllowed: () => post("raft", { type: "founding", isAllowed: true }),
-    onClusterFound: (where) => {
-      post("raft", { type: "founding", isAllowed: false });
-      if (identity?.membership === null) log.info({ peer: where }, "a cluster exists: waiting for its log");
-    },
-  });
-  let listening: NodeJS.Timeout | undefined;
+  /** The founding actor answers inquiries, and the members of other clusters. */
+  function intercept(theirs: Hello, chain: Chain): Promise<Answer | null> | null {
+    const ours = hello(theirs);
+    const isInquiry = theirs.version === inquiryVersion;
+    if (!isInquiry && !areOfTwoClusters(theirs, ours)) return null;
+    const question = isInquiry
+      ? ({ type: "inquired", differing: differingSetting(theirs, ours) } as const)
+      : ({ type: "met" } as const);
+    return questions
+      .ask((ticket) => ({ ...question, ticket, contact: contact(theirs, chain) }))
+      .then((answer) => lastAnswer(answer, ours));
+  }
+
+  let onItems = (from: NodeId, items: readonly PeerItem[]): void => deliver(context, from, items);
 
   /** Whether each node exports spans, by its last handshake. */
   const isTracing = new Map<NodeId, boolean>();
 
   function check(theirs: Hello, chain: Chain, target: Pick<Target, "regionId" | "nodeId"> = theirs): string | null {
     // Before the host is checked: an empty node may know no hosts, and this only prevents a second cluster.
-    // A node without peers ignores an unrelated cluster that still calls its address.
-    if (settings.peers.length > 0 || theirs.clusterId === settings.config.cluster.clusterId) founding.onHello(theirs);
+    post("founding", { type: "met", contact: contact(theirs, chain), ticket: null });
     const problem = hostProblem(theirs, chain) ?? admission.check(theirs, hello(target));
     if (problem !== null) return problem;
     hostsFor(chain)?.learn(theirs);
@@ -165,12 +172,12 @@ export async function startPeers(
     timeouts,
     log,
     isReady: () => identity !== null,
-    intercept: loneNode.intercept,
+    intercept,
     responseTo: (theirs, chain) => check(theirs, chain) ?? hello(theirs),
     isAcquainted: (theirs, chain) =>
       theirs.uid !== null && theirs.uid === identity?.membership?.uid && !hostProblem(theirs, chain),
     hasCluster: () => identity?.membership != null,
-    onItems: (from, items) => deliver(context, from, items),
+    onItems: (from, items) => onItems(from, items),
     onUp: (theirs, stream) => connections.use(theirs, stream),
     onDown: (node, stream) => connections.leave(node, stream),
     onUnreadableEntry: (error) => fail(outdated(error)),
@@ -183,33 +190,19 @@ export async function startPeers(
     certificates,
     isTlsOptional,
     check,
-    onItems: (from, items) => deliver(context, from, items),
+    onItems: (from, items) => onItems(from, items),
     ...linkReports(context),
     onConnected: (theirs, ends) => void ownAddress.onConnected(theirs, ends),
-    onAsked: (target, isRejectedByCluster) => {
-      if (isRejectedByCluster) founding.onRejectedByCluster(addressText(target));
-      founding.onAsked(addressText(target));
-    },
+    onAsked: (target, hasCluster) => post("founding", { type: "asked", place: addressText(target), hasCluster }),
   });
 
   let stopJoining = (): void => undefined;
   let leaving: NodeJS.Timeout | undefined;
 
   function onMembers(next: Identity): void {
-    if (identity === null && next.membership === null && joining !== null)
-      stopJoining = joining.joinCluster(context, next.directory ?? "");
-    if (next.membership !== null) stopJoining();
     if (identity === null) warnAboutStrangers(next);
-    if (identity === null && next.membership === null) {
-      if (settings.neverFounds && settings.restoreId === null && settings.join.length === 0)
-        log.info("no data, and CREATE_CLUSTER=false: waiting for the log of an existing cluster");
-      listening = setTimeout(() => founding.onAsked(ownPort), timeouts.listenMs);
-    }
-    const size = identity?.membership?.members.length ?? 0;
-    if (size < 2) warnAboutFounder(next);
     const former = identity === null ? [] : targetsOf(settings, identity);
     identity = next;
-    loneNode.onMembers();
     connections.connectTo([...targetsOf(settings, next), ...former]);
     clearTimeout(leaving);
     // A removed node still receives the responses to the requests of its clients, such as the one to remove it.
@@ -230,18 +223,28 @@ export async function startPeers(
     log.warn({ peers: strangers }, `RAFT_PEERS lists nodes that are not members: ${remedy}`);
   }
 
-  /** Without its data, a node that knows no others creates a cluster, unless one of them calls it in time. */
-  function warnAboutFounder({ membership }: Identity): void {
-    if ((membership?.members.length ?? 0) < 2 || settings.peers.length > 0 || settings.neverFounds) return;
-    const remedy = "set CREATE_CLUSTER=false, so that it creates no second cluster if it loses its data";
-    log.warn(`other nodes have joined this one: ${remedy}`);
-  }
-
   function receive(message: IoMessage<"peers">): void {
-    if (message.type === "members") return onMembers(message);
-    if (message.type === "dataLost") return log.warn({ member: message.node }, lossMessages[message.problem]);
-    const way = connections.to(message.to);
+    const way = "to" in message ? connections.to(message.to) : undefined;
     switch (message.type) {
+      case "members":
+        post("founding", message);
+        return onMembers(message);
+      case "dataLost":
+        return log.warn({ member: message.node }, lossMessages[message.problem]);
+      case "answer":
+        return questions.onAnswer(message);
+      case "notice":
+        return notice(message.notice, message.peer);
+      case "joining":
+        if (!message.isOn) return stopJoining();
+        stopJoining = joining?.joinCluster(context, questions, identity?.directory ?? "") ?? stopJoining;
+        break;
+      case "giveWay":
+        // The other cluster may already have a stream, and its entries must not mix with those of this one.
+        onItems = () => undefined;
+        for (const node of message.tell)
+          connections.to(node)?.send({ type: "secondCluster", uid: message.uid, caller: message.caller });
+        break;
       case "send":
         way?.send({ type: "raft", message: message.message });
         break;
@@ -266,14 +269,11 @@ export async function startPeers(
     inspect: () => ({
       ...inspect(server, connections, certificates),
       ...(certificates !== null && { cleartextAllowed: Number(isTlsOptional) }),
-      cluster: identity?.membership?.uid ?? "",
-      waitingReason: (identity?.membership === null && waitingReason(settings, founding.hasFoundCluster())) || "",
     }),
     stop: async () => {
       stopJoining();
       ownAddress.stop();
       clearTimeout(leaving);
-      clearTimeout(listening);
       const links = connections.links();
       await Promise.all(links.map((link) => link.close()));
       server.close();

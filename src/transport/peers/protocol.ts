@@ -197,7 +197,9 @@ export type PeerItem =
   | { readonly type: "result"; readonly result: AttemptResult }
   | { readonly type: "region"; readonly message: RegionMessage }
   | Rejection
-  | { readonly type: "tracedRequest"; readonly request: ForwardedRequest; readonly trace: string };
+  | { readonly type: "tracedRequest"; readonly request: ForwardedRequest; readonly trace: string }
+  /** The last message of a node whose cluster gives way. A version before 0.2.0 only drops the connection. */
+  | { readonly type: "secondCluster"; readonly uid: string; readonly caller: NodeId };
 
 export const peerItem = checked(
   union<PeerItem>("message", {
@@ -207,6 +209,7 @@ export const peerItem = checked(
     region: [3, { message: regionMessage }],
     rejection: [4, rejection],
     tracedRequest: [5, { request: forwardedRequest, trace: text }],
+    secondCluster: [6, { uid: text, caller: text }],
   }),
   (item) => (item.type === "raft" && item.message.type === "appendRequest" ? entriesProblem(item.message) : null),
 );

@@ -15,6 +15,7 @@ import { newMixedServer, newServer } from "../security/tls.ts";
 import { type Chain, certificatesOf } from "../security/trust.ts";
 import { newOutgoing, type Outgoing } from "./outgoing.ts";
 import {
+  type Answer,
   decodeHello,
   decodeItems,
   encodeAnswer,
@@ -23,7 +24,6 @@ import {
   helloBytesMax,
   messageBytesMax,
   type PeerItem,
-  type Rejection,
   type RejectionCode,
 } from "./protocol.ts";
 import { keepAlive, type PeerTimeouts, readMessages } from "./stream.ts";
@@ -47,8 +47,8 @@ interface PeerServerOptions {
   readonly log: Logger;
   /** Until this returns true, connections are rejected, and the other nodes try again. */
   readonly isReady: () => boolean;
-  /** The final answer to a handshake that begins no stream, whoever has sent it. Null for all others. */
-  readonly intercept: (theirs: Hello, certificates: Chain) => Promise<Omit<Rejection, "type">> | null;
+  /** May delay a handshake. It then resolves with a final answer that begins no stream, or with null to go on. */
+  readonly intercept: (theirs: Hello, certificates: Chain) => Promise<Answer | null> | null;
   /** The response to a handshake, or the reason why the other node is rejected. */
   readonly responseTo: (theirs: Hello, certificates: Chain) => Hello | string;
   /** Whether the other node belongs, or has belonged, to this cluster. */
@@ -103,6 +103,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     let from: NodeId | null = null;
     let stream: (Stream & Outgoing) | null = null;
     let isOver = false;
+    let isIntercepted = false;
     let timer = setTimeout(() => reject("noHandshake", `no handshake within ${timeouts.helloMs} ms`), timeouts.helloMs);
 
     function end(): void {
@@ -123,11 +124,11 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
       const details = { peer: from, from: peer, reason: logged.slice(0, reasonShown) };
       if (isStranger) logStranger(details, "peer connection rejected");
       else log.warn(details, "peer connection rejected");
-      sendLast({ type: "rejection", code, reason });
+      sendLast((from === null ? encodeAnswer : encodeRejection)({ type: "rejection", code, reason }));
     }
 
-    function sendLast(rejection: Rejection): void {
-      socket.write(from === null ? encodeAnswer(rejection) : encodeRejection(rejection));
+    function sendLast(message: Uint8Array): void {
+      socket.write(message);
       // A node closes the connection when it has read this. Closing it here at once could discard the rejection.
       timer = setTimeout(() => socket.destroy(), timeouts.closeMs);
     }
@@ -136,10 +137,18 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
       if (!isReady()) return reject("noHandshake", "this node is starting");
       const theirs = decodeHello(message);
       const answer = intercept(theirs, certificatesOf(socket));
-      if (answer !== null) {
+      if (answer === null) return respond(theirs);
+      isIntercepted = true;
+      void answer.then((last) => {
+        isIntercepted = false;
+        if (isOver) return;
+        if (last === null) return respond(theirs);
         end();
-        return void answer.then((last) => socket.destroyed || sendLast({ type: "rejection", ...last }));
-      }
+        sendLast(encodeAnswer(last));
+      });
+    }
+
+    function respond(theirs: Hello): void {
       const ours = responseTo(theirs, certificatesOf(socket));
       if (typeof ours === "string") return reject(codeFor(theirs), told(theirs, socket, ours), ours);
       clearTimeout(timer);
@@ -158,7 +167,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     readMessages(socket, {
       bytesMax: () => (from === null ? helloBytesMax : messageBytesMax),
       onMessage: (message) => {
-        if (isOver) return;
+        if (isOver || isIntercepted) return;
         if (from === null) receiveHandshake(message);
         else onItems(from, decodeItems(message));
       },

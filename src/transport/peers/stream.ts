@@ -16,8 +16,6 @@ export interface PeerTimeouts {
   readonly responseMs: number;
   /** How long a clean stop, and the disconnection of a removed node, wait for the last messages. */
   readonly closeMs: number;
-  /** How long a node without data and without peers waits for the call of a cluster. Members call every second. */
-  readonly listenMs: number;
 }
 
 /** With these values, a broken connection is detected within three seconds. */
@@ -26,7 +24,6 @@ export const defaultTimeouts: PeerTimeouts = {
   idleMs: 1_000,
   responseMs: 2_000,
   closeMs: 500,
-  listenMs: 1_200,
 };
 
 export const protocolName = Buffer.from("lockmgr\n");

@@ -1,6 +1,6 @@
 // The entry point of the thread `peers`.
 
 import { serveThread } from "../../host/worker-thread.ts";
-import { peers } from "../actor-registry.ts";
+import { founding, peers } from "../actor-registry.ts";
 
-serveThread({ peers });
+serveThread({ founding, peers });

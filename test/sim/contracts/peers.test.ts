@@ -22,7 +22,6 @@ const home = regionId("default");
 const { helloMs } = defaultTimeouts;
 /** Timeouts for slow machines: links break only where a test breaks them. */
 const patient: PeerTimeouts = {
-  listenMs: 0,
   helloMs: patienceMs,
   idleMs: patienceMs,
   responseMs: patienceMs,
@@ -205,7 +204,7 @@ test("two nodes with a difference in any shared setting do not connect", async (
     const peers = await startPeers(room, patient);
     peers.receive(noMembers);
     const refused = (): number => Number(a.peers.inspect().streamsRefused) + Number(peers.inspect().streamsRefused);
-    const learned = () => [...a.room.posted, ...room.posted].filter(({ message }) => message.type !== "founding");
+    const learned = () => [...a.room.posted, ...room.posted].filter(({ to }) => to !== "founding");
     await until(() => refused() > 0 || learned().length > 0, `${at}`);
     a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(1, 0) });
     peers.receive({ type: "send", to: nodeId("a"), message: numbered(1, 0) });

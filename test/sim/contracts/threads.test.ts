@@ -173,7 +173,7 @@ for (const seed of seeds) {
     });
     const idle = async () => pureActor<"region", null>({ start: () => null, receive: () => [], inspect: () => ({}) });
     const others = Object.fromEntries(
-      ["clients", "gateway", "peers", "raft", "lease", "region"].map((name) => [name, idle]),
+      ["clients", "gateway", "peers", "raft", "lease", "region", "founding"].map((name) => [name, idle]),
     );
     const thread = hostThread({
       registry: { ...others, storage: async () => storage, lock: async () => lock } as unknown as ActorRegistry,

@@ -221,6 +221,14 @@ export function stopOnDamage(cluster: Cluster, id: NodeId, why: string): void {
   });
 }
 
+/** Waits until the running nodes that know of a committed entry belong to one cluster. */
+export function awaitOneCluster(cluster: Cluster, withinMs = 10_000): void {
+  const isMember = (id: NodeId): boolean => nodeOf(cluster, id).actors.get("founding")?.inspect?.().phase === "member";
+  const uids = () => new Set(cluster.ids.filter(isMember).map((id) => membersOn(diskOf(cluster, id))?.uid));
+  runUntil(cluster.timetable, cluster.timetable.now + withinMs, () => uids().size <= 1);
+  check(uids().size <= 1, "a second cluster gives way", () => [...uids()].join(" and "));
+}
+
 /** Waits until every node votes with the disk that it has now, and serves clients. */
 export function awaitHealing(cluster: Cluster): void {
   const { timetable, ids } = cluster;

@@ -5,12 +5,11 @@
 import type { NodeId } from "../../../src/actors/core/scalars.ts";
 import type { Membership } from "../../../src/actors/formats/members.ts";
 import type { MemberOperation, Result } from "../../../src/actors/formats/operations.ts";
-import { type Electorate, regionOf } from "../checkers/electorate.ts";
+import { regionOf } from "../checkers/electorate.ts";
 import { type Client, type Crowd, submit } from "../clients/clients.ts";
 import { type Cluster, crash, currentLeader, diskOf, nodeOf, start } from "../machines/cluster.ts";
 import { replaceDisk } from "../machines/disk.ts";
-import { createHandshakes, type Handshakes } from "../machines/handshakes.ts";
-import { post, type SimNode } from "../machines/node.ts";
+import type { SimNode } from "../machines/node.ts";
 import { schedule, scheduleIn } from "../machines/schedule.ts";
 import type { MemberWork, Plan } from "../plans/plan-shape.ts";
 import { createRandom, type Random } from "../plans/random.ts";
@@ -20,17 +19,6 @@ const operator: Client = { name: "operator", clockRate: 1 };
 /** The number of nodes in each region, including those that join. */
 export const sizesOf = ({ regions, members }: Plan): readonly number[] =>
   members === null ? regions : members.joining.map((joining, at) => (regions[at] ?? 0) + joining);
-
-export const handshakesOf = (founders: Electorate, nodes: ReadonlyMap<NodeId, SimNode>): Handshakes =>
-  createHandshakes(founders, {
-    onFounders: (node, region, members) =>
-      post(nodes.get(node) as SimNode, "peers", "raft", { type: "founders", region, members }),
-    onFounding: (node, isAllowed) => post(nodes.get(node) as SimNode, "peers", "raft", { type: "founding", isAllowed }),
-    onReturned: (node, member, directory) =>
-      post(nodes.get(node) as SimNode, "peers", "raft", { type: "returned", node: member, directory }),
-    onIntroduced: (node, introduction) =>
-      post(nodes.get(node) as SimNode, "peers", "raft", { type: "introduced", introduction }),
-  });
 
 /** Clients use the members that were committed last. */
 export function useMembers(

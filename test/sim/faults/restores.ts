@@ -53,7 +53,7 @@ function backUp(cluster: Cluster, random: Random): Backup[] {
 
 /** All nodes lose their data, and start with this backup at different times. */
 function restore(cluster: Cluster, { slices, savedAt }: Backup, random: Random): void {
-  const { ids, ledger, timetable, network } = cluster;
+  const { ids, ledger, timetable, network, losses } = cluster;
   cluster.witness.befell?.("all data is lost, and a backup is restored");
   for (const id of ids) crash(cluster, id);
   network.cluster += 1;
@@ -62,7 +62,8 @@ function restore(cluster: Cluster, { slices, savedAt }: Backup, random: Random):
   const firstTerm = term(Math.max(position.term, Math.floor(wallNow(timetable.now) / 1000)));
   for (const id of ids) {
     const disk = diskOf(cluster, id);
-    replaceDisk(disk);
+    replaceDisk(disk, `disk of ${id} since ${timetable.now}`);
+    losses.restoreIds.set(disk.directory, `backup of ${savedAt}`);
     disk.hardState = { term: firstTerm, votedFor: null };
     disk.base = position;
     disk.snapshot = { position, slices: [...snapshot] };

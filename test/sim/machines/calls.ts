@@ -8,9 +8,9 @@ import { isCut, isUp, type Network } from "./network.ts";
 import { isPaused, type SimNode } from "./node.ts";
 import { scheduleIn } from "./schedule.ts";
 
-const redialMs = { waiting: 100, starting: 50, accepted: 200, failed: 1000, rejected: 5000 } as const;
+const redialMs = { unknown: 100, waiting: 100, starting: 50, accepted: 200, failed: 1000, rejected: 5000 } as const;
 
-/** Calls all other nodes, as long as the current process of `node` runs. */
+/** Calls the nodes of its settings and its log, as long as the current process of `node` runs. */
 export function keepCalling(network: Network, handshakes: Handshakes, node: SimNode): void {
   for (const far of network.nodes.values()) if (far !== node) callOne(network, handshakes, node, far);
 }
@@ -24,6 +24,7 @@ function callOne(network: Network, handshakes: Handshakes, node: SimNode, far: S
   const knowsNewAddress = moved.has(to);
 
   function call(): keyof typeof redialMs {
+    if (!handshakes.knows(from, to)) return "unknown";
     if (isPaused(node, "peers")) return "waiting";
     if (connectedEpoch === far.epoch && isUp(network, from, to)) return "accepted";
     const isSilent = isCut(network, from, to) || isPaused(far, "peers");

@@ -5,6 +5,7 @@ import type { Config } from "../../../src/actors/core/config.ts";
 import type { ActorName } from "../../../src/actors/core/messages.ts";
 import { instant, type NodeId } from "../../../src/actors/core/scalars.ts";
 import { actorNames } from "../../../src/actors/core/topology.ts";
+import { founding } from "../../../src/actors/founding/receive.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import { lease } from "../../../src/actors/lease/receive.ts";
 import { lock } from "../../../src/actors/lock/receive.ts";
@@ -32,7 +33,7 @@ import { fencedResource, type Writes } from "../clients/fenced-resource.ts";
 import { createTrace, type Trace, together } from "../command/trace.ts";
 import { createObserver, type Observer } from "../faults/coverage.ts";
 import { stopOnDamage } from "../faults/lost-disks.ts";
-import { handshakesOf, sizesOf, useMembers } from "../faults/member-changes.ts";
+import { sizesOf, useMembers } from "../faults/member-changes.ts";
 import { countMilestones, type Milestones } from "../faults/milestones.ts";
 import type { Plan } from "../plans/plan-shape.ts";
 import { createRandom, type Random } from "../plans/random.ts";
@@ -44,7 +45,9 @@ import type { Receive } from "../queues/twin.ts";
 import { keepCalling } from "./calls.ts";
 import { createClock, drawRate } from "./clock.ts";
 import { createDisk, type Disk, load, loseUnflushed, storageOf } from "./disk.ts";
-import { checkLinks, createNetwork, forgetLinks, isUp, type Network, peersOf } from "./network.ts";
+import { joiningPeersOf, supervisorOf } from "./founding.ts";
+import { createHandshakes } from "./handshakes.ts";
+import { checkLinks, createNetwork, forgetLinks, isUp, type Network } from "./network.ts";
 import {
   type Acting,
   crashNode,
@@ -59,7 +62,7 @@ import {
   setClock,
   startNode,
 } from "./node.ts";
-import { configFor, incarnationOf, initialLevel, type Process, wallClockOf, wallNow } from "./node-config.ts";
+import { configFor, incarnationOf, initialLevel, type Process, peersIn, wallClockOf, wallNow } from "./node-config.ts";
 import { createSchedule, type Schedule, schedule, scheduleIn } from "./schedule.ts";
 
 export type Behaviours = Readonly<Record<Acting, Hosting>>;
@@ -71,6 +74,7 @@ export const behaviours: Behaviours = {
   lock: hosting(lock),
   lease: hosting(lease),
   region: hosting(region),
+  founding: hosting(founding),
 };
 
 /** What the loss of disks has done to a cluster. */
@@ -81,6 +85,10 @@ interface Losses {
   readonly damaged: Map<NodeId, number>;
   /** The disks with which a node has stopped because of damage. */
   readonly stopped: Set<string>;
+  /** The disks with which a node refuses to start, because it has given way. */
+  readonly refused: Set<string>;
+  /** The id of the backup on each disk that was restored. */
+  readonly restoreIds: Map<string, string>;
   /** The ids of the clusters that have committed an entry. */
   readonly clusters: Set<string>;
   /** Whether the other voters with data were a quorum at every loss. */
@@ -188,7 +196,7 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     nodes,
     electorate,
     distanceOf: distancesOf(plan, electorate),
-    handshakes: plan.members === null && plan.losses === null ? null : handshakesOf(founders, nodes),
+    handshakes: plan.members !== null || asksPeers(plan) ? createHandshakes(nodes) : null,
     coded: plan.coded,
   });
   const crowd = createCrowd({
@@ -232,7 +240,15 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     joining: new Set(ids.filter((id) => regionOf(founders, id) === undefined)),
     upgraded,
     missing: new Set(plan.missing === null ? [] : [...electorate.values()][plan.missing]),
-    losses: { foundings: new Map(), damaged: new Map(), stopped: new Set(), clusters, canHeal: true },
+    losses: {
+      foundings: new Map(),
+      damaged: new Map(),
+      stopped: new Set(),
+      refused: new Set(),
+      restoreIds: new Map(),
+      clusters,
+      canHeal: true,
+    },
     nodes,
     disks,
     network,
@@ -275,13 +291,19 @@ function referenceOf(plan: Plan, timetable: Schedule, watching: Watching): Refer
 export const nodeOf = ({ nodes }: Cluster, id: NodeId): SimNode => nodes.get(id) as SimNode;
 export const diskOf = ({ disks }: Cluster, id: NodeId): Disk => disks.get(id) as Disk;
 
+/** In other plans, the founders know that no cluster exists. */
+const asksPeers = ({ losses, restoreEveryMs }: Plan): boolean => losses !== null || restoreEveryMs !== null;
+
 export function configOf(cluster: Cluster, process: Process): Config {
   const { plan, network, losses, timetable } = cluster;
   const config = configFor(plan, cluster, process);
-  const asking = plan.losses !== null && { founding: losses.foundings.get(process.id) ?? "afterAsking" };
+  const byDefault = cluster.joining.has(process.id) ? "never" : "afterAsking";
+  const asking = asksPeers(plan) && { founding: losses.foundings.get(process.id) ?? byDefault };
+  const restoreId = losses.restoreIds.get(diskOf(cluster, process.id).directory);
+  const restored = restoreId !== undefined && ({ isRestored: true, newClusterUid: restoreId } as const);
   const followsClock = network.cluster > 1 || plan.losses?.kind === "foundings";
   const counting = followsClock && { counter: counterAt(wallNow(timetable.now)) };
-  return { ...config, node: { ...config.node, ...asking, ...counting } };
+  return { ...config, node: { ...config.node, ...asking, ...restored, ...counting } };
 }
 
 /** Starts a node's process, for the first time or again. */
@@ -291,6 +313,8 @@ export function start(cluster: Cluster, id: NodeId): void {
   const { rotten } = disk.ailments;
   if (cluster.missing.has(id)) return;
   if (rotten !== null) return cluster.witness.befell?.(`${id} refuses to start: its ${rotten} is damaged`);
+  if (cluster.losses.refused.has(disk.directory))
+    return cluster.witness.befell?.(`${id} refuses to start: it has given way`);
   // A failed flush stops the node. The operator starts it again.
   disk.onFailure = (why) => {
     cluster.witness.befell?.(`${id}: ${why}`);
@@ -299,18 +323,24 @@ export function start(cluster: Cluster, id: NodeId): void {
       if (!node.isRunning) start(cluster, id);
     });
   };
+  const restart = (between: () => void): void => {
+    crash(cluster, id);
+    between();
+    start(cluster, id);
+  };
   const ioActors = new Map([
+    ["supervisor", supervisorOf(cluster, node, restart)],
     ["clients", doorOf(cluster.crowd, id)],
-    ["peers", peersOf(cluster.network, id)],
+    ["peers", joiningPeersOf(cluster, node)],
     ["storage", storageOf(disk, node)],
   ] as const);
   const config = configOf(cluster, { id, epoch: node.epoch + 1 });
   const { handshakes } = cluster.network;
-  handshakes?.start(id, config);
+  handshakes?.start(id, config, peersIn(cluster, id));
   startNode(node, config, { behaviours: cluster.behaviours, ioActors });
   load(disk, node);
   forgetLinks(cluster.network, id);
-  if (handshakes !== null && cluster.plan.losses !== null) keepCalling(cluster.network, handshakes, node);
+  if (handshakes !== null && asksPeers(cluster.plan)) keepCalling(cluster.network, handshakes, node);
 }
 
 export function startAll(cluster: Cluster): void {

@@ -2,10 +2,12 @@
 // depend on the members that each node finds in its log. After a change both nodes repeat them.
 
 import type { Config } from "../../../src/actors/core/config.ts";
-import type { NodeId, RegionId } from "../../../src/actors/core/scalars.ts";
-import type { Introduction } from "../../../src/actors/formats/members.ts";
-import { type Founding, newFounding } from "../../../src/transport/peers/founding.ts";
+import type { Channels, FoundingAnswer } from "../../../src/actors/core/messages.ts";
+import type { NodeId } from "../../../src/actors/core/scalars.ts";
+import { restoreIdOf } from "../../../src/actors/founding/state.ts";
 import {
+  areOfTwoClusters,
+  contactOf,
   type HandshakeSettings,
   helloTo,
   type Identity,
@@ -13,15 +15,18 @@ import {
   newAdmission,
 } from "../../../src/transport/peers/handshake.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
-import type { Electorate } from "../checkers/electorate.ts";
+import { post, type SimNode } from "./node.ts";
 
 export interface Handshakes {
   /** A process starts. It accepts no other node before `learn`. */
-  readonly start: (node: NodeId, config: Config) => void;
+  readonly start: (node: NodeId, config: Config, peers: HandshakeSettings["peers"]) => void;
   /** A process ends. Messages that it has sent still arrive, but it takes part in no new handshake. */
   readonly stop: (node: NodeId) => void;
   /** What raft tells the `peers` actor. */
-  readonly learn: (node: NodeId, identity: Identity) => void;
+  readonly learn: (node: NodeId, members: Extract<Channels["raft"]["peers"], { type: "members" }>) => void;
+  /** Whether a node has the address of another, from its settings or its log. */
+  readonly knows: (node: NodeId, other: NodeId) => boolean;
+  readonly onAnswer: (answer: FoundingAnswer) => void;
   /** Whether two nodes accept each other. */
   readonly agree: (one: NodeId, other: NodeId) => boolean;
   /** Returns whether one of two nodes has a new process by now. A message does not outlast its connection. */
@@ -32,19 +37,9 @@ export interface Handshakes {
   readonly giveUp: (from: NodeId, to: NodeId) => void;
 }
 
-/** What a process learns from a handshake. */
-export interface HandshakeListener {
-  readonly onFounders: (node: NodeId, region: RegionId, members: readonly NodeId[]) => void;
-  readonly onReturned: (node: NodeId, member: NodeId, directory: string) => void;
-  readonly onIntroduced: (node: NodeId, introduction: Introduction) => void;
-  readonly onFounding: (node: NodeId, isAllowed: boolean) => void;
-}
-
 interface Process {
   readonly settings: HandshakeSettings;
   readonly check: (theirs: Hello, ours: Hello) => string | null;
-  /** Null if it founds a cluster without asking. */
-  readonly founding: Founding | null;
   /** The processes that raft has been told of. */
   readonly introduced: Set<Process>;
   identity: Identity | null;
@@ -53,22 +48,14 @@ interface Process {
   readonly agreed: Map<Process, { readonly identity: Identity; readonly isAccepted: boolean }>;
 }
 
-export function createHandshakes(
-  founders: Electorate,
-  { onFounders, onFounding, onIntroduced, onReturned }: HandshakeListener,
-): Handshakes {
+export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshakes {
   const processes = new Map<NodeId, Process>();
+  /** What happens if a founding actor shows its cluster to a caller, by ticket. */
+  const shows = new Map<number, () => void>();
+  let tickets = 0;
 
-  const settingsOf = (config: Config): HandshakeSettings => {
-    const isFounder = config.cluster.voters.length > 0;
-    const peers = [...(isFounder ? founders : [])].flatMap(([regionId, nodes]) =>
-      nodes
-        .filter((node) => node !== config.node.nodeId)
-        .map((nodeId) => ({ regionId, nodeId, host: nodeId, port: 1 })),
-    );
-    const neverFounds = config.node.founding === "never";
-    return { config, peers, join: [], neverFounds, restoreId: null, grpcAddress: { port: 1 } };
-  };
+  const tell = <To extends "raft" | "founding">(node: NodeId, to: To, message: Channels["peers"][To]): void =>
+    post(nodes.get(node) as SimNode, "peers", to, message);
 
   const helloOf = ({ settings }: Process, identity: Identity, { cluster, node }: Config): Hello =>
     helloTo({ regionId: cluster.regionId, nodeId: node.nodeId }, settings, identity);
@@ -83,47 +70,59 @@ export function createHandshakes(
     one.agreed.set(other, { identity: other.identity, isAccepted });
     if (isAccepted && !one.introduced.has(other)) {
       one.introduced.add(other);
-      onIntroduced(one.settings.config.node.nodeId, introductionOf(theirs));
+      tell(one.settings.config.node.nodeId, "raft", { type: "introduced", introduction: introductionOf(theirs) });
     }
     return isAccepted;
   }
 
-  /** The handshake of `other` arrives on a new connection. */
-  function greet(one: Process, other: Process): boolean {
-    one.founding?.onHello(helloOf(other, other.identity as Identity, one.settings.config));
+  /** The handshake of `other` arrives on a new connection. No simulated caller lies. */
+  function greet(one: Process, other: Process, isCalled = false): boolean {
+    const theirs = helloOf(other, other.identity as Identity, one.settings.config);
+    const ours = helloOf(one, one.identity as Identity, other.settings.config);
+    const ticket = isCalled && areOfTwoClusters(theirs, ours) ? ++tickets : null;
+    if (ticket !== null) shows.set(ticket, () => other.isRunning && greet(other, one));
+    tell(ours.nodeId, "founding", { type: "met", contact: contactOf(theirs, true), ticket });
     one.agreed.delete(other);
     one.introduced.delete(other);
     return accepts(one, other);
   }
 
-  const foundingOf = ({ peers, config: { node } }: HandshakeSettings): Founding | null =>
-    node.founding === "atOnce"
-      ? null
-      : newFounding({
-          places: peers.map(({ host }) => host),
-          restoreId: null,
-          onAllowed: () => onFounding(node.nodeId, true),
-          onClusterFound: () => onFounding(node.nodeId, false),
-        });
-
   return {
-    start: (node, config) => {
-      const settings = settingsOf(config);
+    start: (node, config, peers) => {
+      const neverFounds = config.node.founding === "never" || config.node.founding === "join";
+      const settings = {
+        config,
+        peers,
+        join: [],
+        neverFounds,
+        restoreId: restoreIdOf(config),
+        grpcAddress: { port: 1 },
+      };
       const identity = (): Identity => (processes.get(node) as Process).identity as Identity;
       const { check } = newAdmission(settings, identity, {
-        onFounders: (region, members) => onFounders(node, region, members),
-        onReturned: (member, directory) => onReturned(node, member, directory),
+        onFounders: (region, members) => tell(node, "raft", { type: "founders", region, members }),
+        onReturned: (member, directory) => tell(node, "raft", { type: "returned", node: member, directory }),
       });
       const met = { agreed: new Map(), introduced: new Set<Process>() };
-      processes.set(node, { settings, check, founding: foundingOf(settings), identity: null, isRunning: true, ...met });
+      processes.set(node, { settings, check, identity: null, isRunning: true, ...met });
+    },
+    knows: (node, other) => {
+      const { settings, identity } = processes.get(node) as Process;
+      const members = identity?.membership?.members.map((member) => member.node);
+      return (members ?? settings.peers.map(({ nodeId }) => nodeId)).includes(other);
+    },
+    onAnswer: ({ ticket, code }) => {
+      if (code === "showCluster") shows.get(ticket)?.();
+      shows.delete(ticket);
     },
     stop: (node) => {
       const process = processes.get(node);
       if (process !== undefined) process.isRunning = false;
     },
-    learn: (node, identity) => {
+    learn: (node, members) => {
       const process = processes.get(node) as Process;
-      process.identity = identity;
+      tell(node, "founding", members);
+      process.identity = members;
       process.agreed.clear();
     },
     agree: (one, other) => {
@@ -136,14 +135,17 @@ export function createHandshakes(
     },
     call: (from, to) => {
       const [caller, called] = [processes.get(from) as Process, processes.get(to) as Process];
-      if (caller.identity === null || called.identity === null) return "starting";
-      const isRejected = !greet(called, caller);
-      if (isRejected && called.identity.membership !== null) caller.founding?.onRejectedByCluster(to);
+      if (caller.identity === null || called.identity === null || !called.isRunning) return "starting";
+      const isRejected = !greet(called, caller, true);
       const isAccepted = !isRejected && greet(caller, called);
-      caller.founding?.onAsked(to);
+      tell(from, "founding", {
+        type: "asked",
+        place: to,
+        hasCluster: isRejected && called.identity.membership !== null,
+      });
       if (isRejected) return "rejected";
       return isAccepted ? "accepted" : "failed";
     },
-    giveUp: (from, to) => processes.get(from)?.founding?.onAsked(to),
+    giveUp: (from, to) => tell(from, "founding", { type: "asked", place: to, hasCluster: false }),
   };
 }

@@ -7,10 +7,8 @@ import type {
   AttemptResult,
   Channels,
   ForwardedRequest,
-  GatewayToPeers,
   RaftMessage,
   RegionMessage,
-  RegionToPeers,
 } from "../../../src/actors/core/messages.ts";
 import type { NodeId } from "../../../src/actors/core/scalars.ts";
 import { type Electorate, regionOf } from "../checkers/electorate.ts";
@@ -95,7 +93,7 @@ const direction = (from: NodeId, to: NodeId | ""): string => `${from}>${to}`;
 
 /** The `peers` actor of a node. */
 export function peersOf(network: Network, self: NodeId): IoActor {
-  const receive = (message: Channels["raft"]["peers"] | GatewayToPeers | RegionToPeers, _from: ActorName): void => {
+  const receive = (message: Channels["raft" | "gateway" | "region" | "founding"]["peers"], _from: ActorName): void => {
     switch (message.type) {
       case "send":
         return transmit(network, self, message.to, { type: "raft", message: message.message });
@@ -109,6 +107,15 @@ export function peersOf(network: Network, self: NodeId): IoActor {
         network.handshakes?.learn(self, message);
         if (network.handshakes !== null) checkLinks(network);
         return;
+      case "answer":
+        return network.handshakes?.onAnswer(message);
+      case "giveWay": {
+        const { uid, caller, tell } = message;
+        // A stream that is up delivers it, whatever happens to the sender afterwards.
+        for (const to of tell.filter((other) => isUp(network, self, other)))
+          post(network.nodes.get(to) as SimNode, "peers", "founding", { type: "secondCluster", uid, caller });
+        return network.handshakes?.stop(self);
+      }
     }
   };
   return { receive };

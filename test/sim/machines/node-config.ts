@@ -3,6 +3,7 @@
 import type { Config } from "../../../src/actors/core/config.ts";
 import { type NodeId, type WallTime, wallTime } from "../../../src/actors/core/scalars.ts";
 import { firstLevel, holdLevel } from "../../../src/actors/formats/members.ts";
+import type { Settings } from "../../../src/config/settings.ts";
 import { type Electorate, regionOf } from "../checkers/electorate.ts";
 import { losesEntries } from "../checkers/loss-rules.ts";
 import type { Plan } from "../plans/plan-shape.ts";
@@ -39,7 +40,14 @@ interface Fleet {
 export const initialLevel = ({ level, queues }: Plan): number =>
   level ?? (queues?.minimumHoldMax ? holdLevel : firstLevel);
 
-export function configFor(plan: Plan, { electorate, founders, joining, upgraded }: Fleet, node: Process): Config {
+/** The other nodes in the settings of a node. The host of each is its id. */
+export const peersIn = ({ founders, joining }: Fleet, id: NodeId): Settings["peers"] =>
+  [...(joining.has(id) ? [] : founders)].flatMap(([regionId, nodes]) =>
+    nodes.filter((node) => node !== id).map((nodeId) => ({ regionId, nodeId, host: nodeId, port: 1 })),
+  );
+
+export function configFor(plan: Plan, fleet: Fleet, node: Process): Config {
+  const { electorate, founders, joining, upgraded } = fleet;
   const region = regionOf(electorate, node.id);
   // A node that joins learns the members from the log.
   const isFounder = !joining.has(node.id);
@@ -64,6 +72,7 @@ export function configFor(plan: Plan, { electorate, founders, joining, upgraded 
       incarnation: incarnationOf(node),
       newClusterUid: incarnationOf(node),
       founding: isFounder ? "atOnce" : "never",
+      peerAddresses: peersIn(fleet, node.id).map(({ host }) => host),
       hashSeed: node.epoch,
     },
   };

@@ -43,7 +43,7 @@ export function hosting<Self extends ActorName, State>(behaviour: Behaviour<Self
 }
 
 /** The actors that run as they ship; the others are simulated. */
-export type Acting = "gateway" | "raft" | "lock" | "lease" | "region";
+export type Acting = "gateway" | "raft" | "lock" | "lease" | "region" | "founding";
 
 export interface Channel {
   readonly from: ActorName;

@@ -2,6 +2,7 @@
 
 import { diskMutants } from "./disks.ts";
 import { electionMutants } from "./elections.ts";
+import { foundingMutants } from "./founding.ts";
 import { keeperMutants } from "./keeper.ts";
 import { leaderTimeMutants } from "./leader-time.ts";
 import { leaseMutants } from "./leases.ts";
@@ -22,6 +23,7 @@ const groups: readonly Mutants[] = [
   memberMutants,
   levelMutants,
   diskMutants,
+  foundingMutants,
   leaseMutants,
   leaderTimeMutants,
   lockMutants,

@@ -17,24 +17,6 @@ export const diskMutants: Mutants = {
     replace: "member?.directory === null) return true;",
     hunts: [{ by: "rejectedByCluster", ...secondCluster }],
   },
-  "peers-not-asked": {
-    bug: "an empty node helps to found a cluster before its peers have responded",
-    file: "transport/peers/founding.ts",
-    search: " && unasked.size === 0",
-    hunts: [{ by: "rejectedByCluster", ...secondCluster }],
-  },
-  "rejection-ignored": {
-    bug: "an empty node founds a cluster although a member has rejected it",
-    file: "transport/peers/founding.ts",
-    search: "if (restoreId === null) end(place);",
-    hunts: [{ by: "rejectedByCluster", ...secondCluster }],
-  },
-  "never-ignored": {
-    bug: "a node with CREATE_CLUSTER=false founds a cluster if it finds none",
-    file: "actors/raft/receive.ts",
-    search: ' && state.config.node.founding !== "never"',
-    hunts: [{ by: "neverFounding", ...secondCluster }],
-  },
   "other-directory-votes": {
     bug: "a candidate counts the vote of a data directory that its log does not record",
     file: "actors/raft/candidate.ts",

@@ -6,6 +6,7 @@ import { planOf, seedAbout } from "../plans/plan.ts";
 import { simulate } from "../simulation.ts";
 import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
+import * as founding from "./stories-founding.ts";
 import * as leaderTime from "./stories-leader-time.ts";
 import * as leases from "./stories-leases.ts";
 import * as levels from "./stories-levels.ts";
@@ -49,6 +50,7 @@ export const stories = {
   ...members,
   ...levels,
   ...disks,
+  ...founding,
 } as const;
 
 /** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */

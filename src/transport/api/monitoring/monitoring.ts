@@ -33,8 +33,6 @@ interface MonitoringOptions {
   /** Collects the numbers of all actors of the node. */
   readonly inspectNode: () => Promise<NodeInspection>;
   readonly log: Logger;
-  /** Receives these numbers every `checkMs`. */
-  readonly onInspected: (node: NodeInspection) => void;
 }
 
 export function startMonitoring(options: MonitoringOptions): Monitoring {
@@ -82,12 +80,10 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
 
 /** If the other threads do not respond in time, the last result stays. */
 function startChecking(options: MonitoringOptions, critical: CriticalMembers): NodeJS.Timeout {
-  const { context, inspectNode, onInspected } = options;
+  const { context, inspectNode } = options;
   const check = shared(async () => {
     const node = await inspectNode().catch(() => null);
-    if (node === null) return;
-    critical.update(node, context.now());
-    onInspected(node);
+    if (node !== null) critical.update(node, context.now());
   });
   return setInterval(check, checkMs).unref();
 }

@@ -223,13 +223,13 @@ test("state is Leader, Follower or Candidate", async ({ server }) => {
 
 test("AddPeer and RemovePeer change the members of the node's region", async ({ server }) => {
   server.respondWith(() => ({ type: "memberList", members: [] }));
-  const add = () => callUnary((done) => server.leased.addPeer({ nodeId: "d", raftAddress: "d:1" }, done));
+  const add = () => callUnary((done) => server.leased.addPeer({ nodeId: "d", raftAddress: "127.0.0.1:1" }, done));
   assert.equal((await add()).response, {});
-  const added = { type: "addMember", node: "d", region: "default", address: "d:1", directory: null };
+  const added = { type: "addMember", node: "d", region: "default", address: "127.0.0.1:1", directory: null };
   assert.equal(server.lastRequest().operation, added);
-  const body = '{"node_id":"e","raft_address":"[::1]:7001"}';
+  const body = '{"node_id":"e","raft_address":"[::1]:2"}';
   assert.equal((await http(server, "POST", "/v1/cluster/peers", body)).text, "{}");
-  assert.equal(server.lastRequest().operation, { ...added, node: "e", address: "[::1]:7001" });
+  assert.equal(server.lastRequest().operation, { ...added, node: "e", address: "[::1]:2" });
   const removed = await http(server, "DELETE", "/v1/cluster/peers/d");
   assert.equal([removed.status, removed.text], [200, "{}"]);
   assert.equal(server.lastRequest().operation, { type: "removeMember", node: "d" });

@@ -34,6 +34,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     regions: { views: () => [], voters: () => 1 },
     links: async () => [],
     inspectNode: async () => ({}),
+    cluster: () => null,
     access,
     logLevel: { get: () => "info", set: async () => undefined },
     audit,

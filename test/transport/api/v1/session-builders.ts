@@ -26,7 +26,7 @@ const never = 2 ** 30;
 export function newTestSession({
   keepaliveMs = never,
   ...parts
-}: { keepaliveMs?: number } & Partial<Pick<RequestContext, "inspectNode" | "clusterStatus">> = {}) {
+}: { keepaliveMs?: number } & Partial<Pick<RequestContext, "cluster" | "clusterStatus">> = {}) {
   const { config } = settings();
   const node = { ...config.node, inflightBytesMax: 1 << 24 };
   const { context, messages, advance } = openContext({ config: { ...config, node } });

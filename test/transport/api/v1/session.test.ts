@@ -88,10 +88,13 @@ test("the welcome and every renewal name the term, so that a connected client le
 
 test("a lease of another cluster is not renewed, also if this node learns of its cluster only later", async () => {
   const begin = async (leaseId: bigint, clusterUid: string, uids: string[]) => {
-    const harness = newTestSession({ inspectNode: async () => ({ raft: { clusterUid: uids.shift() ?? "" } }) });
+    const cluster = () => {
+      const uid = uids.length > 1 ? uids.shift() : uids[0];
+      return { type: "cluster", uid: uid || "of a founder", isMember: uid !== "", waitingReason: null } as const;
+    };
+    const harness = newTestSession({ cluster });
     harness.send({ $case: "hello", value: { leaseId, open, afterRevision: 0n, clusterUid } });
     await until("the hello is handled", () => harness.requests().length > 0 || harness.pipe.ended !== undefined);
-    assert.equal(uids, []);
     return harness;
   };
   const first = await begin(0n, "", ["", "ours"]);
@@ -107,7 +110,7 @@ test("a lease of another cluster is not renewed, also if this node learns of its
 });
 
 test("a node that still has no cluster after the wait for a leader ends the session", async () => {
-  const harness = newTestSession({ inspectNode: async () => ({ raft: { clusterUid: "" } }) });
+  const harness = newTestSession({ cluster: () => null });
   harness.send({ $case: "hello", value: { leaseId: 7n, open, afterRevision: 0n, clusterUid: "ours" } });
   harness.advance(harness.context.settings.config.node.leaderWaitMs);
   await until("the session ends", () => harness.pipe.ended !== undefined);

@@ -22,7 +22,7 @@ import { leaseNamed, limitProblem, optionalId } from "../limits.ts";
 import { toQueued } from "../messages.ts";
 import { revisionAfter, watch } from "../methods.ts";
 import type { CallCase, ClientPayload, ServerPayload, SessionCall } from "./calls.ts";
-import type { ClusterUid } from "./cluster-uid.ts";
+import type { ReadClusterUid } from "./cluster-uid.ts";
 import type { LeaderCheck } from "./leader-check.ts";
 import { Outbox } from "./outbox.ts";
 
@@ -57,7 +57,7 @@ interface Shared {
   readonly context: RequestContext;
   readonly calls: Readonly<Record<CallCase, SessionCall>>;
   /** Without it, the session ignores `cluster_uid`, as a node of release 9e4d005c does. */
-  readonly cluster?: ClusterUid;
+  readonly cluster?: ReadClusterUid;
   /** Without it, the session ignores `without_lease`, as that release does. */
   readonly checkLeader?: LeaderCheck;
   readonly meterOf: (name: string) => Meter;
@@ -220,7 +220,7 @@ export class Session {
     if (leaseId === 0n && open === undefined) return this.#stream.fail(invalid("hello requires lease_id or open"));
     this.#state = { type: "opening" };
     if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, size, undefined);
-    cluster.read((uid) => {
+    cluster((uid) => {
       if (this.#state.type === "ended") return;
       if (typeof uid !== "string") return this.#stream.fail(uid);
       if (leaseId !== 0n && expected !== "" && expected !== uid) return this.#stream.fail(foreignLease(leaseId));
@@ -244,7 +244,6 @@ export class Session {
         : { $case: "renew", value: { leaseId } };
     this.#call(id, request, leaseId, size, (_, result) => {
       if (isFailure(result)) return this.#stream.fail(result);
-      if (uid !== undefined) this.#shared.cluster?.keep(uid);
       if (result.$case === "leaseOpened") this.#watchLease(id, result.value, null, uid);
       if (result.$case === "renewed") this.#watchLease(id, { leaseId, ...result.value }, after, uid);
     });

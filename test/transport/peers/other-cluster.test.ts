@@ -1,54 +1,114 @@
-// What a node that was started alone does when another cluster calls it, or only inquires.
+// `peers` and the founding actor together, with real connections: a node asks for a cluster, or another one calls it.
 
 import { X509Certificate } from "node:crypto";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { connect as tlsConnect } from "node:tls";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { NodeConfig } from "../../../src/actors/core/config.ts";
 import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import type { Membership } from "../../../src/actors/formats/members.ts";
-import type { Settings } from "../../../src/config/settings.ts";
-import type { DiscoveryError } from "../../../src/host/restart.ts";
 import { inquire } from "../../../src/transport/peers/inquiry.ts";
-import { isNodeCertificate, trustsEveryCaller } from "../../../src/transport/peers/lone-node.ts";
 import { ownHost } from "../../../src/transport/peers/own-address.ts";
-import { startPeers } from "../../../src/transport/peers/peers.ts";
+import { isNodeCertificate, trustsEveryCaller } from "../../../src/transport/peers/proof.ts";
 import { encodeAnswer, type Hello } from "../../../src/transport/peers/protocol.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
 import { freePort } from "../../cluster/nodes/ports.ts";
 import { patienceMs } from "../../patience.ts";
-import { freshDirectory, settingsOf, testContext } from "../actor-context.ts";
+import { freshDirectory, settingsOf } from "../actor-context.ts";
 import { newAuthority, writeCertificates } from "../security/certificates.ts";
-import { configurationDiffers, encodedHello, foreignClient, host, longTimeouts } from "../streams.ts";
+import {
+  configurationDiffers,
+  encodedHello,
+  foreignClient,
+  host,
+  longTimeouts,
+  openTunnel,
+  start,
+  until,
+} from "../streams.ts";
 
-const test = suite("transport/peers lone node");
+const test = suite("transport/peers other cluster");
 
 const region = regionId("default");
+const noEntry = { index: logIndex(0), term: term(0) };
 const since = { index: logIndex(1), term: term(1) };
 
 function clusterOf(...nodes: string[]): Membership {
   const { members, ...rest } = membershipOf(nodes);
-  return { ...rest, uid: "own", members: members.map((each) => ({ ...each, region })) };
+  return { ...rest, uid: "own", members: members.map((each) => ({ ...each, region, directory: "of a" })) };
 }
 
 interface Scene {
-  readonly membership?: Membership | null;
-  readonly settings?: Partial<Settings>;
-  readonly isLogBlank?: number;
+  /** Undefined: its log is not loaded yet. */
+  readonly membership?: Membership | null | undefined;
+  readonly settings?: Parameters<typeof settingsOf>[0];
+  readonly node?: Partial<NodeConfig>;
+  readonly isBlank?: boolean;
 }
 
 /** The node a, by default as the only member of its cluster. */
-async function startA({ membership = clusterOf("a"), settings = {}, isLogBlank = 1 }: Scene) {
-  const room = testContext<"peers">(settingsOf(settings));
-  const peers = await startPeers({ ...room, inspectNode: async () => ({ raft: { isLogBlank } }) }, longTimeouts);
-  peers.receive({ type: "members", membership, since, directory: "of a" });
-  const discoveries = () => room.failures.map((error) => (error as DiscoveryError).discovery);
-  return { room, peers, port: Number(peers.inspect().port), discoveries };
+async function startA(scene: Scene) {
+  const { membership, settings = {}, node, isBlank = true } = { membership: clusterOf("a"), ...scene };
+  const own = settingsOf(settings);
+  const peerAddresses = own.peers.map(({ port }) => `${host}:${port}`);
+  const config = {
+    ...own.config,
+    node: { ...own.config.node, founding: "afterAsking" as const, peerAddresses, ...node },
+  };
+  const { room, peers, port } = await start({ ...own, config }, longTimeouts, { isLoaded: false, isBlank });
+  const load = (list: Membership | null) =>
+    peers.receive({ type: "members", membership: list, since: list ? since : noEntry, directory: "of a" });
+  if (membership !== undefined) load(membership);
+  const discoveries = () => room.posted.filter(({ to }) => to === "supervisor").map(({ message }) => message);
+  return { room, peers, load, port, discoveries };
 }
+
+const peer = (node: string, port: number) => ({ regionId: region, nodeId: nodeId(node), host, port });
+const founderWith = (...peers: ReturnType<typeof peer>[]) => ({ voters: ["a", "b", "c"], peers });
+
+test("a peer that is still starting is asked again, and its rejection ends the founding", async () => {
+  const b = await startA({ settings: { node: "b" }, membership: undefined });
+  const a = await startA({ membership: null, settings: founderWith(peer("b", b.port), peer("c", await freePort())) });
+  await until(() => Number(b.peers.inspect().streamsRefused) >= 2);
+  b.load(clusterOf("b"));
+  assert.equal(await a.room.message("raft", "founding"), { type: "founding", isAllowed: false });
+  await Promise.all([a.peers.stop(), b.peers.stop()]);
+});
+
+test("peers that are empty or cannot be reached allow it", async () => {
+  const b = await startA({ membership: null, settings: { node: "b", voters: ["a", "b", "c"] } });
+  const a = await startA({ membership: null, settings: founderWith(peer("b", b.port), peer("c", await freePort())) });
+  assert.equal(await a.room.message("raft", "founding"), { type: "founding", isAllowed: true });
+  await Promise.all([a.peers.stop(), b.peers.stop()]);
+});
+
+test("a second cluster gives way when it calls the first, and tells the nodes that the first does not know", async () => {
+  const { members, ...rest } = clusterOf("a", "b", "c");
+  const second = {
+    ...rest,
+    uid: "second@2",
+    members: members.map((each) => ({ ...each, directory: each.node === "b" ? null : "of a" })),
+  };
+  const b = await startA({ settings: { node: "b" }, membership: { ...clusterOf("a", "b"), uid: "first@1" } });
+  const c = await startA({ settings: { node: "c" }, membership: second });
+  const ofB = await freePort();
+  const a = await startA({ settings: founderWith(peer("b", ofB), peer("c", c.port)), membership: second });
+  await until(() => a.peers.inspect().linksUp === 1);
+  const tunnel = await openTunnel(b.port, ofB);
+  await until(() => c.discoveries().length > 0);
+  await Promise.all([a, b, c].map(({ peers }) => peers.stop()));
+  tunnel.close();
+  assert.equal([a.discoveries(), b.discoveries(), c.discoveries()], [gaveWay, [], gaveWay]);
+});
 
 const callOfB = (changes: Partial<Hello> = {}) =>
   encodedHello(settingsOf({ node: "b" }), "a", { uid: "other", since, ...changes });
 const gaveWay = [{ type: "otherCluster", caller: "b" }];
+
+const restored: Scene = { settings: { restoreId: "own" }, node: { isRestored: true, newClusterUid: "own" } };
+/** A cluster of several nodes that was created at the time 2, and of which b is no member. */
+const founders: Scene = { membership: { ...clusterOf("a", "c"), uid: "own@2" }, node: { founding: "never" } };
 
 const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a cluster that names its id", {}, {}, true],
@@ -57,17 +117,17 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a cluster that expects another region", {}, { toNodeId: null, toRegionId: regionId("eu") }, false],
   ["a cluster with another CLUSTER_ID", {}, { clusterId: "staging" }, false],
   ["a node without a cluster", {}, { uid: null }, false],
-  ["a restored node without a cluster", {}, { since: { index: logIndex(0), term: term(0) } }, false],
+  ["a restored node without a cluster", {}, { since: noEntry }, false],
   ["a former member", {}, { uid: "own" }, false],
-  ["the cluster that its restore replaces", { settings: { restoreId: "own" } }, {}, false],
+  ["the cluster that its restore replaces", restored, {}, false],
   ["a cluster, although another voter has joined it", { membership: clusterOf("a", "c") }, {}, true],
   ["a leftover of one of its members", { membership: clusterOf("a", "b") }, {}, false],
-  [
-    "a cluster, if it never creates one",
-    { membership: clusterOf("a", "c"), settings: { neverFounds: true } },
-    {},
-    false,
-  ],
+  ["a cluster, if it never creates one", { membership: clusterOf("a", "c"), node: { founding: "never" } }, {}, false],
+  ["an older cluster, although it has several founders", founders, { uid: "other@1" }, true],
+  ["a cluster whose id has no time, if its own has one", founders, {}, true],
+  ["a younger cluster", founders, { uid: "other@3" }, false],
+  ["an older cluster that expects another node", founders, { uid: "other@1", toNodeId: nodeId("z") }, false],
+  ["a namesake of a member that seems older", founders, { uid: "other@1", nodeId: nodeId("c") }, false],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {
   test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
@@ -82,10 +142,29 @@ test("a node gives way to a cluster that has called while it elected itself", as
   const a = await startA({ membership: null });
   const b = foreignClient(a.port, callOfB());
   await b.accepted();
-  a.peers.receive({ type: "members", membership: clusterOf("a"), since, directory: "of a" });
+  a.load(clusterOf("a"));
   await a.peers.stop();
   assert.equal(a.discoveries(), gaveWay);
 });
+
+for (const [name, restoreId, uid, index, isAllowed] of [
+  ["an empty node meets an empty one", null, null, 0, true],
+  ["an empty node meets a cluster", null, "x", 1, false],
+  ["an empty node meets a restored one", null, "r", 0, false],
+  ["a restored node meets another one", "r", "r", 0, true],
+  ["a restored node meets the cluster that it replaces", "r", "x", 1, true],
+  ["a restored node meets the cluster from its backup", "r", "r", 1, false],
+] as const) {
+  test(`${name}: it may ${isAllowed ? "" : "not "}create a cluster`, async () => {
+    const node = restoreId === null ? {} : ({ isRestored: true, newClusterUid: restoreId } as const);
+    const a = await startA({ membership: null, settings: { restoreId }, node });
+    const b = foreignClient(a.port, callOfB({ uid, since: index === 0 ? noEntry : since }));
+    await Promise.race([b.ended, until(() => a.peers.inspect().streamsOpen === 1 || b.socket.destroyed)]);
+    await a.peers.stop();
+    const verdicts = a.room.posted.filter(({ message }) => message.type === "founding");
+    assert.is(verdicts.at(-1)?.message.isAllowed, isAllowed);
+  });
+}
 
 const authority = newAuthority();
 
@@ -162,9 +241,9 @@ test("an inquiry says why a node cannot join, and does not stop it", async () =>
   const cases: [Scene, string, RegExp][] = [
     [{}, "a", /^noObjection$/],
     [{ membership: null }, "a", /^noObjection$/],
-    [{ membership: { ...clusterOf("a", "c"), uid: "other" }, isLogBlank: 0 }, "a", /^noObjection$/],
-    [{ isLogBlank: 0 }, "a", /a cluster of its own, and that has been written to/],
-    [{ settings: { restoreId: "own" } }, "a", /restored from a backup/],
+    [{ membership: { ...clusterOf("a", "c"), uid: "other" }, isBlank: false }, "a", /^noObjection$/],
+    [{ isBlank: false }, "a", /a cluster of its own, and that has been written to/],
+    [restored, "a", /restored from a backup/],
     [{ membership: clusterOf("a", "c") }, "a", /member of another cluster/],
     [{}, "z", /another NODE_ID/],
   ];

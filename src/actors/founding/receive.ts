@@ -1,0 +1,182 @@
+// The founding actor decides which cluster this node belongs to: whether it may help to create one, waits for one,
+// joins one, or gives its own up for another. `peers` reports what other nodes say, and whether they can be believed.
+
+import { type Behaviour, type Inbox, send, setTimer } from "../core/actor.ts";
+import type { Contact, FoundingAnswer, FoundingNotice } from "../core/messages.ts";
+import { millis, type NodeId } from "../core/scalars.ts";
+import { isStray, namesThisNode, objectionTo, whoGivesWay, writtenTo } from "./other-cluster.ts";
+import {
+  type FoundingEffect,
+  type FoundingState,
+  hasPeers,
+  type Phase,
+  restoreIdOf,
+  start,
+  startsAlone,
+} from "./state.ts";
+
+type Message<Type extends Inbox<"founding">["type"]> = Extract<Inbox<"founding">, { type: Type }>;
+
+/** How long a node listens before it may create a cluster. Members call every second. */
+export const listenMs = millis(1_200);
+const ownPort = "REGION_PORT";
+
+export const founding: Behaviour<"founding", FoundingState> = {
+  start,
+  receive,
+  inspect: ({ phase }) => ({ phase: phase.type }),
+};
+
+function receive(state: FoundingState, message: Inbox<"founding">): FoundingEffect[] {
+  if (state.phase.type === "givingWay") return "ticket" in message ? answer(message.ticket, "starting") : [];
+  switch (message.type) {
+    case "members":
+      return onMembers(state, message);
+    case "met":
+      return onMet(state, message);
+    case "asked":
+      return onAsked(state, message);
+    case "timeout":
+      return onAsked(state, { place: ownPort, hasCluster: false });
+    case "inquired":
+      return onInquired(state, message);
+    case "logRead":
+      return message.isBlank ? answer(message.ticket, "canJoin") : answer(message.ticket, "cannotJoin", writtenTo);
+    case "listed":
+      return onListed(state, message);
+    case "secondCluster":
+      return message.uid === state.membership?.uid ? giveWay(state, message.caller, "cluster") : [];
+  }
+}
+
+const answer = (ticket: number | null, code: FoundingAnswer["code"], reason = ""): FoundingEffect[] =>
+  ticket === null ? [] : [send("peers", { type: "answer", ticket, code, reason } as const)];
+
+const note = (notice: FoundingNotice, peer = ""): FoundingEffect => send("peers", { type: "notice", notice, peer });
+
+const allowVoting = (isAllowed: boolean): FoundingEffect => send("raft", { type: "founding", isAllowed });
+
+function onMembers(state: FoundingState, { membership, since }: Message<"members">): FoundingEffect[] {
+  const { config, phase: before } = state;
+  const wasAlone = (state.membership?.members.length ?? 0) < 2;
+  state.membership = membership;
+  state.phase = phaseWith(state, since.index > 0);
+  const { phase, earlyCaller } = state;
+  const who = earlyCaller && whoGivesWay(state, earlyCaller);
+  if (who) return giveWay(state, earlyCaller.node, who);
+  if (phase.type === "member") state.earlyCaller = null;
+  const effects = [report(state)];
+  if (wasAlone && (membership?.members.length ?? 0) > 1 && startsAlone(config)) effects.push(note("joinedByOthers"));
+  if (phase.type === before.type) return effects;
+  if (phase.type === "asking") effects.push(setTimer("listen", listenMs));
+  if (phase.type === "waiting" && membership === null && before.type === "loading") effects.push(note("neverCreates"));
+  if (phase.type === "joining" || before.type === "joining")
+    effects.push(send("peers", { type: "joining", isOn: phase.type === "joining" }));
+  return effects;
+}
+
+/** The phase after a change of the members. */
+function phaseWith({ config, phase, membership }: FoundingState, isMember: boolean): Phase {
+  if (isMember) return { type: "member" };
+  if (phase.type !== "loading" && phase.type !== "joining") return phase;
+  switch (config.node.founding) {
+    case "atOnce":
+      return { type: "mayCreate" };
+    case "afterAsking":
+      return { type: "asking", places: new Set([ownPort, ...(config.node.peerAddresses ?? [])]) };
+    case "never":
+      return { type: "waiting", hasFoundCluster: false };
+    case "join":
+    case "joinInAnyRegion":
+      return membership === null ? { type: "joining" } : { type: "waiting", hasFoundCluster: true };
+  }
+}
+
+function onAsked(state: FoundingState, { place, hasCluster }: Omit<Message<"asked">, "type">): FoundingEffect[] {
+  const { config, phase } = state;
+  if (hasCluster && restoreIdOf(config) === null) return onClusterFound(state, place);
+  if (phase.type !== "asking" || !phase.places.delete(place) || phase.places.size > 0) return [];
+  state.phase = { type: "mayCreate" };
+  return [allowVoting(true)];
+}
+
+/** One node that has a cluster ends the founding until this process stops, even if it has proved nothing. */
+function onClusterFound(state: FoundingState, peer: string): FoundingEffect[] {
+  const { config, phase, membership } = state;
+  if (config.node.founding === "atOnce" || phase.type === "joining") return [];
+  // A founder can be a member before the list records its directory, and votes until now. See `mayVote`.
+  if (phase.type === "member") return [allowVoting(false)];
+  if (phase.type === "waiting" && phase.hasFoundCluster) return [];
+  state.phase = { type: "waiting", hasFoundCluster: true };
+  return [allowVoting(false), report(state), ...(membership === null ? [note("clusterFound", peer)] : [])];
+}
+
+function onMet(state: FoundingState, { contact: theirs, ticket }: Message<"met">): FoundingEffect[] {
+  const { config, phase } = state;
+  const who = whoGivesWay(state, theirs);
+  if (who !== null && theirs.isProven) return [...giveWay(state, theirs.node, who), ...answer(ticket, "starting")];
+  if (phase.type !== "member" && theirs.isProven && namesThisNode(theirs, config)) state.earlyCaller = theirs;
+  return [
+    ...(who === null ? [] : [note("doubtfulCall", theirs.node)]),
+    ...(hasCluster(state, theirs) ? onClusterFound(state, theirs.node) : []),
+    ...answer(ticket, theirs.isProven && isStray(state, theirs) ? "showCluster" : "goOn"),
+  ];
+}
+
+/** Whether the other node has a cluster that this one must not create a second time. */
+function hasCluster({ config }: FoundingState, { uid, isMember, clusterId }: Contact): boolean {
+  // An unrelated cluster may still call the address of a node that has no peers.
+  if (clusterId !== config.cluster.clusterId && !hasPeers(config)) return false;
+  // A restore replaces the former cluster on purpose. So only a cluster from the same backup counts.
+  const restoreId = restoreIdOf(config);
+  return restoreId === null ? uid !== null : uid === restoreId && isMember;
+}
+
+/** `caller` belongs to the other cluster. It may not know the other nodes of this one, so they are told. */
+function giveWay(state: FoundingState, caller: NodeId, who: "node" | "cluster"): FoundingEffect[] {
+  const { uid = "", members = [] } = state.membership ?? {};
+  const others = members.map(({ node }) => node).filter((node) => node !== state.config.node.nodeId);
+  state.phase = { type: "givingWay" };
+  return [
+    send("peers", { type: "giveWay", uid, caller, tell: who === "cluster" ? others : [] }),
+    send("supervisor", { type: "otherCluster", caller }),
+  ];
+}
+
+function onInquired(state: FoundingState, { ticket, contact, differing }: Message<"inquired">): FoundingEffect[] {
+  const objection = objectionTo(state, contact, differing);
+  switch (objection.type) {
+    case "none":
+      return answer(ticket, "canJoin");
+    case "reason":
+      return answer(ticket, "cannotJoin", objection.reason);
+    case "ifWrittenTo":
+      return [send("raft", { type: "readLog", ticket })];
+  }
+}
+
+/** A node without REGION_ID never adds a region. It starts again, unless it is a member or is in the only region. */
+function onListed({ config }: FoundingState, { ticket, members }: Message<"listed">): FoundingEffect[] {
+  const regions = [...new Set(members.map(({ region }) => region))].sort();
+  const isMember = members.some(({ node }) => node === config.node.nodeId);
+  if (isMember || regions.every((region) => region === config.cluster.regionId)) return answer(ticket, "goOn");
+  return [send("supervisor", { type: "otherRegions", regions })];
+}
+
+const report = (state: FoundingState): FoundingEffect =>
+  send("clients", {
+    type: "cluster",
+    uid: state.membership?.uid ?? null,
+    isMember: state.phase.type === "member",
+    waitingReason: state.membership === null ? waitingReason(state.phase) : null,
+  });
+
+/** What a node whose log defines no members waits for, with the remedy. Null if it may create a cluster. */
+function waitingReason(phase: Phase): string | null {
+  if (phase.type === "joining")
+    return "this node has no data, and waits until the cluster in JOIN adds it. If that takes long, see the log of this node";
+  if (phase.type !== "waiting") return null;
+  const remedy = "If it is a member, start a quorum of the others. If it is new, start it with JOIN";
+  if (phase.hasFoundCluster) return `this node has no data, and waits for the cluster that it has found. ${remedy}`;
+  return `this node has no data, and waits for a call of its cluster. ${remedy}. Only if no cluster exists yet, start it without CREATE_CLUSTER=false`;
+}

@@ -1,0 +1,44 @@
+// The state of the founding actor: how far this node is on its way into a cluster.
+
+import type { Effect } from "../core/actor.ts";
+import type { Config } from "../core/config.ts";
+import type { Contact } from "../core/messages.ts";
+import type { Membership } from "../formats/members.ts";
+
+export type FoundingEffect = Effect<"founding">;
+
+/** See the table in docs/internals/DESIGN.md. */
+export type Phase =
+  | { readonly type: "loading" }
+  /** The places that have not answered yet. The node's own port is one: the members of a cluster keep calling it. */
+  | { readonly type: "asking"; readonly places: Set<string> }
+  | { readonly type: "mayCreate" }
+  | { readonly type: "waiting"; readonly hasFoundCluster: boolean }
+  | { readonly type: "joining" }
+  /** The log shows that its cluster exists. */
+  | { readonly type: "member" }
+  | { readonly type: "givingWay" };
+
+export interface FoundingState {
+  readonly config: Config;
+  phase: Phase;
+  /** The newest list in the log. Before the phase `member`, that of another founder may still replace it. */
+  membership: Membership | null;
+  /** The last node whose cluster named this one before it was a member. It may have been electing itself just then. */
+  earlyCaller: Contact | null;
+}
+
+export const start = (config: Config): FoundingState => ({
+  config,
+  phase: { type: "loading" },
+  membership: null,
+  earlyCaller: null,
+});
+
+/** The id of the backup with which this node has started, or null. */
+export const restoreIdOf = ({ node }: Config): string | null => (node.isRestored ? node.newClusterUid : null);
+
+export const hasPeers = ({ node }: Config): boolean => (node.peerAddresses?.length ?? 0) > 0;
+
+/** Whether its settings let this node create a cluster without any other. */
+export const startsAlone = (config: Config): boolean => config.node.founding === "afterAsking" && !hasPeers(config);

@@ -1,0 +1,129 @@
+// Scripted stories about clusters that have grown with JOIN, and whose founders then lose their disks. They pass on the
+// service as it ships.
+
+import { type NodeId, votersMax, wallTime } from "../../../src/actors/core/scalars.ts";
+import { check } from "../checkers/observer.ts";
+import { awaitHealing, awaitOneCluster, wipe } from "../faults/lost-disks.ts";
+import { type Cluster, createCluster, diskOf, nodeOf, start, startAll } from "../machines/cluster.ts";
+import { partition, unblockAll } from "../machines/network.ts";
+import { calmPlan } from "../plans/plan.ts";
+import { acquire, awaitThat, client, pass, request, take } from "../script.ts";
+
+const [alice, bob] = [client("alice"), client("bob")];
+
+interface Grown {
+  readonly cluster: Cluster;
+  readonly founders: NodeId[];
+  readonly joined: NodeId[];
+}
+
+/** More nodes join than have founded the cluster, as far as a region has room. Alice holds a lock. */
+function grow(seed: number, size: number): Grown {
+  const cluster = createCluster({
+    ...calmPlan(seed),
+    regions: [size],
+    members: { joining: [Math.min(size + 1, votersMax - size)], everyMs: 0 },
+    losses: { kind: "foundings", everyMs: 0, isReckless: true },
+  });
+  const [founders, joined] = [cluster.ids.slice(0, size), cluster.ids.slice(size)];
+  for (const id of joined) cluster.losses.foundings.set(id, "join");
+  startAll(cluster);
+  awaitThat(cluster, "all nodes join", 30_000, () => cluster.ids.every((id) => phaseOf(cluster, id) === "member"));
+  for (const id of joined) cluster.crowd.nodes.set(id, nodeOf(cluster, id));
+  awaitHealing(cluster);
+  take(cluster, alice, acquire("job", "alice", 300_000));
+  return { cluster, founders, joined };
+}
+
+const phaseOf = (cluster: Cluster, id: NodeId) => nodeOf(cluster, id).actors.get("founding")?.inspect?.().phase;
+
+/** These nodes start with empty disks while they are cut off from all others, and create a cluster. */
+function createAgain(cluster: Cluster, strays: readonly NodeId[], isWrittenTo = cluster.random.chance(0.7)): void {
+  for (const id of strays) wipe(cluster, id);
+  partition(cluster.network, strays, othersThan(cluster, strays));
+  startAll(cluster);
+  awaitThat(cluster, "a second cluster", 10_000, () => strays.every((id) => phaseOf(cluster, id) === "member"));
+  if (isWrittenTo) take(cluster, bob, acquire("job", "bob", 300_000), strays[0]);
+  pass(cluster, cluster.random.between(200, 2000));
+}
+
+const othersThan = ({ ids }: Cluster, some: readonly NodeId[]): NodeId[] => ids.filter((id) => !some.includes(id));
+
+/** The network heals. A rejected node calls again after five seconds. */
+function meet(cluster: Cluster, survivors: readonly NodeId[]): void {
+  const disks = () => survivors.map((id) => diskOf(cluster, id).directory).join();
+  const before = disks();
+  unblockAll(cluster.network);
+  awaitOneCluster(cluster, 6000);
+  pass(cluster, 3000);
+  const serves = (id: NodeId): boolean => phaseOf(cluster, id) === "member";
+  check(survivors.every(serves) && disks() === before, "the first cluster serves", () => `${survivors.filter(serves)}`);
+  const answer = request(cluster, bob, acquire("job", "carol", 1000), survivors[0]);
+  check(answer?.type === "held", "the first cluster keeps its locks", () => JSON.stringify(answer));
+}
+
+/** One, two or three founders. Those that have written get an empty disk, as their message says, and all heal. */
+export function foundersLoseDisks(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 1 + (seed % 3));
+  createAgain(cluster, founders);
+  meet(cluster, joined);
+  for (const id of founders.filter((founder) => !nodeOf(cluster, founder).isRunning)) {
+    wipe(cluster, id);
+    cluster.losses.foundings.set(id, "never");
+    start(cluster, id);
+  }
+  awaitHealing(cluster);
+}
+
+/** The founders start while the members can call them. */
+export function foundersCalledInTime(seed: number): void {
+  const { cluster, founders } = grow(seed, 2);
+  for (const id of founders) wipe(cluster, id);
+  pass(cluster, cluster.random.between(0, 2000));
+  startAll(cluster);
+  awaitHealing(cluster);
+  const { clusters } = cluster.losses;
+  check(clusters.size === 1, "founders that are called create no cluster", () => [...clusters].join(" and "));
+}
+
+/** The second cluster seems to be the older one. */
+export function loneFounderWithEarlyClock(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 1);
+  Object.assign(diskOf(cluster, founders[0] as NodeId), { wallClock: () => wallTime(1_000_000) });
+  createAgain(cluster, founders, false);
+  meet(cluster, joined);
+}
+
+/** Two of three founders return at new addresses. They can call the third, but no member can call them. */
+export function foundersMove(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 3);
+  const strays = founders.slice(0, 2);
+  for (const id of strays) cluster.network.moved.add(id);
+  createAgain(cluster, strays);
+  meet(cluster, [...founders.slice(2), ...joined]);
+}
+
+/**
+ * Four of five founders create a second cluster, three of them after their removal. The first cluster names only the
+ * fourth, and without it the three are still a quorum.
+ */
+export function removedFoundersReturn(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 5);
+  for (const node of founders.slice(0, 3)) request(cluster, alice, { type: "removeMember", node }, joined[0]);
+  createAgain(cluster, founders.slice(0, 4));
+  meet(cluster, [...founders.slice(4), ...joined]);
+}
+
+/** The founder is restored from a backup while the other nodes of its former cluster still run, and call it. */
+export function restoreBesideFormerCluster(seed: number): void {
+  const { cluster, founders } = grow(seed, 1);
+  const [id] = founders as [NodeId];
+  wipe(cluster, id);
+  const { directory } = diskOf(cluster, id);
+  cluster.losses.restoreIds.set(directory, "backup");
+  start(cluster, id);
+  pass(cluster, 10_000);
+  const serves = phaseOf(cluster, id) === "member" && diskOf(cluster, id).directory === directory;
+  check(serves, "a restored node serves", () => `${phaseOf(cluster, id)}`);
+  take(cluster, bob, acquire("other", "bob", 1000), id);
+}
