@@ -210,9 +210,8 @@ function openLogStore({ post, fail, now }: ActorContext<"storage">, stored: Stor
     const append = jobs.findLast((job) => job.type === "append");
     if (append === undefined) return;
     const { replacements } = append.message;
-    const hasVoted = jobs.some((job) => job.type === "append" && job.message.hardState !== null);
-    const time = hasVoted && { votedAt: wallTime(Math.max(0, Date.now())) };
-    post("raft", { type: "persisted", replacements, hardState, lastIndex: last.index, lastTerm: last.term, ...time });
+    const flushedAt = wallTime(Math.max(0, Date.now()));
+    post("raft", { type: "persisted", replacements, hardState, lastIndex: last.index, lastTerm: last.term, flushedAt });
   }
 
   return {

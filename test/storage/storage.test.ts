@@ -79,8 +79,8 @@ test("term, vote and log survive a restart", async () => {
   const first = await startIn(dataDir);
   const before = Date.now();
   first.storage.receive(append(entries(1, 5), voted));
-  const { votedAt = 0, ...persisted } = await first.room.message("raft", "persisted");
-  assert.ok(before <= votedAt && votedAt <= Date.now());
+  const { flushedAt = 0, ...persisted } = await first.room.message("raft", "persisted");
+  assert.ok(before <= flushedAt && flushedAt <= Date.now());
   assert.equal(persisted, { type: "persisted", replacements: 0, hardState: voted, lastIndex: 5, lastTerm: 1 });
   await first.storage.stop();
   const second = await startIn(dataDir);

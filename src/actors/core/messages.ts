@@ -344,8 +344,8 @@ const storageToRaft = {
     hardState,
     lastIndex: index,
     lastTerm: term,
-    /** The time of day, if this append has changed the term or the vote. Every election begins with such a one. */
-    votedAt: optional(measuredTime),
+    /** The time of day. */
+    flushedAt: optional(measuredTime),
   },
   /** A snapshot that this node has taken is durable. */
   snapshotSaved: { position: snapshotPosition },

@@ -34,6 +34,8 @@ export const leaderTimeLevel = 3;
 export const chargeLevel = 3;
 /** Adds the operation `setLeaseTtl`, and the field `isOnlyLease` of lists. */
 export const leaseTtlLevel = 4;
+/** Adds the command `raise`. From this level on, a `noop` also raises counters that are ahead of the time. */
+export const raiseLevel = 4;
 
 const memberFields = {
   node,

@@ -31,8 +31,8 @@ import { snapshotPosition } from "./records.ts";
 /** The content of a log entry. A node that does not know a type stops: it must not skip an entry. */
 const commandRows = {
   /**
-   * The first entry of every term (Raft §8 in the paper, §6.4 in the thesis). In a cluster that was restored from a
-   * backup, tokens and lease ids continue above `counter`.
+   * The first entry of every term (Raft §8 in the paper, §6.4 in the thesis). Tokens and lease ids continue above
+   * `counter`, which is the time of the election (see rules/counters.ts).
    */
   noop: { number: 0, fields: { counter: optional(integer) } },
   /**
@@ -71,6 +71,8 @@ const commandRows = {
   leaderTime: { number: 6, fields: { time: span, term } },
   /** Renews those of these leases that are live. The first renewal of a lease in a term goes through the log. */
   renew: { number: 7, fields: { leases: list(lease) } },
+  /** Tokens and lease ids continue above `counter`. Unlike `noop`, it begins no term. */
+  raise: { number: 8, fields: { counter: integer } },
 };
 export const command = sealed(union<Command>("command", commandRows));
 export type Command = UnionOf<typeof commandRows>;

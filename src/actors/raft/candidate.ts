@@ -3,6 +3,7 @@
 
 import type { RaftMessage } from "../core/messages.ts";
 import { type Instant, type NodeId, type Term, term } from "../core/scalars.ts";
+import { inStepWith, skewMsMax } from "../rules/counters.ts";
 import { countsAsVoter } from "./directories.ts";
 import { becomeFollower, electionTimer } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
@@ -46,15 +47,21 @@ export function onTimeoutNow(
 
 /** Shorter than the restart of a node, and long enough that rivals in one election take the same term. */
 const msPerTerm = 100;
+/** 19 days. */
+export const termPeriod = 2 ** 24;
 
 /**
  * Terms follow the time of day, as tokens do. A voter that has forgotten its vote can elect a second leader, but not in
  * the same term, so index and term still identify an entry. Otherwise a follower with a part of the first leader's entries
- * could continue with those of the second, and repeat the tokens of the rest. A wrong clock lowers no term.
+ * could continue with those of the second, and repeat the tokens of the rest. A wrong clock lowers no term. If the
+ * term is far ahead of the clock, its low bits follow the time.
  */
 function nextTerm(state: RaftState, now: Instant): Term {
-  const time = state.wallOffset === null || countsFromOne(state) ? 0 : now + state.wallOffset;
-  return term(Math.max(state.term + 1, Math.floor(time / msPerTerm)));
+  const lowest = state.term + 1;
+  if (state.wallOffset === null || countsFromOne(state)) return term(lowest);
+  const clock = Math.floor((now + state.wallOffset) / msPerTerm);
+  const isAhead = lowest > clock + skewMsMax / msPerTerm;
+  return term(isAhead ? inStepWith(clock, { lowest, period: termPeriod }) : Math.max(lowest, clock));
 }
 
 export function becomeCandidate(

@@ -101,6 +101,7 @@ export function replacementsDue(state: RaftState, leader: Leader, now: Instant):
       // Its progress begins again.
       leader.followers.delete(node);
       state.returned.delete(node);
+      if (member.directory !== null) leader.followsTime = true;
       return [];
     };
     return [{ member: { ...member, directory: directory ?? member.directory }, take: admit }];

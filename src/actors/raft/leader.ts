@@ -6,6 +6,7 @@ import type { Command, RaftMessage } from "../core/messages.ts";
 import { between, type Instant, type LogIndex, logIndex, millis, type NodeId, wallTime } from "../core/scalars.ts";
 import { counterOf } from "../rules/counters.ts";
 import { reachedByMajority, reachedByQuorum } from "../rules/electorate.ts";
+import { noteAbsences, raiseIfDue } from "./absences.ts";
 import { sendToLock } from "./committed-entries.ts";
 import { distrust, hasForgotten } from "./directories.ts";
 import { becomeFollower } from "./follower.ts";
@@ -25,6 +26,7 @@ const elapsedMsMin = 1000;
 
 export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
   const next = logIndex(lastIndex(state.log) + 1);
+  const counter = firstCounter(state, now);
   const leader: Leader = {
     type: "leader",
     followers: new Map(),
@@ -35,6 +37,9 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
     isIdle: false,
     forgetful: new Set(),
     elapsedAt: now,
+    absent: new Set(),
+    followsTime: counter !== undefined,
+    raisedAt: now,
     proposals: [],
     regionIndex: logIndex(0),
     announced: logIndex(0),
@@ -49,7 +54,6 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
   state.committedByLeader = null;
   // Raft §8: the leader learns what is committed by committing an entry of its own term. This entry also contains the
   // members, so that no node has a newer list than the leader (see `isNewer` in handshake.ts).
-  const counter = firstCounter(state, now);
   const members = firstMembership(state, leader, now);
   const heartbeat = updateFollowers(state, leader, now);
   const noop: Command = { type: "noop", ...(counter !== undefined && { counter }) };
@@ -64,7 +68,9 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
 function firstCounter(state: RaftState, now: Instant): number | undefined {
   const { counter, newClusterUid } = state.config.node;
   if (state.wallOffset === null || countsFromOne(state)) return counter;
-  return Math.max(counterOf(state.membership?.uid ?? newClusterUid, wallTime(now + state.wallOffset)), counter ?? 0);
+  const time = counterOf(state.membership?.uid ?? newClusterUid, wallTime(now + state.wallOffset));
+  // `counter` is the time at the start of this process. If that was ahead, it must not stand in for later elections.
+  return state.membership === null ? Math.max(time, counter ?? 0) : time;
 }
 
 /**
@@ -81,7 +87,8 @@ export function propose(state: RaftState, leader: Leader, commands: readonly Com
 /** Appends the proposed commands. If a flush is in progress, this happens when it ends. */
 export function appendProposals(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   if (leader.proposals.length === 0 || !isFlushed(state)) return [];
-  const effects = appendCommands(state, leader, [...timeElapsed(state, leader, now), ...leader.proposals.splice(0)]);
+  const before = [...raiseIfDue(state, leader, now), ...timeElapsed(state, leader, now)];
+  const effects = appendCommands(state, leader, [...before, ...leader.proposals.splice(0)]);
   // If no more entries follow, the followers and their watches learn of the commit from the next heartbeat.
   if (leader.isIdle) effects.push(setTimer("heartbeat", millis(state.config.node.heartbeatMs / 2)));
   leader.isIdle = false;
@@ -122,6 +129,7 @@ export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instan
     follower.quota = Number.POSITIVE_INFINITY;
     effects.push(...replicate(state, leader, to, follower), ...keepSendingSnapshot(state, to, follower, now));
   }
+  noteAbsences(state, leader, now);
   effects.push(...maintainMembership(state, leader, now), ...handOverAtLimit(state, leader, now));
   return effects;
 }

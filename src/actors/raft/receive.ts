@@ -204,7 +204,7 @@ function onPersisted(
   now: Instant,
 ): RaftEffect[] {
   state.durableHardState = message.hardState;
-  if (message.votedAt !== undefined) state.wallOffset = message.votedAt - now;
+  if (message.flushedAt !== undefined) state.wallOffset = message.flushedAt - now;
   const effects = onHardStateDurable(state, now);
   // Entries or the whole log may have been replaced since this append. The message then says nothing about the current
   // log.
@@ -346,6 +346,7 @@ function inspect(state: RaftState): Inspection {
   return {
     role: role.type,
     leader: state.leader ?? "",
+    clusterUid: state.membership?.uid ?? "",
     term: state.term,
     commitIndex: state.commitIndex,
     lastIndex: lastIndex(state.log),

@@ -71,6 +71,12 @@ export interface Leader {
   readonly forgetful: Set<NodeId>;
   /** When the last `elapsed` entry of this term was appended, or the term began. */
   elapsedAt: Instant;
+  /** Members that have not responded for a while, until the counters have been raised after their absence. */
+  readonly absent: Set<NodeId>;
+  /** False for the first leader of a cluster that counts from 1, until it replaces or removes an absent member. */
+  followsTime: boolean;
+  /** When the counters were last raised. */
+  raisedAt: Instant;
   /** Commands that arrived during a flush. They are appended together when it ends. */
   readonly proposals: Command[];
   /** A majority of this region has had the log durably up to here. Never decreases, because followers rely on it. */
@@ -132,7 +138,7 @@ export interface RaftState {
   loaded: boolean;
   term: Term;
   votedFor: NodeId | null;
-  /** The time of day less `now`. Storage reports the time at the start, and with every new term or vote. */
+  /** The time of day less `now`. Storage reports the time at the start, and with every flush. */
   wallOffset: number | null;
   /** The hard state that was last sent to storage, and the last one that is durable. */
   writtenHardState: HardState;

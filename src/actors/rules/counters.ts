@@ -1,5 +1,6 @@
 // Tokens and lease ids follow the time wherever a cluster may not know all that were issued: after a restore, and after
-// every election, because a disk may have forgotten entries. The time only raises them, so a wrong clock lowers none.
+// every election, because a disk may have forgotten entries, and after the absence of a member (raft/absences.ts). The
+// time only raises them, so a wrong clock lowers none.
 
 import { type WallTime, wallTime } from "../core/scalars.ts";
 
@@ -35,3 +36,29 @@ const counterMax = 1.5 * firstTokenMax;
 /** As `counterAt`, for the cluster with this id. */
 export const counterOf = (uid: string, time: WallTime): number =>
   Math.min(headStartOf(uid) + counterAt(time), counterMax);
+
+// Numbers that are ahead of the clock: an earlier clock was ahead, this one is behind, or a restore has set them.
+
+/** Clocks may differ by this much. A number that is ahead by less just waits for the time. */
+export const skewMsMax = 60_000;
+
+/** The first number from `lowest` on that differs from `clock` by a multiple of `period`. */
+export const inStepWith = (clock: number, { lowest, period }: { lowest: number; period: number }): number =>
+  lowest + ((((clock - lowest) % period) + period) % period);
+
+/** A counter that is ahead rises by 4,096 per second, so that the time catches up with it. */
+const slowdown = 16;
+/** The most that one election adds to it: three days of the time, and 48 days at the slower rate. */
+export const counterPeriod = 2 ** 34;
+
+/**
+ * Where a counter continues after an election at `time`, a result of `counterOf`. If it is ahead, its low bits follow
+ * the time. That needs no stored head start, which an old copy would lack: every copy of the last 48 days that is in
+ * step arrives at the same number. Lock tables apply this, so a change needs a new level.
+ */
+export function afterElection(counter: number, time: number): number {
+  // A clock that shows a time before 2025 has not been set.
+  if (time === 0 || counter <= time + (skewMsMax / 1000) * perSecond) return Math.max(counter, time);
+  const next = inStepWith(Math.floor(time / slowdown), { lowest: counter, period: counterPeriod });
+  return next <= counterMax ? next : counter;
+}

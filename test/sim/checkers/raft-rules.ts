@@ -17,6 +17,8 @@ function commandText(command: Command): string {
   switch (command.type) {
     case "noop":
       return "noop";
+    case "raise":
+      return `raise ${command.counter}`;
     case "elapsed":
       return `elapsed ${command.span}`;
     case "write":

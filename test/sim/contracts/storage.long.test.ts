@@ -48,10 +48,10 @@ function readDisk(dataDir: string): OnDisk {
 const comparable = (said: readonly Said[]): Said[] =>
   said.filter(({ message }) => message.type !== "persisted" && message.type !== "readyForSlice");
 
-/** The last report, and whether any report had the time of a vote. */
+/** The last report, and whether any report had the time. */
 function lastPersisted(said: readonly Said[]): unknown {
   const reports = said.filter(({ message }) => message.type === "persisted").map(({ message }) => message);
-  return { ...reports.at(-1), votedAt: reports.some(({ votedAt }) => votedAt > 0) };
+  return { ...reports.at(-1), flushedAt: reports.some(({ flushedAt }) => flushedAt > 0) };
 }
 
 /** Messages by receiver. There is no order across channels. */

@@ -97,20 +97,19 @@ function restore(snapshot: Snapshot | null): FromStorage[] {
 
 /**
  * Makes a group of writes durable and returns the responses. One `persisted` reports all appends of the group, with
- * `time` if term or vote are among them.
+ * `time`.
  */
 export function writeAll(disk: DiskContents, group: readonly Write[], time: WallTime | null = null): FromStorage[] {
   const responses = group.map((write) => apply(disk, write));
   const last = group.findLastIndex(({ type }) => type === "append");
-  const hasVoted = group.some((write) => write.type === "append" && write.hardState !== null);
-  if (last >= 0) responses[last]?.unshift(persisted(disk, group[last] as Append, hasVoted ? time : null));
+  if (last >= 0) responses[last]?.unshift(persisted(disk, group[last] as Append, time));
   return responses.flat();
 }
 
-function persisted(disk: DiskContents, { replacements }: Append, votedAt: WallTime | null): FromStorage {
+function persisted(disk: DiskContents, { replacements }: Append, flushedAt: WallTime | null): FromStorage {
   const { index: lastIndex, term: lastTerm } = lastDurable(disk);
   const message = { type: "persisted", replacements, hardState: disk.hardState, lastIndex, lastTerm } as const;
-  return { to: "raft", message: votedAt === null ? message : { ...message, votedAt } };
+  return { to: "raft", message: flushedAt === null ? message : { ...message, flushedAt } };
 }
 
 function apply(disk: DiskContents, write: Write): FromStorage[] {

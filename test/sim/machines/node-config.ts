@@ -19,12 +19,13 @@ export const incarnationOf = ({ id, epoch }: Process): string => `${id}.${epoch}
 export const wallNow = (now: Moment): WallTime => wallTime(1_800_000_000_000 + Math.floor(now));
 
 /**
- * The clock by which a leader raises the counters. It may be an hour wrong unless entries are lost. The model of
- * the queues counts tokens one by one, so plans with queues have none.
+ * The clock by which a leader raises the counters. It may be wrong unless entries are lost: by an hour, or more often
+ * by so little that rivals take the same term. The model of the queues counts tokens one by one, so it has no clock.
  */
 export function wallClockOf(plan: Plan, timetable: Schedule, place: number): (() => WallTime) | null {
   if (plan.queues !== null) return null;
-  const skew = plan.restoreEveryMs === null && !losesEntries(plan) ? ((place % 3) - 1) * 3_600_000 : 0;
+  const errorMs = plan.seed % 10 === 0 ? 3_600_000 : 25_000;
+  const skew = plan.restoreEveryMs === null && !losesEntries(plan) ? ((place % 3) - 1) * errorMs : 0;
   return () => wallNow(timetable.now + skew);
 }
 

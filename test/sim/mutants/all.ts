@@ -1,5 +1,6 @@
 // All mutants.
 
+import { counterMutants } from "./counters.ts";
 import { diskMutants } from "./disks.ts";
 import { electionMutants } from "./elections.ts";
 import { foundingMutants } from "./founding.ts";
@@ -24,6 +25,7 @@ const groups: readonly Mutants[] = [
   levelMutants,
   diskMutants,
   foundingMutants,
+  counterMutants,
   leaseMutants,
   leaderTimeMutants,
   lockMutants,

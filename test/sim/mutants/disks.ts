@@ -76,8 +76,8 @@ export const diskMutants: Mutants = {
   "terms-counted": {
     bug: "a candidate takes the next term, so a voter that has forgotten its vote gives that term two leaders",
     file: "actors/raft/candidate.ts",
-    search: "Math.floor(time / msPerTerm)",
-    replace: "0",
+    search: "state.wallOffset === null || countsFromOne(state)",
+    replace: "true",
     hunts: [
       { test: "test/actors/raft/counters.test.ts", says: /every later term is the time of its election/ },
       { by: "wipes", at: 49, seeds: 80, says: /a term has one leader/ },

@@ -4,6 +4,7 @@
 import { type Mode, planFor } from "../command/seed-job.ts";
 import { planOf, seedAbout } from "../plans/plan.ts";
 import { simulate } from "../simulation.ts";
+import * as counters from "./stories-counters.ts";
 import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
 import * as founding from "./stories-founding.ts";
@@ -51,6 +52,7 @@ export const stories = {
   ...levels,
   ...disks,
   ...founding,
+  ...counters,
 } as const;
 
 /** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */

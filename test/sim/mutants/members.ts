@@ -75,13 +75,13 @@ export const memberMutants: Mutants = {
   "tokens-of-the-backup": {
     bug: "the leader of a restored cluster does not raise the tokens above those of earlier restored clusters",
     file: "actors/lock/rules/apply.ts",
-    search: "      table.fencingToken = fencingToken(Math.max(table.fencingToken, command.counter ?? 0));\n",
+    search: "  table.fencingToken = fencingToken(raised(table.fencingToken, time));\n",
     hunts: [{ by: "restores", seeds: 20, says: /a token is issued once|a grant has a higher token/ }],
   },
   "lease-ids-of-the-backup": {
     bug: "the leader of a restored cluster does not raise the ids of leases above those of earlier restored clusters",
     file: "actors/lock/rules/apply.ts",
-    search: "      table.leaseId = leaseId(Math.max(table.leaseId, command.counter ?? 0));\n",
+    search: "  table.leaseId = leaseId(raised(table.leaseId, time));\n",
     hunts: [{ by: "restores", seeds: 20, says: /a lease id is issued once/ }],
   },
   "members-when-committed": {

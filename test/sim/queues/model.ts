@@ -30,6 +30,7 @@ export function applyEntry(model: Model, { index, term, command, membership }: E
   const turn: Turn = { model, index, did, requestId: command.type === "write" ? command.requestId : noName };
   switch (command.type) {
     case "noop":
+    case "raise":
     case "leaderTime":
       break;
     case "renew":

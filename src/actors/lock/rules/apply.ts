@@ -16,8 +16,9 @@ import {
   type Millis,
   type RequestId,
 } from "../../core/scalars.ts";
-import { firstLevel, leaderTimeLevel } from "../../formats/members.ts";
+import { firstLevel, leaderTimeLevel, raiseLevel } from "../../formats/members.ts";
 import { mayWait, type Outcome, type Write } from "../../formats/operations.ts";
+import { afterElection } from "../../rules/counters.ts";
 import { firstLeaderTime } from "../../rules/leader-time.ts";
 import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
@@ -65,10 +66,18 @@ export function begin(context: ApplyContext, entry: Entry, now: Instant): Applic
   context.index = entry.index;
   context.at = now;
   const outcome = applyCommand(context, entry);
-  if (context.table.leaderTime === null && (entry.membership?.level ?? firstLevel) >= leaderTimeLevel) {
+  if (context.table.leaderTime === null && levelOf(entry) >= leaderTimeLevel) {
     context.changes.push({ type: "leaderTimeLoaded", part: firstLeaderTime });
   }
   return { outcome };
+}
+
+/** Only entries with members name the level. The first entry of a leader is one of them. */
+const levelOf = ({ membership }: Entry): number => membership?.level ?? firstLevel;
+
+function raiseCounters(table: Table, time: number, raised: (counter: number, time: number) => number): void {
+  table.fencingToken = fencingToken(raised(table.fencingToken, time));
+  table.leaseId = leaseId(raised(table.leaseId, time));
 }
 
 function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
@@ -77,8 +86,11 @@ function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
   switch (command.type) {
     case "noop":
       changes.push({ type: "termBegun", term: entry.term });
-      table.fencingToken = fencingToken(Math.max(table.fencingToken, command.counter ?? 0));
-      table.leaseId = leaseId(Math.max(table.leaseId, command.counter ?? 0));
+      if (command.counter === undefined) return null;
+      raiseCounters(table, command.counter, levelOf(entry) >= raiseLevel ? afterElection : Math.max);
+      return null;
+    case "raise":
+      raiseCounters(table, command.counter, Math.max);
       return null;
     case "elapsed":
       // An entry that only changes the members has no span, and says nothing about the age of those before it.

@@ -2,7 +2,7 @@
 
 import { bucketCount, bucketEndMs, sumMsOf } from "../../../actors/collections/histogram.ts";
 import type { RegionView } from "../../../actors/core/messages.ts";
-import type { Instant } from "../../../actors/core/scalars.ts";
+import type { Instant, WallTime } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import type { HostedActor } from "../../../host/placement.ts";
@@ -20,6 +20,7 @@ export interface Sources {
   readonly principals: readonly PrincipalUsage[];
   readonly settings: Settings;
   readonly now: Instant;
+  readonly wallNow: WallTime;
 }
 
 /** A number, or a histogram. Anything else means that the node has no such series now. */

@@ -10,6 +10,7 @@ import type { Identity } from "../../security/access-file.ts";
 import type { Metrics } from "../metrics.ts";
 import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
+import { newLeadLog } from "./counter-lead.ts";
 import { type CriticalMembers, checkMs, memberRisks, newCriticalMembers } from "./member-risks.ts";
 import { linesOf } from "./metric.ts";
 import { principalUsages } from "./principals.ts";
@@ -71,7 +72,8 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
     const principals = principalUsages(node, access.principals(), reader);
     const meters = metrics.read(node.clients);
     const members = memberRisks(node, settings);
-    const sources = { node, meters, members, principals, regions: regions.views(), settings, now: now() };
+    const times = { now: now(), wallNow: context.wallNow() };
+    const sources = { node, meters, members, principals, regions: regions.views(), settings, ...times };
     const lines = Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
     return `${process}\n${lines.join("\n")}\n`;
   };
@@ -81,9 +83,12 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
 /** If the other threads do not respond in time, the last result stays. */
 function startChecking(options: MonitoringOptions, critical: CriticalMembers): NodeJS.Timeout {
   const { context, inspectNode } = options;
+  const logLead = newLeadLog(options.log);
   const check = shared(async () => {
     const node = await inspectNode().catch(() => null);
-    if (node !== null) critical.update(node, context.now());
+    if (node === null) return;
+    critical.update(node, context.now());
+    logLead(node, context.wallNow());
   });
   return setInterval(check, checkMs).unref();
 }

@@ -3,6 +3,7 @@
 import type { RegionView } from "../../../actors/core/messages.ts";
 import { principalRefusals, type Reading } from "../metrics.ts";
 import { reasonWord } from "../status-codes.ts";
+import { secondsAhead } from "./counter-lead.ts";
 import type { MemberRisks } from "./member-risks.ts";
 import { by, counter, derived, gauge, histogram, long, type Metric, type Source, short } from "./metric.ts";
 import { type PrincipalUsage, type Resource, resources } from "./principals.ts";
@@ -30,6 +31,8 @@ const byRegion = (read: (view: RegionView) => number | null): Source => ({
   labels: ["region"],
   read: ({ regions }) => regions.map((view) => [[view.region], read(view)]),
 });
+
+const counterLead = derived("lock.fencingToken", (_, { node, wallNow }) => secondsAhead(node, wallNow));
 
 const byMember = (risk: keyof MemberRisks): Source => ({
   labels: ["member"],
@@ -160,6 +163,7 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     gauge("lock_delays", "lock.delays", "Ended grants whose lock-delay or minimum hold still lasts."),
     gauge("lock_fencing_token", "lock.fencingToken", "The last fencing token."),
     gauge("lock_lease_id", "lock.leaseId", "The id of the last lease that a client has opened."),
+    gauge("lock_counters_ahead_seconds", counterLead, "How far tokens or lease ids are ahead of this node's clock."),
     gauge("lock_bytes", "lock.bytes", "Estimated memory of the lock table."),
     gauge("lock_bytes_max", "lock.bytesMax", "LOCK_TABLE_BYTES_MAX."),
     gauge("lock_history_bytes", "lock.bytesOfPast", "Estimated memory of recent outcomes and ended grants."),

@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { instant } from "../../../../src/actors/core/scalars.ts";
+import { instant, wallTime } from "../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { mergeInspections, type NodeInspection } from "../../../../src/host/control.ts";
 import { linesOf } from "../../../../src/transport/api/monitoring/metric.ts";
@@ -42,6 +42,7 @@ function pageOf(node: NodeInspection, reader: Identity | null = null): string[] 
     members: new Map(),
     settings: settings(),
     now: instant(0),
+    wallNow: wallTime(0),
   };
   return Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
 }

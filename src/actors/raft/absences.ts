@@ -1,0 +1,46 @@
+// Raises tokens and lease ids within a term. A member that does not respond may have lost its disk and created a second
+// cluster, whose tokens follow the time too. Resources that have seen one of those reject the lower tokens of this
+// cluster. The leader may never meet that cluster, so every absence counts.
+
+import type { Command } from "../core/messages.ts";
+import { between, type Instant, type NodeId, wallTime } from "../core/scalars.ts";
+import { raiseLevel } from "../formats/members.ts";
+import { counterOf, skewMsMax } from "../rules/counters.ts";
+import type { Leader, RaftState } from "./state.ts";
+
+/** How often the counters are raised while a member is absent. */
+const raiseEveryMs = 1000;
+
+function isSilent({ config }: RaftState, { followers }: Leader, node: NodeId, now: Instant): boolean {
+  const follower = followers.get(node);
+  return follower === undefined || between(follower.lastContactAt, now) >= config.node.electionMsMin;
+}
+
+/** Called with every heartbeat. */
+export function noteAbsences(state: RaftState, leader: Leader, now: Instant): void {
+  for (const node of state.peers) if (isSilent(state, leader, node, now)) leader.absent.add(node);
+}
+
+/**
+ * Returns a `raise` entry, to be appended before other entries. When an absent member has returned or been removed, its
+ * second cluster is over, and the counters are raised to the time. Until then they stay `skewMsMax` behind it,
+ * because the absent member may lead next with the vote of an old copy. Its clock must then be above the lost tokens.
+ */
+export function raiseIfDue(state: RaftState, leader: Leader, now: Instant): Command[] {
+  const { membership, wallOffset, peers } = state;
+  const { absent, followers } = leader;
+  if (absent.size === 0 || wallOffset === null || membership === null || membership.level < raiseLevel) return [];
+  let hasEnded = false;
+  for (const node of absent) {
+    const isRemoved = !peers.includes(node);
+    const isBack = !isSilent(state, leader, node, now) && followers.get(node)?.mode !== "probing";
+    if (!isRemoved && !isBack) continue;
+    absent.delete(node);
+    hasEnded = true;
+    leader.followsTime ||= isRemoved;
+  }
+  if (!leader.followsTime || (!hasEnded && between(leader.raisedAt, now) < raiseEveryMs)) return [];
+  leader.raisedAt = now;
+  const time = wallTime(Math.max(0, now + wallOffset - (hasEnded ? 0 : skewMsMax)));
+  return [{ type: "raise", counter: counterOf(membership.uid, time) }];
+}
