@@ -154,7 +154,7 @@ for (const [name, founding, allowed, takesPart] of [
   ["before it has asked its peers", "afterAsking", [], false],
   ["when no peer has a cluster", "afterAsking", [true], true],
   ["when it has learned of a cluster", "afterAsking", [true, false], false],
-  ["if it may never create a cluster", "never", [true], false],
+  ["if it may never create a cluster", "never", [], false],
 ] as const) {
   test(`an empty node ${takesPart ? "votes and campaigns" : "neither votes nor campaigns"} ${name}`, () => {
     const [voter, candidate, alone] = [empty(founding), empty(founding), empty(founding, ["a"])];
