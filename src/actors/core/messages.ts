@@ -275,6 +275,8 @@ const requestResult = record({
    * `queued`. Absent for reads and renewals, which have a single response.
    */
   attempt: optional(nullable(integer)),
+  /** With `queued`: the id that the end of the wait will have, if it is not `requestId` (see lock/rules/aliases.ts). */
+  waitsAs: optional(request),
 });
 export type RequestResult = ValueOf<typeof requestResult>;
 

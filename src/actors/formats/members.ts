@@ -36,6 +36,8 @@ export const chargeLevel = 3;
 export const leaseTtlLevel = 4;
 /** Adds the command `raise`. From this level on, a `noop` also raises counters that are ahead of the time. */
 export const raiseLevel = 4;
+/** Adds the fields `plainId` and `isPlain`, by which a request is found under both of its ids. */
+export const aliasLevel = 4;
 
 const memberFields = {
   node,

@@ -38,6 +38,7 @@ import {
   type ValueOf,
 } from "./fields.ts";
 import {
+  aliasLevel,
   chargeLevel,
   firstLevel,
   holdLevel,
@@ -577,6 +578,10 @@ export function forLevel<Given extends Operation>(given: Given, level: number): 
   if (level < leaseTtlLevel && "isOnlyLease" in given) {
     const { isOnlyLease: _, ...older } = given;
     return older as unknown as Given;
+  }
+  if (level < aliasLevel && "by" in given && given.by?.plainId !== undefined) {
+    const { plainId: _, ...older } = given.by;
+    return forLevel({ ...given, by: older }, level);
   }
   if (level >= chargeLevel) return given;
   const { isElection: _, within: _within, ...rest } = given as Given & Pick<AcquireAll, "isElection" | "within" | "by">;

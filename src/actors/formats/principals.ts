@@ -2,7 +2,18 @@
 // may do what is decided by the node that receives a request. The lock table decides only what depends on its state:
 // whose lease is used, and whether a quota is exceeded.
 
-import { commonText, integer, list, nullable, optional, record, tagged, text, type ValueOf } from "./fields.ts";
+import {
+  commonText,
+  integer,
+  list,
+  nullable,
+  optional,
+  record,
+  request,
+  tagged,
+  text,
+  type ValueOf,
+} from "./fields.ts";
 
 export type Right = "see" | "hold" | "manage";
 
@@ -22,6 +33,11 @@ export type Quotas = ValueOf<typeof quotas>;
 /** A client that has proved its identity to a node with an access file. */
 export const principal = record({
   name: commonText,
+  /**
+   * The id that a node without an access file gives this write; for a cancel, the request that it names. Absent if the
+   * client has chosen none, and below `aliasLevel`.
+   */
+  plainId: tagged(3, request),
   /** Prefixes of the locks that it may hold. They decide which leases without a principal it may use. */
   holds: tagged(2, list(text)),
   /** Prefixes of the locks whose leases and waiting requests it may end, even if they belong to others. */

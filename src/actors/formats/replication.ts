@@ -18,6 +18,7 @@ import {
   sealed,
   span,
   tagged,
+  taggedMark,
   term,
   text,
   type UnionOf,
@@ -51,6 +52,8 @@ const commandRows = {
       committedAtArrival: index,
       /** From `chargeLevel` on: the leader's limit of the lock table, so that all replicas decide with the same one. */
       bytesMax: tagged(1, integer),
+      /** From `aliasLevel` on: the write has no principal, but an earlier attempt may have had one. */
+      isPlain: taggedMark(2),
       /** Which attempt of the proposing gateway this is. The response repeats it. */
       attempt: integer,
       /** With several regions: the gateway that forwarded the request, and its own attempt number. */

@@ -57,6 +57,7 @@ import {
 } from "./routing.ts";
 import {
   type Caller,
+  cancelledBy,
   dropIfAbandoned,
   type GatewayEffect,
   type GatewayState,
@@ -221,7 +222,8 @@ function admit(
     operation: request.operation,
     bytes: request.bytes,
     account,
-    hadWaiter: request.operation.type === "cancel" && state.pending.has(request.operation.request),
+    hadWaiter: cancelledBy(state, request.operation) !== undefined,
+    waitsAs: undefined,
     probe: null,
     committedAtArrival: request.committedAtArrival,
     callers: [],
@@ -300,6 +302,10 @@ function sendResults(
   for (const response of results) {
     const pending = respond(state, outgoing, response, from);
     if (pending !== null) unanswered.push(pending);
+    // The end of a wait is also for the callers that know the request by its other id.
+    const alias = response.attempt === null ? state.aliases.get(response.requestId) : undefined;
+    const other = alias === undefined ? null : respond(state, outgoing, { ...response, requestId: alias }, from);
+    if (other !== null) unanswered.push(other);
   }
   return messagesOf(outgoing).concat(route(state, unanswered, now), resume(state, now), wake(state, "resend", now));
 }

@@ -20,6 +20,7 @@ import {
   isPeer,
   needsUpgrade,
   type Pending,
+  setWaitsAs,
 } from "./state.ts";
 import { schedule, takeDue, wake } from "./timers.ts";
 
@@ -112,6 +113,7 @@ export function respond(
   if (pending === undefined) return null;
   const { result, attempt = pending.attempt } = response;
   const isQueued = result.type === "queued";
+  if (isQueued && from === null) setWaitsAs(state, pending, response.waitsAs);
   if (from === null && attempt !== null) addCredit(pending.account, pending.operation, result);
   for (const caller of pending.callers) {
     if (!isFor(caller, attempt)) continue;

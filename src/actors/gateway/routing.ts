@@ -5,7 +5,7 @@
 import { both, send } from "../core/actor.ts";
 import type { Command, ForwardedRequest, Probed, Query, Renewal } from "../core/messages.ts";
 import { between, type Instant, instant, type LogIndex, millis, type NodeId, type RequestId } from "../core/scalars.ts";
-import { chargeLevel } from "../formats/members.ts";
+import { aliasLevel, chargeLevel } from "../formats/members.ts";
 import {
   addsState,
   forLevel,
@@ -22,6 +22,7 @@ import { countEntry, isTrusted, mayBeginBackup } from "./accounts.ts";
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import {
   type Caller,
+  cancelledBy,
   dropIfAbandoned,
   type GatewayEffect,
   type GatewayState,
@@ -227,7 +228,7 @@ export function onProbed(state: GatewayState, { requestId, attempt, frees }: Pro
   if (pending?.probe?.type !== "asked" || pending.attempt !== attempt) return [];
   const { operation } = pending;
   // The request that a cancel names may be on its way to the lock table.
-  const named = operation.type === "cancel" ? state.pending.get(operation.request) : undefined;
+  const named = cancelledBy(state, operation);
   if (frees === null && !(named?.progress.type === "sent" && addsState(named.operation))) {
     const outgoing = nothingOutgoing(now);
     respond(state, outgoing, { requestId, result: pending.probe.refusal, attempt });
@@ -314,6 +315,7 @@ function writeCommand(state: GatewayState, pending: Pending, write: Write): Comm
     attempt,
     write,
     ...(state.level >= chargeLevel && { bytesMax: state.node.lockTableBytesMax }),
+    ...(state.level >= aliasLevel && write.by === undefined && { isPlain: true as const }),
   } as const;
   if (!state.hasRegions) return command;
   // With several regions, the node of the gateway that forwarded the request may apply the entry before this node

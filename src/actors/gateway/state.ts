@@ -85,6 +85,8 @@ export interface Pending {
   readonly account: Account;
   /** For a cancel: whether the request that it names was in progress on this node. */
   readonly hadWaiter: boolean;
+  /** The id under which it waits in the lock table, if that is not `requestId`. */
+  waitsAs: RequestId | undefined;
   /** For a release that the leader does not propose unless it frees something. */
   probe: Probe | null;
   /** The commit index when the request was first sent; null until then. */
@@ -120,6 +122,8 @@ export interface GatewayState {
   isQuorumReachable: boolean;
 
   readonly pending: LargeMap<RequestId, Pending>;
+  /** The ids of pending requests, by their `waitsAs`. */
+  readonly aliases: Map<RequestId, RequestId>;
   /** The number of admitted requests so far. */
   admitted: number;
   /** The number of attempts so far, of all requests. It numbers the next attempt. */
@@ -175,6 +179,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   hasRegions: cluster.regions.length > 1,
   isQuorumReachable: cluster.regions.length === 1,
   pending: new LargeMap(node.hashSeed),
+  aliases: new Map(),
   admitted: 0,
   attempts: 0,
   calls: new LargeMap(node.hashSeed),
@@ -302,6 +307,19 @@ export function endProbe({ freeing }: GatewayState, pending: Pending): void {
   pending.probe = null;
 }
 
+/** The request in progress that a cancel names, by either of its ids. */
+export function cancelledBy({ pending }: GatewayState, operation: Operation): Pending | undefined {
+  if (operation.type !== "cancel") return undefined;
+  return pending.get(operation.request) ?? pending.get(operation.by?.plainId ?? operation.request);
+}
+
+export function setWaitsAs({ aliases }: GatewayState, pending: Pending, waitsAs: RequestId | undefined): void {
+  if (pending.waitsAs !== undefined && aliases.get(pending.waitsAs) === pending.requestId)
+    aliases.delete(pending.waitsAs);
+  pending.waitsAs = waitsAs;
+  if (waitsAs !== undefined) aliases.set(waitsAs, pending.requestId);
+}
+
 export function endResuming({ resuming }: GatewayState, { requestId }: Pending): void {
   // Even an empty set would compute a hash.
   if (resuming.size > 0) resuming.delete(requestId);
@@ -316,6 +334,7 @@ export function dropIfAbandoned(state: GatewayState, pending: Pending): void {
   const isProposed = progress.type === "sent" && progress.to === state.node.nodeId && isWrite(operation);
   if (callers.length > 0 || isProposed) return recount(state, pending);
   state.pending.delete(pending.requestId);
+  setWaitsAs(state, pending, undefined);
   endProbe(state, pending);
   endResuming(state, pending);
   count(state, pending, 0, 0);

@@ -12,6 +12,7 @@ import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
 import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
 import { isAtLimit } from "../rules/limits.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
+import { asStored } from "./rules/aliases.ts";
 import { type Budget, begin, proceed } from "./rules/apply.ts";
 import { newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";
 import { alarmsOf, leaseOutcome } from "./rules/commands.ts";
@@ -144,7 +145,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
     const { outcome } = applying.application;
     if (isApplied && entry.command.type === "write" && outcome !== null) {
       const attempt = attemptOf(state, entry.command, { outcome, audience });
-      if (attempt !== null) results.push({ requestId: entry.command.requestId, result: outcome, attempt });
+      if (attempt !== null) results.push(resultOf(table, entry.command, outcome, attempt));
     }
     if (context.results.length > 0) {
       for (const result of context.results.splice(0)) if (audience !== "none") results.push(result);
@@ -169,6 +170,14 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   for (const result of notifyWatchers(state.watching, events, table)) effects.push(result);
   if (state.applying === null) effects.push(...beginBackup(state));
   return effects;
+}
+
+function resultOf(table: Table, command: Write, result: Outcome, attempt: number): RequestResult {
+  const { requestId } = command;
+  const stored = result.type === "queued" ? asStored(table, command) : command;
+  return stored === command || stored === "ambiguous"
+    ? { requestId, result, attempt }
+    : { requestId, result, attempt, waitsAs: stored.requestId };
 }
 
 /**

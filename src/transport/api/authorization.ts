@@ -1,11 +1,11 @@
 // Decides whether a client may send a request, for all interfaces. The gateway receives only requests that have passed
 // here.
 
-import { hash } from "node:crypto";
 import type { ClientsToGateway } from "../../actors/core/messages.ts";
-import { type RequestId, requestId } from "../../actors/core/scalars.ts";
-import type { Operation, Result, WatchOptions } from "../../actors/formats/operations.ts";
+import type { RequestId } from "../../actors/core/scalars.ts";
+import { isWrite, type Operation, type Result, type WatchOptions } from "../../actors/formats/operations.ts";
 import { isWithin, type LocalQuotas } from "../../actors/formats/principals.ts";
+import { principalRequestId } from "../../actors/formats/request-ids.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import { isMissing, type Missing, permit, permitWatch, redact } from "../security/permits.ts";
@@ -35,14 +35,21 @@ export function authorize(
     audit.operation(caller, operation, "forbidden");
     return forbidden(identity.name, permitted);
   }
-  const own = (given: RequestId): RequestId => idOf(identity.name, given);
+  return { ...withOwnIds(permitted, id), quotas: identity.quotas };
+}
+
+/** Replaces the ids that a client has chosen by those of its principal, and passes the plain one on. */
+export function withOwnIds(operation: Operation, id: RequestId | null): Permitted {
+  if (!isWrite(operation) || operation.by === undefined) return { operation, requestId: id };
+  const { by } = operation;
+  const ownId = id === null ? null : principalRequestId(by.name, id);
   // A client that cancels its own request names it as it has named the request itself.
-  const isOwn = permitted.type === "cancel" && permitted.onlyWaiting === undefined;
-  return {
-    operation: isOwn ? { ...permitted, request: own(permitted.request) } : permitted,
-    requestId: id === null ? null : own(id),
-    quotas: identity.quotas,
-  };
+  if (operation.type === "cancel" && operation.onlyWaiting === undefined) {
+    const plainId = operation.request;
+    const request = principalRequestId(by.name, plainId);
+    return { operation: { ...operation, request, by: { ...by, plainId } }, requestId: ownId };
+  }
+  return { operation: id === null ? operation : { ...operation, by: { ...by, plainId: id } }, requestId: ownId };
 }
 
 export type RequestMessage = Extract<ClientsToGateway, { type: "request" }>;
@@ -110,7 +117,3 @@ const forbidden = (name: string, { right, lock }: Missing): Failure => ({
   reason: "forbidden",
   message: missingRight(name, right, lock),
 });
-
-/** Two principals may choose the same request id. */
-const idOf = (principal: string, id: RequestId): RequestId =>
-  requestId(hash("sha256", `${principal} ${id}`, "base64url").slice(0, 24).replace(/^-/, "_"));

@@ -4,7 +4,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Inbox } from "../../../src/actors/core/actor.ts";
-import { leaseId, millis } from "../../../src/actors/core/scalars.ts";
+import { leaseId, millis, requestId } from "../../../src/actors/core/scalars.ts";
 import { mayLinger } from "../../../src/actors/core/topology.ts";
 import type { Result, Write } from "../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
@@ -63,6 +63,15 @@ test("a retry with no time left to wait is the same request, and gets what block
   expect(state, 2, response(2, result), [responded(2, { type: "busy", blocker: result.blocker })]);
   expect(state, 3, end(granted), [responded(1, granted)]);
   assert.is(state.pending.size, 0);
+});
+
+test("the end of a wait also goes to the calls that know the request by its other id", () => {
+  const state = leaderWithWaiter();
+  receive(state, request(2, operation, { id: "other", budget: 60_000 }), at(1));
+  const waitsAs = requestId("r");
+  expect(state, 2, applied(7, { ...toAttempt(to("other", queued()), 2), waitsAs }), [waiting(2)]);
+  expect(state, 3, end(granted), [responded(1, granted), responded(2, granted)]);
+  assert.equal([state.pending.size, state.aliases.size], [0, 0]);
 });
 
 test("a call gets `queued`, and the outcome when the wait ends", () => {

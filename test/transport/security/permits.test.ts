@@ -78,7 +78,8 @@ test("the gateway receives no operation on a lock for which the client has no ri
       if (!("by" in received)) return;
       // Only these can affect what belongs to others.
       const manages = ["endLease", "cancel", "askYield"].includes(received.type) ? identity.may.manage : [];
-      assert.equal(received.by, { ...identity.principal, manages });
+      const named = requested.type === "cancel" && !requested.onlyWaiting && { plainId: requested.request };
+      assert.equal(received.by, { ...identity.principal, manages, ...named });
     }),
     { numRuns: 2_000 },
   );

@@ -23,6 +23,7 @@ import { firstLeaderTime } from "../../rules/leader-time.ts";
 import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
 import { grantOfRequest, hasCharges, leaseOf, putLease, type Table } from "../table/table.ts";
+import { asStored, leaseOfRequest } from "./aliases.ts";
 import { type ApplyContext, trackChanges } from "./apply-context.ts";
 import {
   acquireAll,
@@ -42,7 +43,7 @@ import {
 import { countDown } from "./delays.ts";
 import { acquire, release } from "./legacy.ts";
 import { runNextStep } from "./tasks.ts";
-import { roomRefusal } from "./tenancy.ts";
+import { claimLease, roomRefusal } from "./tenancy.ts";
 
 /** An entry that is being applied, which can take several slices. */
 export interface Application {
@@ -136,8 +137,14 @@ export function proceed(context: ApplyContext, entry: Entry, budget: Budget): bo
 // Deduplication: a request is executed once, however many attempts arrive.
 
 function applyWrite(context: ApplyContext, command: Proposed<"write">): Outcome {
-  const { requestId, write, committedAtArrival, bytesMax } = command;
+  const { committedAtArrival, bytesMax } = command;
   const { table, index } = context;
+  const stored = asStored(table, command);
+  if (stored === "ambiguous") return { type: "forgotten" };
+  const { requestId, write } = stored;
+  // A request without a principal goes to the first one that repeats it, so that no second one gets its grant.
+  const claimed = requestId === command.requestId ? null : leaseOfRequest(table, requestId);
+  if (claimed !== null) claimLease(table, write.by, claimed);
   const remembered = outcomeOf(table, requestId);
   if (remembered !== undefined) return respondToRetry(context, remembered);
   const waiter = table.waiters.get(requestId);

@@ -6,12 +6,16 @@ import { isReleaseOrRenewal, type Write } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import { grantOn, grantUnder, leaseOf, locksOfGrant, type Table } from "../table/table.ts";
+import { asStored } from "./aliases.ts";
 import { grantOf, leaseRefusal } from "./commands.ts";
 import { lastingHolds } from "./delays.ts";
 import { mayUseLease } from "./tenancy.ts";
 
 /** A name for what the write would free, which is the same for all writes that would free it. Null: nothing. */
-export function freedBy(table: Table, write: Write, requestId: RequestId): string | null {
+export function freedBy(table: Table, given: Write, givenId: RequestId): string | null {
+  const stored = asStored(table, { requestId: givenId, write: given, isPlain: given.by === undefined });
+  if (stored === "ambiguous") return null;
+  const { requestId, write } = stored;
   // A retry frees nothing. But a gateway that resends its own request must get the outcome.
   if (outcomeOf(table, requestId) !== undefined) return isGatewayRequestId(requestId) ? `retry ${requestId}` : null;
   if (!isReleaseOrRenewal(write)) return null;

@@ -52,8 +52,13 @@ export function mayBeForgotten(history: History, principal: string | undefined, 
   return forgottenBy.size > 0 && [...forgottenBy.values()].some((through) => committedAtArrival < through);
 }
 
-export const outcomeOf = ({ history }: Pick<HistoryOwner, "history">, requestId: RequestId): Outcome | undefined =>
-  (history.lasting.get(requestId) ?? history.brief.get(requestId))?.outcome;
+export const rememberedOf = (
+  { history }: Pick<HistoryOwner, "history">,
+  requestId: RequestId,
+): RememberedOutcome | undefined => history.lasting.get(requestId) ?? history.brief.get(requestId);
+
+export const outcomeOf = (table: Pick<HistoryOwner, "history">, requestId: RequestId): Outcome | undefined =>
+  rememberedOf(table, requestId)?.outcome;
 
 /** How a grant ended, if it is known. */
 export const endOf = ({ history }: Pick<HistoryOwner, "history">, token: FencingToken): EndedGrant | undefined =>
@@ -66,7 +71,7 @@ export const allOutcomes = ({ lasting, brief }: History): RememberedOutcome[] =>
 /** Stores the outcome of a request, and replaces an earlier one. */
 export function putOutcome(table: HistoryOwner, outcome: RememberedOutcome): void {
   const { history, digest, digestOfHistory } = table;
-  const replaced = history.lasting.get(outcome.requestId) ?? history.brief.get(outcome.requestId);
+  const replaced = rememberedOf(table, outcome.requestId);
   if (replaced !== undefined) dropOutcome(table, replaced);
   const before = digest.bytes;
   if (outcome.isLasting) history.lasting.add(outcome, digest);
