@@ -88,6 +88,14 @@ func readFile(path string) ([]byte, error) {
 	return bytes.ReplaceAll(content, []byte("\uFEFF"), nil), err
 }
 
+var pemEnd = regexp.MustCompile(`(-----END [A-Z0-9 ]+-----)([^\r\n])`)
+
+// readPEM separates files that were joined without a line break. Package pem would skip the blocks on both sides.
+func readPEM(path string) ([]byte, error) {
+	content, err := readFile(path)
+	return pemEnd.ReplaceAll(content, []byte("$1\n$2")), err
+}
+
 func (c *Config) headers() (metadata.MD, *Error) {
 	token := c.Token
 	if c.TokenFile != "" {
@@ -112,7 +120,7 @@ func (c *Config) transport(to endpoint) (credentials.TransportCredentials, *Erro
 	config := cmp.Or(c.TLS.Clone(), &tls.Config{})
 	catchPanics(config)
 	if c.CAFile != "" {
-		content, err := readFile(c.CAFile)
+		content, err := readPEM(c.CAFile)
 		if err != nil {
 			return nil, newError(ErrInvalid, "cannot read CAFile: %w", err)
 		}
@@ -122,8 +130,8 @@ func (c *Config) transport(to endpoint) (credentials.TransportCredentials, *Erro
 		}
 	}
 	if c.CertFile+c.KeyFile != "" {
-		cert, certErr := readFile(c.CertFile)
-		key, keyErr := readFile(c.KeyFile)
+		cert, certErr := readPEM(c.CertFile)
+		key, keyErr := readPEM(c.KeyFile)
 		pair, pairErr := tls.X509KeyPair(cert, key)
 		if err := cmp.Or(certErr, keyErr, pairErr); err != nil {
 			return nil, newError(ErrInvalid, "cannot load CertFile %q with KeyFile %q: %w", c.CertFile, c.KeyFile, err)

@@ -7,6 +7,7 @@ import { type Client, type ClientOptions, Metadata } from "@grpc/grpc-js";
 import { defaultAuthorities } from "../../system/authorities.ts";
 import { openChannel } from "../../system/channel.ts";
 import { hostAndPortOf, isThisMachine } from "../../system/hosts.ts";
+import { withLineBreaks } from "../../system/pem.ts";
 import type { HttpProxy } from "../../system/proxy.ts";
 import { readText, withoutMark } from "../../system/text-files.ts";
 import { usesTls } from "../arguments/setting.ts";
@@ -69,7 +70,7 @@ function secureContextOf({ ca, cert, key }: Security): SecureContext {
 
 function pemIn(source: Source | null, what: string, parse: (text: string) => unknown): string | undefined {
   if (source === null) return undefined;
-  const text = textOf(source);
+  const text = withLineBreaks(textOf(source));
   try {
     parse(text);
   } catch {

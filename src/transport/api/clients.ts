@@ -9,7 +9,7 @@ import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
 import { openAccess } from "../security/access.ts";
 import { newAudit } from "../security/audit.ts";
-import { openCertificates } from "../security/certificates.ts";
+import { clientSettingNames, openCertificates } from "../security/certificates.ts";
 import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
 import { newCalls } from "./calls.ts";
@@ -93,7 +93,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     // A node is not ready while some of its threads still start.
     catchUp: () => void actor.nodeStarted().then(() => actor.post("gateway", { type: "catchUp", call: instance })),
   });
-  const certificates = settings.tls === null ? null : openCertificates(settings.tls, "TLS_CERT", log);
+  const certificates = settings.tls === null ? null : openCertificates(settings.tls, clientSettingNames, log);
   const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
     const app = newHttpServer(settings, context, certificates);
     addLeasedRoutes(app, context, metrics);

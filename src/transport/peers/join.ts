@@ -9,7 +9,7 @@ import type { Address, Settings, TlsFiles } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { openChannel } from "../../system/channel.ts";
 import { addressesInTurn } from "../../system/names.ts";
-import { readText } from "../../system/text-files.ts";
+import { readToken } from "../../system/text-files.ts";
 import { ClusterServiceService } from "../generated/lockmgr/v1/cluster.ts";
 import { isClearText, readTlsFiles } from "../security/certificates.ts";
 import type { Questions } from "./questions.ts";
@@ -108,7 +108,7 @@ async function call<Request, Response>(
   { tls, joinTokenFile }: Proof,
 ): Promise<Response> {
   const metadata = new Metadata();
-  if (joinTokenFile !== null) metadata.set("authorization", `Bearer ${readText(joinTokenFile).trim()}`);
+  if (joinTokenFile !== null) metadata.set("authorization", `Bearer ${readToken(joinTokenFile)}`);
   const client = openChannel({ ...target, proxy: null, secureContext: secureContextOf(tls) });
   try {
     return await new Promise<Response>((resolve, reject) => {

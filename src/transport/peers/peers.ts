@@ -7,7 +7,7 @@ import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
-import { type Certificates, openCertificates, peerSettingOf } from "../security/certificates.ts";
+import { type Certificates, openCertificates, peerSettingNames } from "../security/certificates.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
 import {
@@ -110,7 +110,7 @@ export async function startPeers(
     onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
   });
   const { peerTls, isPeerTlsOptional: isTlsOptional = false } = settings;
-  const certificates = peerTls === null ? null : openCertificates(peerTls, peerSettingOf(settings), log);
+  const certificates = peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log);
   const isOfNode = (chain: Chain): boolean =>
     certificates === null || isNodeCertificate(chain, ownChain(certificates), settings);
   const hosts = certificates === null ? null : newHostCheck(settings, membership, isOfNode);

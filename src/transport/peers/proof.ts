@@ -3,8 +3,8 @@
 
 import { isLoopback } from "../../config/addresses.ts";
 import type { Settings } from "../../config/settings.ts";
+import { certificatesIn } from "../../system/pem.ts";
 import { readText } from "../../system/text-files.ts";
-import { certificatesIn } from "../security/certificates.ts";
 import { type Chain, hostsOf, trustedUntil } from "../security/trust.ts";
 
 type Access = Pick<Settings, "accessFile" | "grpcAddress" | "regionAddress">;
@@ -20,7 +20,7 @@ export const trustsEveryCaller = (access: Access): boolean =>
 /** Two files can contain the same authority. A file that cannot be read might. */
 function isOfAuthority(theirs: Chain, path: string): boolean {
   try {
-    return trustedUntil(theirs, certificatesIn(Buffer.from(readText(path)), path)) > 0;
+    return trustedUntil(theirs, certificatesIn(readText(path), path).certificates) > 0;
   } catch {
     return true;
   }

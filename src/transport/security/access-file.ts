@@ -6,6 +6,7 @@ import type { ErrorObject, JSONSchemaType } from "ajv";
 
 import type { LocalQuotas, Principal, Quotas, Right } from "../../actors/formats/principals.ts";
 import { isLoopback } from "../../config/addresses.ts";
+import { outlineOf, parseJson } from "./json-text.ts";
 
 /** Each right includes the ones before it. */
 export const rights = ["see", "hold", "manage"] as const;
@@ -50,6 +51,10 @@ export interface AccessRules {
   /** For clients without credentials. Null: they are rejected. */
   readonly anonymous: Identity | null;
   readonly jwt: JwtIssuer | null;
+  /** Parts of the file that are lost, each with its line. Releases accepted such files, so only `--check` fails. */
+  readonly faults: readonly string[];
+  /** Entries that cannot match what they seem to, each with its line. */
+  readonly warnings: readonly string[];
 }
 
 interface RightsInFile extends Partial<Record<Right, string[]>> {
@@ -67,6 +72,8 @@ interface AccessFile {
 }
 
 const optionalList = (pattern = "") => ({ type: "array", items: { type: "string", maxLength: 512, pattern } }) as const;
+/** PowerShell writes hashes in capitals. */
+const hashPattern = "^(sha|SHA)256:[0-9a-fA-F]{64}$";
 const limit = { type: "integer", minimum: 1 } as const;
 /** With less, a few locks would use it up. */
 const bytesLimit = { type: "integer", minimum: 16_384 } as const;
@@ -89,7 +96,7 @@ const schema = {
         properties: {
           ...ofRights,
           certificates: optionalList("."),
-          tokens: optionalList("^sha256:[0-9a-f]{64}$"),
+          tokens: optionalList(hashPattern),
           subjects: optionalList("."),
         },
         additionalProperties: false,
@@ -113,10 +120,11 @@ const anonymous = "anonymous";
 
 /** Throws an error that names the wrong field. */
 export function parseAccessFile(json: string): AccessRules {
-  const file: unknown = JSON.parse(json);
+  const file = parseJson(json);
+  const { lines, repeated } = outlineOf(json);
   const { Ajv } = createRequire(import.meta.url)("ajv") as typeof import("ajv");
   const validate = new Ajv({ allErrors: true, verbose: true }).compile(schema as unknown as JSONSchemaType<AccessFile>);
-  if (!validate(file)) throw new Error(problemsOf(validate.errors ?? []));
+  if (!validate(file)) throw new Error(problemsOf(validate.errors ?? [], lines));
   if (file.jwt !== undefined) checkKeySource(file.jwt);
   const rules = { certificates: new Map(), tokens: new Map(), subjects: new Map() };
   const principals: Identity[] = [];
@@ -125,7 +133,8 @@ export function parseAccessFile(json: string): AccessRules {
     const identity = identityOf(name, principal);
     principals.push(identity);
     for (const kind of ["certificates", "tokens", "subjects"] as const) {
-      for (const proof of principal[kind] ?? []) {
+      for (const written of principal[kind] ?? []) {
+        const proof = kind === "tokens" ? written.toLowerCase() : written;
         const other: Identity | undefined = rules[kind].get(proof);
         if (other !== undefined) throw new Error(`principals.${name}.${kind}: ${other.name} has ${proof} as well`);
         rules[kind].set(proof, identity);
@@ -138,7 +147,45 @@ export function parseAccessFile(json: string): AccessRules {
     principals: withoutCredentials === null ? principals : [...principals, withoutCredentials],
     anonymous: withoutCredentials,
     jwt: file.jwt ?? null,
+    faults: repeated,
+    warnings: doubtsAbout(file).map(([field, doubt]) => `line ${lines.get(field)}: ${field} ${doubt}`),
   };
+}
+
+const lists = [...rights, "certificates", "tokens", "subjects"] as const;
+
+/** What an entry of these lists looks like if it does not match what its author expects. */
+const slips: readonly (readonly [lists: readonly string[], pattern: RegExp, doubt: string])[] = [
+  [[...rights, "subjects"], /\*/, "contains *, which is no wildcard and matches only itself"],
+  // A certificate can have the name *.example.com.
+  [["certificates"], /(?!^\*\.)\*/, "contains *, which is no wildcard and matches only itself"],
+  [["certificates"], /^(\/?CN ?=|DNS:|URI:)/, "must be the name alone, without CN=, DNS: or URI:"],
+  [lists, /^\s|\s$/, "begins or ends with white space, which a name must have too"],
+  [lists, /[\p{Cc}\p{Cf}\p{Cs}\uFFFD]/u, "contains an invisible or damaged character, which a name must have too"],
+  [["tokens"], /:e3b0c44298fc1c149afbf4c8996fb924/i, "is the hash of an empty token, which no client can send"],
+];
+
+type Doubt = readonly [field: string, doubt: string];
+
+function doubtsAbout({ principals, anonymous: ofAnonymous = {}, jwt }: AccessFile): Doubt[] {
+  const inLists = (path: string, principal: PrincipalInFile): Doubt[] =>
+    lists.flatMap((list) =>
+      (principal[list] ?? []).flatMap((entry, index): Doubt[] => {
+        const slip = slips.find(([where, pattern]) => where.includes(list) && pattern.test(entry));
+        return slip === undefined ? [] : [[`${path}.${list}[${index}]`, slip[2]]];
+      }),
+    );
+  const doubts = Object.entries(principals).flatMap(([name, principal]) => {
+    const { certificates = [], tokens = [], subjects = [] } = principal;
+    const path = `principals.${name}`;
+    const found = inLists(path, principal);
+    if (certificates.length + tokens.length + subjects.length === 0)
+      found.push([path, "matches no client, because it has no certificates, tokens or subjects"]);
+    if (subjects.length > 0 && jwt === undefined)
+      found.push([`${path}.subjects`, "matches no client, because the file has no jwt"]);
+    return found;
+  });
+  return [...doubts, ...inLists(anonymous, ofAnonymous)];
 }
 
 function checkKeySource({ keys, keys_url: address, ca_file, token_file }: JwtIssuer): void {
@@ -171,15 +218,18 @@ export function identityOf(name: string, { see = [], hold = [], manage = [], lim
 }
 
 /** The first problems. An invalid name of a principal is reported twice, the second time without its cause. */
-const problemsOf = (errors: readonly ErrorObject[]): string =>
+const problemsOf = (errors: readonly ErrorObject[], lines: ReadonlyMap<string, number>): string =>
   errors
     .filter(({ keyword }) => keyword !== "propertyNames")
     .slice(0, 10)
-    .map(describe)
+    .map((error) => describe(error, lines))
     .join("; ");
 
-/** For instance `principals.billing.hold[0]: must be string`. */
-function describe({ instancePath, message, params, propertyName, parentSchema }: ErrorObject): string {
+/** For instance `principals.billing.hold[0]: must be string (line 4)`. */
+function describe(
+  { instancePath, message, params, propertyName, parentSchema }: ErrorObject,
+  lines: ReadonlyMap<string, number>,
+): string {
   const path = instancePath
     .slice(1)
     .replace(/\/(\d+)(?=\/|$)/g, "[$1]")
@@ -187,5 +237,10 @@ function describe({ instancePath, message, params, propertyName, parentSchema }:
   const { additionalProperty: unknown } = params as { readonly additionalProperty?: string };
   const field = [path, unknown ?? propertyName ?? ""].filter((part) => part !== "").join(".");
   const known = Object.keys(parentSchema?.properties ?? {}).join(", ");
-  return `${field || "the file"}: ${unknown === undefined ? message : `unknown field (the fields are: ${known})`}`;
+  const rule =
+    params.pattern === hashPattern
+      ? "must be sha256: and 64 hexadecimal digits, as `lockmgr token` prints it"
+      : message;
+  const problem = unknown === undefined ? rule : `unknown field (the fields are: ${known})`;
+  return `${field || "the file"}: ${problem}${lines.has(field) ? ` (line ${lines.get(field)})` : ""}`;
 }

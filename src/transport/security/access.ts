@@ -6,10 +6,11 @@ import type { TLSSocket } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "pino";
 import type { Settings } from "../../config/settings.ts";
+import { linesNotInUtf8, textFrom } from "../../system/text-files.ts";
 import { type AccessRules, type Identity, identityOf, parseAccessFile } from "./access-file.ts";
 import { type CurrentFiles, readCurrentFiles } from "./current-files.ts";
 import { defaultFetchTimes, type FetchTimes, type IssuerKeys, type KeySource, openIssuerKeys } from "./issuer-keys.ts";
-import { hasValidClaims, type JwtKeys, parseKeys, verifyToken } from "./jwt.ts";
+import { countUsable, hasValidClaims, type JwtKeys, noKeyWarning, parseKeys, verifyToken } from "./jwt.ts";
 import { certificateNames, certificatesOf } from "./trust.ts";
 
 /** The client of a call or of a stream. */
@@ -66,7 +67,7 @@ interface Rules extends AccessRules {
 /** The errors of the JSON parser do not say which file they are about. */
 function inFile<Value>(path: string, parse: (json: string) => Value, content: Buffer): Value {
   try {
-    return parse(String(content));
+    return parse(textFrom(content));
   } catch (error) {
     throw error instanceof SyntaxError ? new Error(`${path} is not valid JSON: ${error.message}`) : error;
   }
@@ -75,11 +76,14 @@ function inFile<Value>(path: string, parse: (json: string) => Value, content: Bu
 /** Throws a `StartError` if the access file is invalid. Keys at an address are not among its `keys`. */
 export const readAccessFile = (accessFile: string, log: Logger): CurrentFiles<Rules> =>
   readCurrentFiles({
-    paths: [accessFile],
-    parse: ([content], read) => {
-      const rules = inFile(accessFile, parseAccessFile, content as Buffer);
+    parse: (read) => {
+      const content = read(accessFile);
+      const rules = inFile(accessFile, parseAccessFile, content);
       const path = rules.jwt?.keys;
-      return { ...rules, keys: path === undefined ? new Map() : inFile(path, parseKeys, read(path)) };
+      const keys = path === undefined ? [] : inFile(path, parseKeys, read(path));
+      const undecoded = linesNotInUtf8(content).map((line) => `line ${line}: the text is not UTF-8; save it as UTF-8`);
+      const ofKeys = path !== undefined && countUsable(keys) === 0 ? [`jwt.keys: ${noKeyWarning}`] : [];
+      return { ...rules, keys, faults: [...undecoded, ...rules.faults], warnings: [...rules.warnings, ...ofKeys] };
     },
     setting: "ACCESS_FILE",
     log,
@@ -119,7 +123,7 @@ export function openAccess(
     const isSameIssuer = rules.jwt?.issuer === current.jwt?.issuer;
     if (!isSameIssuer || !isDeepStrictEqual(next, source)) {
       // A new address, which may be wrong, must not lock out the clients of the issuer.
-      const former = isSameIssuer ? current.keys : new Map();
+      const former = isSameIssuer ? current.keys : [];
       fetched?.stop();
       source = next;
       fetched = next === null ? null : openIssuerKeys(next, { log, times, former, onChange: update });
@@ -135,6 +139,13 @@ export function openAccess(
     return { socket, authorization, ...identified, ...(needsKey && !isFetched && keysUnavailable) };
   }
 
+  function warn({ faults, warnings }: Rules): void {
+    for (const reason of [...faults, ...warnings])
+      log.warn({ setting: "ACCESS_FILE", reason }, "the access file may not mean what it seems to");
+  }
+
+  warn(current);
+  files.onChange(warn);
   update();
   files.onChange(update);
   return {

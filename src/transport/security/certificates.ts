@@ -1,13 +1,15 @@
 // The certificate of this node, its key, and the authorities that it trusts. They can be replaced while the node runs.
 // Open connections continue, except those of clients and nodes whose own certificates are no longer trusted.
 
-import { constants, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { constants, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
 import type { Logger } from "pino";
 import type { Settings, TlsFiles } from "../../config/settings.ts";
 import { limitLines } from "../../host/logger.ts";
-import { readText } from "../../system/text-files.ts";
-import { checkMs, readCurrentFiles } from "./current-files.ts";
+import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
+import { textFrom } from "../../system/text-files.ts";
+import { checkMs, readCurrentFiles, SettingError } from "./current-files.ts";
 import { type Chain, certificatesOf, chainExpiresAt, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
@@ -31,18 +33,24 @@ type HandshakeError = NodeJS.ErrnoException & { readonly reason?: string };
 /** Whether a TLS handshake has failed because the other side has sent something that is not TLS. */
 export const isClearText = ({ message }: Error): boolean => /wrong version number|packet length too long/.test(message);
 
-/** The certificates for traffic between nodes can be those for clients. */
-export const peerSettingOf = ({ tls, peerTls }: Pick<Settings, "tls" | "peerTls">): string =>
-  peerTls?.cert === tls?.cert ? "TLS_CERT" : "PEER_TLS_CERT";
+/** The setting that names each file, for messages. */
+export type SettingNames = Readonly<Record<keyof TlsFiles, string>>;
 
-/** For a single connection. */
-export const readTlsFiles = ({ cert, key, ca }: TlsFiles): SecureContextOptions => ({
-  cert: readText(cert),
-  key: readText(key),
-  ...(ca !== null && { ca: readText(ca) }),
-});
+export const clientSettingNames: SettingNames = { cert: "TLS_CERT", key: "TLS_KEY", ca: "TLS_CA" };
+
+/** Each file for traffic between nodes can be the one for clients. */
+export function peerSettingNames({ tls, peerTls }: Pick<Settings, "tls" | "peerTls">): SettingNames {
+  const nameOf = (file: keyof TlsFiles): string =>
+    `${peerTls?.[file] === tls?.[file] ? "" : "PEER_"}${clientSettingNames[file]}`;
+  return { cert: nameOf("cert"), key: nameOf("key"), ca: nameOf("ca") };
+}
+
+/** For a single connection. The message of an error names the file. */
+export const readTlsFiles = (files: TlsFiles): SecureContextOptions =>
+  parse(files, clientSettingNames, (path) => readFileSync(path)).options;
 
 interface Content {
+  readonly own: X509Certificate;
   readonly options: SecureContextOptions;
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
@@ -50,9 +58,12 @@ interface Content {
 }
 
 /** Throws a `StartError` with the name of the setting if the files are invalid. */
-export function openCertificates(files: TlsFiles, setting: string, log: Logger): Certificates {
-  const paths = [files.cert, files.key, ...(files.ca === null ? [] : [files.ca])];
-  const current = readCurrentFiles({ paths, parse: (contents) => parse(files, contents), setting, log });
+export function openCertificates(files: TlsFiles, names: SettingNames, log: Logger): Certificates {
+  const current = readCurrentFiles({
+    parse: (read) => unexpired(parse(files, names, read), files),
+    setting: names.cert,
+    log,
+  });
   const logFailure = limitLines(log);
   /** Until when the other side of each connection is trusted. */
   const guarded = new Map<TLSSocket, number>();
@@ -118,18 +129,29 @@ export function openCertificates(files: TlsFiles, setting: string, log: Logger):
   };
 }
 
-function parse(files: TlsFiles, [cert, key, ca]: readonly Buffer[]): Content {
-  const chain = certificatesIn(cert as Buffer, files.cert);
+/** The options contain only what has been parsed here. */
+function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buffer): Content {
+  function load<Value>(setting: string, path: string, convert: (text: string, path: string) => Value): Value {
+    try {
+      return convert(textFrom(read(path)), path);
+    } catch (error) {
+      throw new SettingError(setting, (error as Error).message);
+    }
+  }
+  const chain = load(names.cert, files.cert, certificatesIn).certificates;
+  const key = load(names.key, files.key, privateKeyIn);
+  const trusted = files.ca === null ? null : load(names.ca, files.ca, certificatesIn);
+  const authorities = trusted?.certificates ?? null;
   const [own] = chain as readonly [X509Certificate];
-  if (!own.checkPrivateKey(privateKeyIn(key as Buffer, files.key)))
-    throw new Error(`the private key in ${files.key} does not belong to the certificate in ${files.cert}`);
-  if (Date.parse(own.validTo) <= Date.now())
-    throw new Error(`the certificate in ${files.cert} has expired on ${own.validTo}`);
-  const authorities = files.ca === null ? null : certificatesIn(ca as Buffer, files.ca);
+  if (!own.checkPrivateKey(key))
+    throw new SettingError(
+      names.key,
+      `the private key in ${files.key} does not belong to the certificate in ${files.cert}`,
+    );
   const options: SecureContextOptions = {
-    cert,
-    key,
-    ca,
+    cert: chain.join(""),
+    key: key.export({ type: "pkcs8", format: "pem" }),
+    ca: trusted?.pem,
     minVersion: "TLSv1.2",
     // A resumed session would not verify the certificate of the client again.
     secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
@@ -138,26 +160,21 @@ function parse(files: TlsFiles, [cert, key, ca]: readonly Buffer[]): Content {
   // The authorities may sign only the certificates of others. When the last one has expired, none of these is trusted.
   const lastAuthority = Math.max(...(authorities ?? chain).map(({ validTo }) => Date.parse(validTo)));
   const expiresAt = Math.min(chainExpiresAt([...chain, ...(authorities ?? [])]), lastAuthority);
-  return { options, authorities, expiresAt };
+  return { own, options, authorities, expiresAt };
 }
 
-/** All certificates of a PEM file. Node.js would ignore an incomplete one at its end. */
-export function certificatesIn(pem: Buffer, path: string): Chain {
-  const blocks = pem.toString("latin1").match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];
-  if (blocks.length === 0) throw new Error(`${path} contains no certificate in PEM format`);
-  return blocks.map((block, index) => {
-    try {
-      return new X509Certificate(block);
-    } catch (error) {
-      throw new Error(`certificate ${index + 1} in ${path} is invalid: ${(error as Error).message}`);
-    }
-  });
+function unexpired(content: Content, { cert }: TlsFiles): Content {
+  const { validTo } = content.own;
+  if (Date.parse(validTo) <= Date.now()) throw new Error(`the certificate in ${cert} has expired on ${validTo}`);
+  return content;
 }
 
-function privateKeyIn(pem: Buffer, path: string): KeyObject {
+function privateKeyIn(text: string, path: string): KeyObject {
   try {
-    return createPrivateKey(pem);
+    return createPrivateKey(withLineBreaks(text));
   } catch (error) {
+    if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
+      throw new Error(`the private key in ${path} has a password; remove it with \`openssl pkey\``);
     throw new Error(`the private key in ${path} is invalid: ${(error as Error).message}`);
   }
 }

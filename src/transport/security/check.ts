@@ -2,7 +2,6 @@
 // It opens no port, and does not touch the data directory.
 
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { Duplex, PassThrough } from "node:stream";
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { pino } from "pino";
@@ -10,10 +9,11 @@ import { accessWarnings, protectionOf } from "../../config/addresses.ts";
 import type { SettingsToCheck } from "../../config/parse.ts";
 import type { TlsFiles } from "../../config/settings.ts";
 import { StartError } from "../../host/io-actor.ts";
+import { readToken } from "../../system/text-files.ts";
 import { keySourceOf, readAccessFile } from "./access.ts";
-import { openCertificates, peerSettingOf } from "./certificates.ts";
-import { defaultFetchTimes, fetchKeySet } from "./issuer-keys.ts";
-import { parseKeys } from "./jwt.ts";
+import { clientSettingNames, openCertificates, peerSettingNames, type SettingNames } from "./certificates.ts";
+import { defaultFetchTimes, fetchKeySet, type KeySource } from "./issuer-keys.ts";
+import { countUsable, type JwtKeys, noKeyWarning, parseKeys } from "./jwt.ts";
 import { type Chain, hostsOf, isValidFor } from "./trust.ts";
 
 export interface Report {
@@ -21,6 +21,9 @@ export interface Report {
   readonly lines: readonly string[];
   readonly problems: readonly string[];
 }
+
+const hostNotCompared =
+  "the host in the certificate was not compared, because the settings name none for this node: check again with REGION_ADDRESS, as `lockmgr member list` shows it";
 
 const silent = pino({ level: "silent" });
 
@@ -41,22 +44,43 @@ export async function checkNode(
     }
   };
 
-  const peerSetting = peerSettingOf(settings);
+  const peerNames = peerSettingNames(settings);
+  const peerSetting = peerNames.cert;
+  // A single node may have a certificate that only its clients trust.
+  const expectsNodes = settings.peers.length > 0 || settings.neverFounds || peerSetting !== "TLS_CERT";
   async function checkForNodes(files: TlsFiles): Promise<string> {
-    const { chain, options, summary } = readCertificate(files, peerSetting);
+    const { chain, options, summary: ofFiles } = readCertificate(files, peerNames);
+    const summary = ownHosts.length === 0 ? `${ofFiles}; host not compared` : ofFiles;
+    if (ownHosts.length === 0 && expectsNodes) warnings.push(`${peerSetting}: ${hostNotCompared}`);
     const problem = hostProblem(chain, ownHosts) ?? (await trustProblem(options, files));
     if (problem === null) return summary;
     const text = `other nodes would reject the certificate in ${files.cert}: ${problem}`;
-    // A single node may have a certificate that only its clients trust.
-    if (settings.peers.length > 0 || settings.neverFounds || peerSetting !== "TLS_CERT") throw new Error(text);
+    if (expectsNodes) throw new Error(text);
     warnings.push(`${peerSetting}: ${text}`);
     return summary;
   }
 
-  const forClients = tls === null ? "" : await attempt("TLS_CERT", () => readCertificate(tls, "TLS_CERT").summary);
+  async function checkRights(path: string): Promise<string> {
+    const file = readAccessFile(path, silent);
+    file.stop();
+    const rules = file.value();
+    for (const fault of rules.faults) problems.add(`ACCESS_FILE: ${fault}`);
+    warnings.push(...rules.warnings.map((warning) => `ACCESS_FILE: ${warning}`));
+    const source = keySourceOf(rules);
+    const keys = countUsable(source === null ? rules.keys : await fetchKeys(source, timeoutMs));
+    if (source !== null && keys === 0) warnings.push(`ACCESS_FILE: jwt.keys_url: ${noKeyWarning}`);
+    return [
+      `; principals: ${rules.principals.length}`,
+      `; anonymous clients: ${rules.anonymous === null ? "rejected" : "accepted"}`,
+      rules.jwt === null ? "" : `; keys of ${rules.jwt.issuer}: ${keys}`,
+    ].join("");
+  }
+
+  const forClients =
+    tls === null ? "" : await attempt("TLS_CERT", () => readCertificate(tls, clientSettingNames).summary);
   const forNodes = peerTls === null ? "" : await attempt(peerSetting, () => checkForNodes(peerTls));
-  const rights = accessFile === null ? "" : await attempt("ACCESS_FILE", () => checkAccess(accessFile, timeoutMs));
-  if (joinTokenFile !== null) await attempt("JOIN_TOKEN_FILE", () => String(readFileSync(joinTokenFile)));
+  const rights = accessFile === null ? "" : await attempt("ACCESS_FILE", () => checkRights(accessFile));
+  if (joinTokenFile !== null) await attempt("JOIN_TOKEN_FILE", () => readToken(joinTokenFile));
   const protection = protectionOf(settings);
   return {
     lines: [
@@ -76,10 +100,10 @@ interface OwnCertificate {
   readonly summary: string;
 }
 
-function readCertificate(files: TlsFiles, setting: string): OwnCertificate {
-  const certificates = openCertificates(files, setting, silent);
+function readCertificate(files: TlsFiles, names: SettingNames): OwnCertificate {
+  const certificates = openCertificates(files, names, silent);
   const options = certificates.options();
-  const own = new X509Certificate(options.cert as Buffer);
+  const own = new X509Certificate(options.cert as string);
   const until = new Date(certificates.expiresAt()).toISOString();
   if (Date.parse(own.validFrom) > Date.now())
     throw new Error(`the certificate in ${files.cert} is not valid before ${own.validFrom}`);
@@ -118,22 +142,9 @@ function trustProblem(options: SecureContextOptions, { ca }: TlsFiles): Promise<
   return asServer.then((problem) => problem ?? asClient);
 }
 
-async function checkAccess(path: string, timeoutMs: number): Promise<string> {
-  const file = readAccessFile(path, silent);
-  file.stop();
-  const rules = file.value();
-  const source = keySourceOf(rules);
-  const keys =
-    source === null
-      ? rules.keys
-      : await fetchKeySet(source, timeoutMs)
-          .then(parseKeys)
-          .catch(({ message }: Error) => {
-            throw new Error(`jwt.keys_url: cannot fetch the keys from ${source.keys_url}: ${message}`);
-          });
-  return [
-    `; principals: ${rules.principals.length}`,
-    `; anonymous clients: ${rules.anonymous === null ? "rejected" : "accepted"}`,
-    rules.jwt === null ? "" : `; keys of ${rules.jwt.issuer}: ${keys.size}`,
-  ].join("");
-}
+const fetchKeys = (source: KeySource, timeoutMs: number): Promise<JwtKeys> =>
+  fetchKeySet(source, timeoutMs)
+    .then(parseKeys)
+    .catch(({ message }: Error) => {
+      throw new Error(`jwt.keys_url: cannot fetch the keys from ${source.keys_url}: ${message}`);
+    });

@@ -5,7 +5,6 @@
 import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
 import { exitCodes, StartError } from "../../host/io-actor.ts";
-import { textFrom } from "../../system/text-files.ts";
 
 /** How often the files are read. */
 export const checkMs = 10_000;
@@ -21,40 +20,48 @@ export interface CurrentFiles<Value> {
   readonly stop: () => void;
 }
 
+/** A problem in the file that this setting names. */
+export class SettingError extends Error {
+  readonly setting: string;
+
+  constructor(setting: string, message: string) {
+    super(message);
+    this.setting = setting;
+  }
+}
+
 interface Options<Value> {
-  readonly paths: readonly string[];
-  /**
-   * Converts the contents, which are UTF-8 without a byte order mark. Throws an error if they are invalid. `read`
-   * returns the content of another file, which is then checked for changes as well.
-   */
-  readonly parse: (contents: readonly Buffer[], read: (path: string) => Buffer) => Value;
-  /** The setting that names the files, for messages. */
+  /** Throws an error if the files are invalid. Each file that it reads with `read` is checked for changes. */
+  readonly parse: (read: (path: string) => Buffer) => Value;
+  /** The setting that names the files, for messages. A `SettingError` can name another. */
   readonly setting: string;
   readonly log: Logger;
 }
 
 /** Throws a `StartError` if the files are invalid at the start. */
-export function readCurrentFiles<Value>({ paths, parse, setting, log }: Options<Value>): CurrentFiles<Value> {
+export function readCurrentFiles<Value>({ parse, setting, log }: Options<Value>): CurrentFiles<Value> {
   const listeners: ((value: Value) => void)[] = [];
   /** The contents of all files that were read for the value. */
   let contents: ReadonlyMap<string, Buffer> = new Map();
   let value: Value;
   let lastProblem = "";
+  const settingOf = (error: unknown): string => (error instanceof SettingError ? error.setting : setting);
 
   try {
     value = load();
   } catch (error) {
-    throw new StartError(`${setting}: ${(error as Error).message}`, exitCodes.usage);
+    throw new StartError(`${settingOf(error)}: ${(error as Error).message}`, exitCodes.usage);
   }
 
   function load(): Value {
     const next = new Map<string, Buffer>();
     const read = (path: string): Buffer => {
-      const content = readFileSync(path);
+      // A certificate and its key can be in one file, which must not change between the two.
+      const content = next.get(path) ?? readFileSync(path);
       next.set(path, content);
-      return Buffer.from(textFrom(content));
+      return content;
     };
-    const loaded = parse(paths.map(read), read);
+    const loaded = parse(read);
     contents = next;
     return loaded;
   }
@@ -74,7 +81,7 @@ export function readCurrentFiles<Value>({ paths, parse, setting, log }: Options<
     } catch (error) {
       const { message: reason } = error as Error;
       if (reason !== lastProblem)
-        log.error({ setting, reason }, "changed files are invalid; the former ones stay in use");
+        log.error({ setting: settingOf(error), reason }, "changed files are invalid; the former ones stay in use");
       lastProblem = reason;
       return;
     }

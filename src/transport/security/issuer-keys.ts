@@ -7,9 +7,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Logger } from "pino";
 import { defaultAuthorities } from "../../system/authorities.ts";
+import { installedVersion } from "../../system/installation.ts";
 import { lookUp, lookupOption } from "../../system/names.ts";
-import { readText, textFrom } from "../../system/text-files.ts";
-import { type JwtKeys, parseKeys } from "./jwt.ts";
+import { certificatesIn } from "../../system/pem.ts";
+import { readText, readToken, textFrom } from "../../system/text-files.ts";
+import { countUsable, type JwtKeys, noKeyWarning, parseKeys } from "./jwt.ts";
 
 /** As in the access file. */
 export interface KeySource {
@@ -67,6 +69,7 @@ export function openIssuerKeys(source: KeySource, { log, times, former, onChange
       const keys = text === current.text && text !== "" ? null : parseKeys(text);
       if (keys !== null) current = { text, keys };
       if (keys !== null || problem !== null) log.info({ url: source.keys_url }, "the keys of the issuer are in use");
+      if (keys !== null && countUsable(keys) === 0) log.warn({ url: source.keys_url }, noKeyWarning);
       problem = null;
     } catch (error) {
       const { message: reason } = error as Error;
@@ -122,10 +125,12 @@ export async function fetchKeySet(source: KeySource, timeoutMs: number, signal?:
   const url = new URL(source.keys_url);
   const isSecure = url.protocol === "https:";
   // Kubernetes replaces both files while the node runs.
-  const ca = source.ca_file === undefined ? undefined : readText(source.ca_file);
-  const token = source.token_file === undefined ? null : readText(source.token_file).trim();
+  const ca = source.ca_file === undefined ? undefined : certificatesIn(readText(source.ca_file), source.ca_file).pem;
+  const token = source.token_file === undefined ? null : readToken(source.token_file);
   const headers = {
     accept: "application/jwk-set+json, application/json",
+    // RFC 9110 §10.1.5. Some firewalls reject a request without it.
+    "user-agent": `lockmgr/${installedVersion()}`,
     ...(token !== null && { authorization: `Bearer ${token}` }),
   };
   // The time limit begins after the look-up.

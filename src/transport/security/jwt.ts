@@ -10,36 +10,51 @@ import { constants, createPublicKey, type JsonWebKey, verify } from "node:crypto
 import { createRequire } from "node:module";
 import type * as FastJwt from "fast-jwt";
 import type { JwtIssuer } from "./access-file.ts";
+import { parseJson } from "./json-text.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 type Issuer = Pick<JwtIssuer, "issuer" | "audience">;
 
 interface JwtKey {
+  /** "" if it has none. Several keys may have the same (RFC 7517 §4.5). */
+  readonly id: unknown;
+  /** Empty if no supported algorithm fits the key. */
   readonly algorithms: readonly unknown[];
   /** Returns the claims of a token. Throws an error if its signature is invalid. */
   readonly verify: (token: string, alg: string) => Fields;
 }
 
-/** The public keys of an issuer by their ids. A key without an id has "". Null: no algorithm fits the key. */
-export type JwtKeys = ReadonlyMap<string, JwtKey | null>;
+/** The public keys of an issuer that are for signatures. */
+export type JwtKeys = readonly JwtKey[];
 
-/** Throws an error if the text is not a JSON Web Key Set with a public key. */
+/** Throws an error if the text is not a JSON Web Key Set, or if it has keys and none of them can be read. */
 export function parseKeys(json: string): JwtKeys {
-  const { keys } = JSON.parse(json) as { readonly keys?: readonly (JsonWebKey & { readonly kid?: string })[] };
-  const known = new Map<string, JwtKey | null>();
-  for (const jwk of Array.isArray(keys) ? keys : []) {
+  const { keys } = { ...(parseJson(json) as Fields) };
+  if (!Array.isArray(keys)) throw new Error("jwt.keys: not a JSON Web Key Set: it has no list `keys`");
+  const understood = keys.flatMap((jwk: JsonWebKey) => {
     try {
-      const id = jwk.kid ?? "";
-      // Keys of different types may have the same id.
-      known.set(id, keyOf(jwk) ?? known.get(id) ?? null);
+      return isForSignatures(jwk) ? keyOf(jwk) : null;
     } catch {
       // RFC 7517 §5: a key that is not understood is skipped.
+      return [];
     }
-  }
-  if (known.size === 0) throw new Error("jwt.keys: not a JSON Web Key Set with a key of a known type");
-  return known;
+  });
+  if (keys.length > 0 && understood.length === 0)
+    throw new Error("jwt.keys: not a JSON Web Key Set with a key of a known type");
+  return understood.filter((key) => key !== null);
 }
+
+/** RFC 7517 §4.2 and §4.3. */
+const isForSignatures = ({ use, key_ops: operations }: JsonWebKey): boolean =>
+  (use ?? "sig") === "sig" && (!Array.isArray(operations) || operations.includes("verify"));
+
+export const countUsable = (keys: JwtKeys): number => keys.filter(({ algorithms }) => algorithms.length > 0).length;
+
+export const noKeyWarning = "the key set has no key for signatures, so all JSON Web Tokens are rejected";
+
+/** RFC 9864 gives EdDSA with this curve a second name, which `fast-jwt` does not know. */
+const olderName = (alg: unknown): unknown => (alg === "Ed25519" ? "EdDSA" : alg);
 
 /** By the type of a key, or by its curve. */
 const algorithmsOf = new Map<unknown, FastJwt.Algorithm[]>([
@@ -50,16 +65,21 @@ const algorithmsOf = new Map<unknown, FastJwt.Algorithm[]>([
   ["Ed25519", ["EdDSA"]],
 ]);
 
-function keyOf(jwk: JsonWebKey): JwtKey | null {
+function keyOf(jwk: JsonWebKey): JwtKey {
   const key = createPublicKey({ key: jwk, format: "jwk" }).export({ type: "spki", format: "pem" });
-  const algorithms = algorithmsOf.get(jwk.kty === "RSA" ? jwk.kty : jwk.crv);
-  if (algorithms === undefined) return null;
+  const id = jwk.kid ?? "";
+  const ofType = algorithmsOf.get(jwk.kty === "RSA" ? jwk.kty : jwk.crv) ?? [];
+  // RFC 8725 §3.1: a key that names its algorithm has no other.
+  const algorithms = ofType.filter((each) => each === olderName(jwk.alg || each));
+  if (algorithms.length === 0) return { id, algorithms, verify: () => ({}) };
   const { createVerifier } = createRequire(import.meta.url)("fast-jwt") as typeof FastJwt;
   // The library has one tolerance for both times, but an expiry must have none.
   const strictly = createVerifier({ key, algorithms, ignoreExpiration: true, ignoreNotBefore: true });
   return {
+    id,
     algorithms,
-    verify: (token, alg) => (/[=+/]/.test(token) ? verifyBase64(token, alg, key) : strictly(token)),
+    verify: (token, alg) =>
+      alg === "Ed25519" || /[=+/]/.test(token) ? verifyBase64(token, alg, key) : strictly(token),
   };
 }
 
@@ -68,7 +88,7 @@ function verifyBase64(token: string, alg: string, key: string | Buffer): Fields 
   const [header, payload = "", signature = "", ...rest] = token.split(".");
   const pss = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
   const options = { key, dsaEncoding: "ieee-p1363", ...(alg.startsWith("PS") && pss) } as const;
-  const hash = alg === "EdDSA" ? null : `sha${alg.slice(2)}`;
+  const hash = alg.startsWith("Ed") ? null : `sha${alg.slice(2)}`;
   if (rest.length === 0 && verify(hash, Buffer.from(`${header}.${payload}`), options, Buffer.from(signature, "base64")))
     return fieldsOf(payload);
   throw new Error("invalid signature");
@@ -88,26 +108,28 @@ export function verifyToken(
 ): VerifiedToken | string {
   const { alg, kid, crit } = fieldsOf(token.split(".", 1).join());
   if (crit !== undefined) return "the token needs an extension that is not supported";
-  const key = typeof kid === "string" ? keys.get(kid) : (keys.get("") ?? onlyKey(keys));
-  if (key === undefined) return "the token is signed with an unknown key";
-  if (!key?.algorithms.includes(alg)) return "the token has an algorithm that does not fit its key";
-  let claims: Fields;
-  try {
-    claims = key.verify(token, String(alg));
-  } catch {
-    return "the token has an invalid signature";
+  const fits = ({ algorithms }: JwtKey): boolean => algorithms.includes(olderName(alg));
+  const named = keys.filter(({ id }) => id === (typeof kid === "string" ? kid : ""));
+  // Without an id, the algorithm must leave only one key.
+  const isOnlyFit = typeof kid !== "string" && keys.filter(fits).length === 1;
+  const candidates = (isOnlyFit ? keys : named).filter(fits);
+  if (candidates.length === 0)
+    return named.length === 0
+      ? "the token is signed with an unknown key"
+      : "the token has an algorithm that does not fit its key";
+  for (const key of candidates) {
+    try {
+      return readClaims(key.verify(token, String(alg)), issuer, now);
+    } catch {
+      // Another key may have the same id.
+    }
   }
-  return readClaims(claims, issuer, now);
+  return "the token has an invalid signature";
 }
 
 /** Whether a token would be valid if the issuer had a key for its signature. */
 export const hasValidClaims = (token: string, issuer: Issuer, now: number): boolean =>
   typeof readClaims(fieldsOf(token.split(".")[1] ?? ""), issuer, now) !== "string";
-
-function onlyKey(keys: JwtKeys): JwtKey | undefined {
-  const usable = [...keys.values()].filter((key) => key !== null);
-  return usable.length === 1 ? usable[0] : undefined;
-}
 
 function readClaims(claims: Fields, { issuer, audience }: Issuer, now: number): VerifiedToken | string {
   const { iss, aud, sub, exp, nbf = 0 } = claims;

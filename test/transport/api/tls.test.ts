@@ -10,7 +10,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { newHttpServer } from "../../../src/transport/api/http/server.ts";
 import { LockServiceClient } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
-import { openCertificates } from "../../../src/transport/security/certificates.ts";
+import { clientSettingNames, openCertificates } from "../../../src/transport/security/certificates.ts";
 import { certificateNames } from "../../../src/transport/security/trust.ts";
 import { accessFileOf, authorizationOf, stubOf } from "../../cluster/access/access-clients.ts";
 import { channelOptions, codeOf, serverName } from "../../cluster/clients/clients.ts";
@@ -65,7 +65,7 @@ test("gRPC and HTTP work over TLS, with and without a certificate of the client,
 test("the HTTP server uses replaced certificates, and knows the names of its clients", async () => {
   const directory = freshDirectory();
   const files = writeCertificates(directory, ofServer, authority);
-  const certificates = openCertificates(files, "TLS_CERT", pino({ level: "silent" }));
+  const certificates = openCertificates(files, clientSettingNames, pino({ level: "silent" }));
   const app = newHttpServer(settings(), openContext().context, certificates);
   app.get("/names", ({ raw }) => certificateNames(raw.socket).join(" "));
   await app.listen({ host, port: 0 });

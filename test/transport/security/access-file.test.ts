@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { parseAccessFile } from "../../../src/transport/security/access-file.ts";
@@ -79,7 +80,7 @@ const invalid: readonly (readonly [file: unknown, error: string])[] = [
   [principal({ see: ["a", 1] }), "principals.billing.see[1]: must be string"],
   [principal({ manage: ["a".repeat(513)] }), "principals.billing.manage[0]: must NOT have more than 512 characters"],
   [principal({ certificates: [""] }), "principals.billing.certificates[0]: "],
-  [principal({ tokens: ["secret"] }), "principals.billing.tokens[0]: "],
+  [principal({ tokens: ["secret"] }), "principals.billing.tokens[0]: must be sha256: and 64 hexadecimal digits"],
   [principal({ limits: { locks: 0 } }), "principals.billing.limits.locks: must be >= 1"],
   [principal({ limits: { rate: 1 } }), "principals.billing.limits.rate: unknown field"],
   [{ principals: {}, anonymous: { tokens: [hash] } }, "anonymous.tokens: unknown field"],
@@ -101,7 +102,60 @@ test("each error names the wrong field", () => {
     assert.ok(error.startsWith(message), `expected: ${message}; actual: ${error}`);
     assert.not.match(error, "undefined");
   }
-  assert.throws(() => parseAccessFile('{"principals":'), /JSON/);
+});
+
+test("an error names its line", () => {
+  for (const [text, error] of [
+    ['{\n"principals": {},\n}', /^line 3, column 1: [^\n]+$/],
+    ['{"principals": {"a": {\r\n"hold": ["a",\r\n]}}}', /^line 3, column 1: Unexpected token '\]'$/],
+    ['{\n// note\n"principals": {}}', /^line 2, column 1: /],
+    ['{"principals":', /^line 1, /],
+    ["{\0}\0", /UTF-16 without a byte order mark/],
+    ['{"principals": {"a": {\n"hold": [\n1]}}}', /^principals.a.hold\[0\]: must be string \(line 3\)$/],
+  ] as const) {
+    assert.throws(() => parseAccessFile(text), error, text);
+  }
+});
+
+test("a hash may be in capitals", () => {
+  const { tokens } = parseAccessFile(JSON.stringify(principal({ tokens: [hash.toUpperCase()] })));
+  assert.equal([...tokens.keys()], [hash]);
+});
+
+test("a repeated key is a fault, and the last one counts", () => {
+  const { faults, principals } = parseAccessFile(`{ "principals": {
+    "a": { "hold": ["first/"] },
+    "\\u0061": { "hold": ["second/"],
+      "hold": ["third/"] } } }`);
+  assert.equal(faults, [
+    "line 3: principals.a is repeated, so the one on line 2 is ignored",
+    "line 4: principals.a.hold is repeated, so the one on line 3 is ignored",
+  ]);
+  assert.equal(
+    principals.map(({ may }) => may.hold),
+    [["third/"]],
+  );
+});
+
+test("an entry that cannot match what it seems to gets a warning with its line", () => {
+  const ofEmpty = `sha256:${createHash("sha256").digest("hex")}`;
+  const cases: readonly (readonly [fields: object, warning: string | null])[] = [
+    [{ certificates: ["*.example.com", "Billing Service", "spiffe://a/b"], hold: ["", "büro/", "a b/"] }, null],
+    [{ hold: ["a/", "billing/*"] }, "line 6: principals.billing.hold[1] contains *"],
+    [{ see: [" a/"] }, "line 5: principals.billing.see[0] begins or ends with white space"],
+    [{ manage: ["a\u200B/"] }, "line 5: principals.billing.manage[0] contains an invisible"],
+    [{ certificates: ["billing "] }, "line 5: principals.billing.certificates[0] begins or ends with white space"],
+    [{ certificates: ["spiffe://a/*"] }, "line 5: principals.billing.certificates[0] contains *"],
+    [{ certificates: ["CN=billing"] }, "line 5: principals.billing.certificates[0] must be the name alone"],
+    [{ tokens: [ofEmpty] }, "line 5: principals.billing.tokens[0] is the hash of an empty token"],
+    [{ subjects: ["web"] }, "line 4: principals.billing.subjects matches no client"],
+    [{ tokens: [] }, "line 3: principals.billing matches no client"],
+  ];
+  for (const [fields, warning] of cases) {
+    const file = principal("tokens" in fields ? fields : { ...fields, tokens: [hash] });
+    const { warnings, faults } = parseAccessFile(JSON.stringify(file, null, 1));
+    assert.equal([faults, warnings.map((each) => each.slice(0, warning?.length))], [[], warning ? [warning] : []]);
+  }
 });
 
 test.run();

@@ -1,6 +1,6 @@
 // The certificates of a node are replaced while it runs. Connections end when the other side is no longer trusted.
 
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { type ConnectionOptions, type TLSSocket, connect as tlsConnect } from "node:tls";
@@ -9,7 +9,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { TlsFiles } from "../../../src/config/settings.ts";
 import { StartError } from "../../../src/host/io-actor.ts";
-import { openCertificates } from "../../../src/transport/security/certificates.ts";
+import { clientSettingNames, openCertificates } from "../../../src/transport/security/certificates.ts";
 import { forClients, newServer, openConnection } from "../../../src/transport/security/tls.ts";
 import { freshDirectory } from "../actor-context.ts";
 import { host, until } from "../streams.ts";
@@ -25,7 +25,7 @@ const ofClient = first.issue({ name: "client" });
 async function serve(files: TlsFiles, handshakeTimeout = 10_000) {
   const logged: Record<string, unknown>[] = [];
   const log = pino({ level: "info" }, { write: (line: string) => void logged.push(JSON.parse(line)) });
-  const certificates = openCertificates(files, "TLS_CERT", log);
+  const certificates = openCertificates(files, clientSettingNames, log);
   const sockets = new Set<Socket>();
   const server = newServer(certificates, { ...forClients("h2"), handshakeTimeout }, (socket) => {
     socket.on("error", () => undefined).pipe(socket);
@@ -57,7 +57,7 @@ async function works(socket: Socket): Promise<boolean> {
 
 const problemAtStart = (files: TlsFiles): unknown => {
   try {
-    openCertificates(files, "TLS_CERT", pino({ level: "silent" }));
+    openCertificates(files, clientSettingNames, pino({ level: "silent" }));
   } catch (error) {
     return error;
   }
@@ -67,12 +67,18 @@ const problemAtStart = (files: TlsFiles): unknown => {
 test("a node does not start with invalid certificates, and names the setting and the file", () => {
   const files = writeCertificates(freshDirectory(), ofServer, first);
   assert.is(problemAtStart(files), null);
+  const withPassword = (type: "pkcs1" | "pkcs8"): string =>
+    String(createPrivateKey(ofServer.key).export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "secret" }));
   const truncated = first.cert.slice(0, -100);
   const cases: [keyof TlsFiles, string, RegExp][] = [
-    ["key", ofClient.key, /^TLS_CERT: the private key in .*key.pem does not belong to the certificate in .*cert.pem$/],
-    ["key", "", /^TLS_CERT: the private key in .*key.pem is invalid: /],
+    ["key", ofClient.key, /^TLS_KEY: the private key in .*key.pem does not belong to the certificate in .*cert.pem$/],
+    ["key", "", /^TLS_KEY: the private key in .*key.pem is invalid: /],
     ["cert", "", /^TLS_CERT: .*cert.pem contains no certificate in PEM format$/],
-    ["ca", second.cert + truncated, /^TLS_CERT: certificate 2 in .*ca.pem is invalid: /],
+    ["ca", second.cert + truncated, /^TLS_CA: certificate 2 in .*ca.pem is invalid: /],
+    ["ca", truncated + second.cert, /^TLS_CA: certificate 1 in .*ca.pem is invalid: /],
+    ["ca", `${first.cert}# ${second.cert}`, /^TLS_CA: certificate 2 in .* other text before -----BEGIN/],
+    ["key", withPassword("pkcs8"), /^TLS_KEY: the private key in .*key.pem has a password/],
+    ["key", withPassword("pkcs1"), /^TLS_KEY: the private key in .*key.pem has a password/],
   ];
   for (const [file, content, expected] of cases) {
     const changed = writeCertificates(freshDirectory(), ofServer, first);
@@ -100,6 +106,28 @@ test("certificate, key and authorities are replaced while connections continue",
     ["changed files are in use"],
   );
   stop();
+});
+
+test("all parts of files that were joined without a line break are used", async () => {
+  const files = writeCertificates(freshDirectory(), ofServer, first);
+  const { certificates, port, stop } = await serve(files);
+  const { cert, key } = second.intermediate("below").issue({ ips: [host] });
+  const ofOther = second.issue({ name: "other" });
+  const outcomes: unknown[] = [];
+  for (const between of ["", " ", "\uFEFF", "subject=CN = next\n"]) {
+    const joined = (text: string): string => text.replace(/-----\s+-----BEGIN/g, `-----${between}-----BEGIN`);
+    writeFileSync(files.cert, joined(cert + key));
+    writeFileSync(files.key, joined(cert + key));
+    writeFileSync(files.ca as string, joined(first.cert + second.cert));
+    certificates.check();
+    // Here the node verifies the other side, with the same options as for its clients.
+    const others = [await serve(writeCertificates(freshDirectory(), ofServer, first)), { port, stop: () => undefined }];
+    for (const other of others) outcomes.push(await dial(other.port, certificates.options()).then(works, String));
+    outcomes.push(await dial(port, { ca: second.cert, ...ofOther }).then(works, String));
+    for (const other of others) other.stop();
+  }
+  stop();
+  assert.equal(outcomes, Array(12).fill(true));
 });
 
 async function assertRejected(connecting: Promise<TLSSocket>): Promise<void> {
@@ -228,7 +256,7 @@ test("the expiry is the earliest between the certificate and its root", () => {
     [late, [early], 2041],
   ] as const) {
     const files = writeCertificates(freshDirectory(), issuer.issue({ ips: [host], validTo }), ...trusted);
-    const { inspect } = openCertificates(files, "TLS_CERT", pino({ level: "silent" }));
+    const { inspect } = openCertificates(files, clientSettingNames, pino({ level: "silent" }));
     const month = 30 * 86_400_000;
     assert.is(new Date(Date.now() + 1_000 * inspect().tlsExpiresSeconds + month).getUTCFullYear(), expected);
   }
@@ -236,7 +264,7 @@ test("the expiry is the earliest between the certificate and its root", () => {
 
 test("a metric shows while the files cannot be loaded", () => {
   const files = writeCertificates(freshDirectory(), ofServer, first);
-  const { inspect, check } = openCertificates(files, "TLS_CERT", pino({ level: "silent" }));
+  const { inspect, check } = openCertificates(files, clientSettingNames, pino({ level: "silent" }));
   const failedWith = (key: string): number => {
     writeFileSync(files.key, key);
     check();

@@ -30,13 +30,14 @@ function tls(certificate: Certificate, trusted: Authority = authority): Environm
   return { TLS_CERT: cert, TLS_KEY: key, TLS_CA: String(ca) };
 }
 
-function access(content: object): Environment {
+function access(content: object | Buffer): Environment {
   const path = join(temporaryDirectory(), "access.json");
-  writeFileSync(path, JSON.stringify(content));
+  writeFileSync(path, Buffer.isBuffer(content) ? content : JSON.stringify(content));
   return { ACCESS_FILE: path };
 }
 
-const issuing = (keys: object) => access({ principals: { a: {} }, jwt: { issuer: "i", audience: "a", ...keys } });
+const issuing = (keys: object) =>
+  access({ principals: { a: { subjects: ["a"] } }, jwt: { issuer: "i", audience: "a", ...keys } });
 
 test("it says what is on, and fetches the keys of the issuer", async () => {
   const issuer = await startIssuer([...signingKeys]);
@@ -64,7 +65,7 @@ test("each fault is one problem that names its setting", async () => {
   const dns = ["a.example"];
   const nameless = authority.issue({ name: "a.example" });
   const cases: readonly (readonly [Environment, RegExp])[] = [
-    [tls({ ...valid, key: nameless.key }), /^TLS_CERT: the private key .* does not belong/],
+    [tls({ ...valid, key: nameless.key }), /^TLS_KEY: the private key .* does not belong/],
     [tls(authority.issue({ dns, validTo: past })), /^TLS_CERT: the certificate .* has expired/],
     [tls(authority.issue({ dns, validFrom: future, validTo: future })), /^TLS_CERT: .* is not valid before/],
     [tls(expired.issue({ dns }), expired), /^TLS_CERT: an authority .* has expired/],
@@ -73,6 +74,13 @@ test("each fault is one problem that names its setting", async () => {
     [tls(nameless), /must be valid for a.example, but it is for no host$/],
     [{ ...tls(valid), REGION_ADDRESS: "10.0.0.1:9091" }, /must be valid for 10.0.0.1, but it is for a.example$/],
     [{ ...tls(valid), PEER_TLS_CERT: "/missing", PEER_TLS_KEY: "/missing" }, /^PEER_TLS_CERT: ENOENT/],
+    [{ ...tls(valid), PEER_TLS_CA: "/missing" }, /^PEER_TLS_CA: ENOENT/],
+    [{ ...tls(valid), TLS_CA: "/missing" }, /^TLS_CA: ENOENT/],
+    [
+      { ...tls(valid), ...access(Buffer.from('{"principals":{},\n"principals":{}}')) },
+      /^ACCESS_FILE: line 2: .* repeated/,
+    ],
+    [{ ...tls(valid), ...access(Buffer.from('{"principals":{"a":{"see":["ü"]}}}', "latin1")) }, /line 1: .* not UTF-8/],
     [{ ...tls(valid), JOIN_TOKEN_FILE: "/missing" }, /^JOIN_TOKEN_FILE: ENOENT/],
     [{ ...tls(valid), ...access({ principal: {} }) }, /^ACCESS_FILE: the file: must have/],
     [{ ...tls(valid), ...issuing({ keys: "/missing" }) }, /^ACCESS_FILE: ENOENT/],
@@ -89,6 +97,14 @@ test("a single node may have a certificate that only its clients trust", async (
   const { lines, problems } = await check(tls(valid, newAuthority("of clients")));
   assert.equal(problems, []);
   assert.match(lines.join("\n"), /^warning: TLS_CERT: other nodes would reject/m);
+});
+
+test("it warns if it cannot compare the host, and of an entry that matches nothing", async () => {
+  const rights = access({ principals: {}, anonymous: { see: ["*"] } });
+  const { lines, problems } = await check({ ...cluster, RAFT_PEERS: "b:b.example:9091", ...tls(valid), ...rights });
+  assert.equal(problems, []);
+  assert.match(lines.join("\n"), /^warning: TLS_CERT: the host in the certificate was not compared/m);
+  assert.match(lines.join("\n"), /^warning: ACCESS_FILE: line 1: anonymous.see\[0\] contains \*/m);
 });
 
 test("the program ends with 0 or 64, and creates no data directory", () => {

@@ -64,6 +64,18 @@ test("the first token of a new key is accepted, and a withdrawn key is not", asy
   assert.equal(wasCurrent, [true, false]);
 });
 
+test("an empty set withdraws all keys", async ({ issuer }) => {
+  const { access, who } = open(issuer);
+  assert.is(await who(first), "web");
+  issuer.publish();
+  assert.equal([await who(second), await who(first), access.inspect().keysReloadFailed], [unknownKey, unknownKey, 0]);
+});
+
+test("a fetch names its agent", async ({ issuer }) => {
+  issuer.respond = (response) => response.end(response.req.headers["user-agent"]);
+  assert.match(await fetchKeySet({ keys_url: issuer.url }, patienceMs), /^lockmgr\/\d+\.\d+\.\d+/);
+});
+
 test("an issuer can replace a key that has no id", async ({ issuer }) => {
   const { whoHas } = open(issuer);
   for (const key of [first, second]) {
@@ -90,7 +102,7 @@ test("a fetch that fails keeps the last keys, and decides nothing about others",
     (response) => response.writeHead(302, { location: issuer.url }).end(keySet()),
     (response) => response.end("<html>"),
     (response) => response.end(""),
-    (response) => response.end('{"keys":[]}'),
+    (response) => response.end('{"keys":[{"kty":"RSA"}]}'),
     (response) => response.end(keySet() + " ".repeat(1024 * 1024)),
     (response) => response.write("{", () => response.destroy()),
     () => issuer.stop(),
@@ -151,12 +163,14 @@ test("the token is read for every fetch, and goes only to a server that the auth
   stops.push(issuer.stop);
   const directory = temporaryDirectory();
   const source = { keys_url: issuer.url, ca_file: join(directory, "ca"), token_file: join(directory, "token") };
-  writeFileSync(source.ca_file, authority.cert);
+  writeFileSync(source.ca_file, newAuthority("other").cert.trimEnd() + authority.cert);
   for (const token of ["old", "new"]) {
     writeFileSync(source.token_file, `${token}\n`);
     assert.is(await fetchKeySet(source, patienceMs), keySet([first]));
   }
   assert.match(await outcomeOf(fetchKeySet({ ...source, ca_file: undefined }, patienceMs)), /certificate/);
+  writeFileSync(source.token_file, "old\nnew\n");
+  assert.match(await outcomeOf(fetchKeySet(source, patienceMs)), /token must contain one token of ASCII characters$/);
   assert.equal(issuer.requests, ["Bearer old", "Bearer new"]);
 });
 

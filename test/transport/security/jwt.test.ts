@@ -77,7 +77,7 @@ test("only a signature with a known key and its own algorithm counts", () => {
   for (const [token, problem] of [
     [tokenOf(rsa, claims, { crit: ["b64"] }), "the token needs an extension that is not supported"],
     [tokenOf(rsa, claims, { kid: "other" }), unknownKey],
-    [tokenOf(rsa, claims, { kid: undefined }), unknownKey],
+    [tokenOf(rsa, claims, { kid: undefined, alg: "ES384" }), unknownKey],
     [unsigned, wrongAlgorithm],
     [tokenOf(publicSecret(rsa), claims), wrongAlgorithm],
     [tokenOf(rsa, claims, { alg: "ES256" }), wrongAlgorithm],
@@ -101,6 +101,38 @@ test("keys of unknown types are skipped, and a token needs no key id if one key 
   assert.is(verifyToken(tokenOf(ec, claims, { kid: "x" }), issuer, single), "the token is signed with an unknown key");
 });
 
+test("a key is chosen by its id, its type, its use and its algorithm", () => {
+  const [, , edwards] = signingKeys as [SigningKey, SigningKey, SigningKey];
+  const other = { publicKey: generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey };
+  const jwk = ({ publicKey }: Pick<SigningKey, "publicKey">, fields: object = {}) => ({
+    ...publicKey.export({ format: "jwk" }),
+    kid: "k",
+    ...fields,
+  });
+  const unknownKey = "the token is signed with an unknown key";
+  const wrongAlgorithm = "the token has an algorithm that does not fit its key";
+  const noId = { kid: undefined };
+  const cases: Record<string, readonly [set: object[], SigningKey, header: object, expected: unknown]> = {
+    "an empty set": [[], rsa, {}, unknownKey],
+    "a key for encryption": [[jwk(rsa, { use: "enc" })], rsa, {}, unknownKey],
+    "a key for other operations": [[jwk(rsa, { key_ops: ["encrypt"] })], rsa, {}, unknownKey],
+    "a key for signatures": [[jwk(rsa, { use: "sig", key_ops: ["verify"], alg: "RS256" })], rsa, {}, verified],
+    "a key for another algorithm": [[jwk(rsa, { alg: "PS256" })], rsa, {}, wrongAlgorithm],
+    "two types with one id": [[jwk(rsa), jwk(ec)], rsa, {}, verified],
+    "two keys of one type with one id": [[jwk(other), jwk(ec), jwk(other)], ec, {}, verified],
+    "no id, and a second key for encryption": [[jwk(ec), jwk(other, { use: "enc" })], ec, noId, verified],
+    "no id, and a second key of another type": [[jwk(ec), jwk(rsa)], ec, noId, verified],
+    "no id, and two keys that fit": [[jwk(ec), jwk(other)], ec, noId, unknownKey],
+    "Ed25519 in the token": [[jwk(edwards, { alg: "EdDSA" })], edwards, { alg: "Ed25519" }, verified],
+    "Ed25519 in the key": [[jwk(edwards, { alg: "Ed25519" })], edwards, {}, verified],
+    "Ed25519 of another key": [[jwk(edwards)], ec, { alg: "Ed25519" }, "the token has an invalid signature"],
+  };
+  for (const [name, [set, key, header, expected]] of Object.entries(cases)) {
+    const token = tokenOf(key, claims, { kid: "k", ...header });
+    assert.equal(verifyToken(token, issuer, { keys: parseKeys(JSON.stringify({ keys: set })), now }), expected, name);
+  }
+});
+
 test("no text causes an exception", () => {
   const valid = signingKeys.map((key) => tokenOf(key, claims).split("."));
   const parts = fc.constantFrom(...valid.flat(), "bnVsbA", "W10", "e30", "");
@@ -114,8 +146,8 @@ test("no text causes an exception", () => {
   );
 });
 
-test("a file without a public key is rejected", () => {
-  for (const text of ["", "{}", '{"keys":[]}', '{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}', "null"]) {
+test("a text that is no key set, or has only unreadable keys, is rejected", () => {
+  for (const text of ["", "{}", '{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}', "null"]) {
     assert.throws(() => parseKeys(text), undefined, text);
   }
 });

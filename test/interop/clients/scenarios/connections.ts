@@ -7,6 +7,7 @@ import { connect as connectOther } from "../../../../src/client/index.ts";
 import { at, until, withCluster } from "../../../cluster/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
 import { freePort } from "../../../cluster/nodes/ports.ts";
+import { newAuthority } from "../../../transport/security/certificates.ts";
 import { protect } from "../../protection.ts";
 import { brief, expect, optionsFor, patient, type Scenario } from "../scenario.ts";
 
@@ -75,7 +76,7 @@ export const connectionScenarios: readonly Scenario[] = [
     },
   },
   {
-    rule: "empty endpoints in a list and byte order marks in files are skipped",
+    rule: "empty endpoints in a list, and byte order marks and missing line breaks in files do no harm",
     connect: null,
     run: async ({ connect }) => {
       const directory = temporaryDirectory();
@@ -90,6 +91,10 @@ export const connectionScenarios: readonly Scenario[] = [
         const { grpc } = at(sites, 0);
         const tls = { endpoints: `,${grpc}, ,${grpc},`, caFile: copy("LOCKMGR_CA") };
         await expect(connect({ ...tls, certFile: copy("LOCKMGR_CERT"), keyFile: copy("LOCKMGR_KEY") }));
+        const textOf = (variable: string) => readFileSync(String(certificate[variable]), "utf8").trimEnd();
+        const caFile = marked("authorities", newAuthority("other").cert.trimEnd() + textOf("LOCKMGR_CA"));
+        const both = marked("both", textOf("LOCKMGR_CERT") + textOf("LOCKMGR_KEY"));
+        await expect(connect({ ...tls, caFile, certFile: both, keyFile: both }));
         await expect(connect({ ...tls, tokenFile: marked("token", `${token.LOCKMGR_TOKEN}\n`) }));
       });
     },

@@ -25,6 +25,7 @@ _BY_REASON: dict[str, ErrorCode] = {
     "rate-limited": "QUOTA_EXCEEDED", "lease-unknown": "NOT_FOUND", "lease-ended": "NOT_FOUND", "not-held": "NOT_HELD",
 }  # fmt: skip
 _NO_GRPC = "this is not a gRPC port"
+_JOINED_END = re.compile(rb"-----END [A-Z0-9 ]+-----(?=[^\r\n])")
 _OPTIONS = [
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.service_config_disable_resolution", 1),
@@ -59,7 +60,7 @@ def _in_uri(address: str, port: int) -> str:
 
 
 def _tls_credentials(settings: Settings) -> grpc.ChannelCredentials:
-    ca, key, cert = (_read(option, settings) for option in ("ca_file", "key_file", "cert_file"))
+    ca, key, cert = (_read_pem(option, settings) for option in ("ca_file", "key_file", "cert_file"))
     # gRPC does not say what is wrong with these files.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     try:
@@ -69,8 +70,9 @@ def _tls_credentials(settings: Settings) -> grpc.ChannelCredentials:
         problem = "cert_file and key_file must contain a certificate and its unencrypted private key"
         if cert is not None:
             cert_file, key_file = Path(settings.files["cert_file"]), Path(settings.files["key_file"])
-            # This check only takes paths, and cannot read UTF-16.
-            if not (_is_utf16(cert_file.read_bytes()) or _is_utf16(key_file.read_bytes())):
+            # This check only takes paths, and cannot read UTF-16 or joined lines.
+            contents = (cert_file.read_bytes(), key_file.read_bytes())
+            if not any(_is_utf16(content) or _JOINED_END.search(content) for content in contents):
                 context.load_cert_chain(cert_file, key_file, password="")
     except OSError as error:
         raise LockError("INVALID", f"{problem} in PEM format: {error}") from None
@@ -84,6 +86,12 @@ def authorization(settings: Settings) -> tuple[tuple[str, str], ...]:
         return ()
     require(re.fullmatch(rb"\s*[!-~]+\s*", token), f"{option} must contain one token of ASCII characters")
     return (("authorization", f"Bearer {token.strip().decode()}"),)
+
+
+def _read_pem(option: str, settings: Settings) -> bytes | None:
+    """Separates files that were joined without a line break. OpenSSL would stop reading there."""
+    content = _read(option, settings)
+    return content and _JOINED_END.sub(rb"\g<0>\n", content)
 
 
 def _read(option: str, settings: Settings) -> bytes | None:
