@@ -28,12 +28,12 @@ export function addMemberCommands(program: Command): void {
     const nodeId = argument(call, 0, "the node name");
     const address = argument(call, 1, "the address");
     const request = { nodeId, address, regionId: textOf(call, "region"), directoryId: "" };
-    write(call, (await ask(call, addMember, request)).members);
+    write(call, await changed(call, () => ask(call, addMember, request)));
   });
   setAction(member.command("remove <id>").description("remove a member"), async (call) => {
     const nodeId = argument(call, 0, "the member");
     await find(call, nodeId);
-    write(call, (await ask(call, removeMember, { nodeId })).members);
+    write(call, await changed(call, () => ask(call, removeMember, { nodeId })));
   });
   setAction(
     member
@@ -57,6 +57,15 @@ async function transfer(call: Call): Promise<undefined> {
 }
 
 const members = async (call: Call): Promise<readonly Member[]> => (await ask(call, listMembers, {})).members;
+
+/** The response to a change has only the addresses in the log, and a removed node lists nothing afterwards. */
+async function changed(call: Call, change: () => Promise<{ readonly members: readonly Member[] }>): Promise<Member[]> {
+  const before = new Map((await members(call)).map(({ nodeId, address }) => [nodeId, address]));
+  return (await change()).members.map((each) => ({
+    ...each,
+    address: each.address || (before.get(each.nodeId) ?? ""),
+  }));
+}
 
 async function find(call: Call, nodeId: string): Promise<Member> {
   const known = await members(call);
@@ -83,7 +92,10 @@ async function replace(call: Call): Promise<undefined> {
     await ask(call, removeMember, { nodeId: old });
   }
   await untilVoter(call, replacement);
-  write(call, replacement === old ? await members(call) : (await ask(call, removeMember, { nodeId: old })).members);
+  write(
+    call,
+    replacement === old ? await members(call) : await changed(call, () => ask(call, removeMember, { nodeId: old })),
+  );
 }
 
 /** A member without data is rejected by the others, so it does not count as running. */
@@ -126,7 +138,7 @@ function write({ output }: Call, all: readonly Member[]): undefined {
         escaped(member.nodeId),
         escaped(member.regionId),
         roleOf(member),
-        escaped(member.address) || "from its settings",
+        escaped(member.address) || "unknown",
         String(member.matchIndex),
         String(member.lag),
         member.lastContactMs === undefined ? "" : `${formatDuration(Number(member.lastContactMs))} ago`,

@@ -1026,7 +1026,7 @@ export interface components {
       readonly region_id: string;
       /** @description Its role. */
       readonly role: components["schemas"]["MemberRole"];
-      /** @description The address at which the other nodes reach it. Empty if they know it from their settings. */
+      /** @description The address at which the other nodes reach it. Empty if the responding node does not know it. */
       readonly address: string;
       /**
        * Format: int64

@@ -33,6 +33,8 @@ export interface Connections {
   readonly leave: (node: NodeId, stream: Way) => void;
   readonly to: (node: NodeId) => Way | undefined;
   readonly links: () => readonly Link[];
+  /** Where this node calls the others, as far as it knows who is at an address. */
+  readonly addresses: () => readonly (readonly [NodeId, Address])[];
   /** How many messages all links have dropped, including those that are closed. */
   readonly dropped: () => number;
   /** The number of nodes that can be reached. */
@@ -150,6 +152,7 @@ export function openConnections(options: ConnectionsOptions): Connections {
     leave: removeWay,
     to: (node) => ways.get(node)?.[0],
     links: () => routes.map(({ link }) => link),
+    addresses: () => routes.flatMap(({ node, target }) => (node === null ? [] : [[node, target] as const])),
     dropped: () => droppedByClosed + droppedBy(routes),
     up: () => ways.size,
   };

@@ -126,3 +126,10 @@ function listeningIp({ listensOn, ends: { localAddress, remoteAddress } }: Evide
   // A link-local address names an interface of this machine.
   return local.includes("%") ? null : local;
 }
+
+/** The host at which the other node calls this one, by its handshake. Of another region, it knows only the hosts. */
+export function hostCalledBy({ hosts }: Pick<Hello, "hosts">, { config, peers }: Settings): string | undefined {
+  const ofRegion = hosts.filter(({ regionId }) => regionId === config.cluster.regionId);
+  const isAlone = ofRegion.length === 1 && !peers.some(({ regionId }) => regionId === config.cluster.regionId);
+  return ofRegion.find(({ nodeId }) => nodeId === config.node.nodeId || (nodeId === null && isAlone))?.host;
+}

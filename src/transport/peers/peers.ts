@@ -20,7 +20,7 @@ import {
   newAdmission,
 } from "./handshake.ts";
 import { type HostCheck, newHostCheck } from "./hosts.ts";
-import { newOwnAddress, type OwnAddress } from "./own-address.ts";
+import { hostCalledBy, newOwnAddress, type OwnAddress } from "./own-address.ts";
 import { isNodeCertificate, trustsEveryCaller } from "./proof.ts";
 import { type Answer, type Hello, inquiryVersion, type PeerItem } from "./protocol.ts";
 import { lastAnswer, newNotices, newQuestions } from "./questions.ts";
@@ -153,6 +153,8 @@ export async function startPeers(
 
   /** Whether each node exports spans, by its last handshake. */
   const isTracing = new Map<NodeId, boolean>();
+  /** Only for the list of members: the host of a founder may be in the settings of the others alone. */
+  let calledAt: string | undefined;
 
   function check(theirs: Hello, chain: Chain, target: Pick<Target, "regionId" | "nodeId"> = theirs): string | null {
     // Before the host is checked: an empty node may know no hosts, and this only prevents a second cluster.
@@ -161,6 +163,7 @@ export async function startPeers(
     if (problem !== null) return problem;
     hostsFor(chain)?.learn(theirs);
     isTracing.set(theirs.nodeId, theirs.isTracing);
+    calledAt = hostCalledBy(theirs, settings) ?? calledAt;
     post("raft", { type: "introduced", introduction: introductionOf(theirs) });
     return null;
   }
@@ -268,6 +271,14 @@ export async function startPeers(
     receive,
     inspect: () => ({
       ...inspect(server, connections, certificates),
+      addresses: [
+        ...connections.addresses(),
+        ...(calledAt === undefined
+          ? []
+          : [[settings.config.node.nodeId, { host: calledAt, port: server.port }] as const]),
+      ]
+        .map(([node, address]) => `${node}=${addressText(address)}`)
+        .join(" "),
       ...(certificates !== null && { cleartextAllowed: Number(isTlsOptional) }),
     }),
     stop: async () => {

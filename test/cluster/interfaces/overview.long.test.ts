@@ -72,6 +72,15 @@ test("invalid fields are named", async ({ site }) => {
   for (const [path, message] of Object.entries(messages)) assert.is((await get(site, path)).message, message);
 });
 
+test("the list has the addresses of the founders, which are only in the settings", async ({ site, cluster }) => {
+  const { stdout } = await command(["member", "list"], { LOCKMGR_ENDPOINTS: site.grpc });
+  const rows = stdout.trim().split("\n").slice(1);
+  assert.equal(
+    rows.map((row) => row.replace(/ +\S+ +\S+ +(\S+).*/, " $1")).sort(),
+    cluster.sites.map(({ nodeId, regionPort }) => `${nodeId} 127.0.0.1:${regionPort}`).sort(),
+  );
+});
+
 test("the list, the metrics and the log show the risks of members while they last", async ({ site, cluster }) => {
   const own = cluster.sites.indexOf(site);
   const leader = await leaderOf(cluster);

@@ -60,6 +60,13 @@ test("two nodes connect, and learn each other's client address", async () => {
   await stop();
 });
 
+test("a node knows where it calls the other, and learns from the other where it is called", async () => {
+  const { a, b, stop } = await startPair();
+  await Promise.all([up(a), up(b)]);
+  assert.is(a.peers.inspect().addresses, `b=${host}:${b.port} a=${host}:${a.port}`);
+  await stop();
+});
+
 test("messages arrive at the other node unchanged and in order", async () => {
   const { a, b, stop } = await startPair();
   await Promise.all([up(a), up(b)]);

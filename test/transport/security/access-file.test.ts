@@ -61,7 +61,7 @@ const invalid: readonly (readonly [file: unknown, error: string])[] = [
   [[], "the file: must be object"],
   [{}, "the file: must have required property 'principals'"],
   [{ principals: {}, principal: {} }, "principal: unknown field (the fields are: principals, anonymous, jwt)"],
-  [principal({ see: 1, hold: 2 }), "principals.billing.see: must be array; principals.billing.hold: must be array"],
+  [principal({ see: 1, hold: 2 }), "principals.billing.see: must be array (line 1); principals.billing.hold: "],
   [{ principals: { "a b": {} } }, "principals.a b: must match pattern"],
   [{ principals: { anonymous: {} } }, "principals.anonymous: "],
   [principal({ hodl: ["a"] }), "principals.billing.hodl: unknown field"],

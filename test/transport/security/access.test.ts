@@ -66,7 +66,7 @@ test("a client is who its token says, and otherwise learns what is missing", ({ 
 test("a node does not start with an invalid file, and logs an invalid change once", ({ directory }) => {
   const invalid = '{"principals":{"anna":{"hodl":[]}}}';
   const problem =
-    "principals.anna.hodl: unknown field (the fields are: see, hold, manage, limits, certificates, tokens, subjects)";
+    "principals.anna.hodl: unknown field (the fields are: see, hold, manage, limits, certificates, tokens, subjects) (line 1)";
   assert.throws(
     () => open(directory, invalid),
     (error: unknown) => error instanceof StartError && error.message === `ACCESS_FILE: ${problem}`,

@@ -1,6 +1,6 @@
 // `GetCluster`: the members as the leader sees them, and what only this node knows: its disk and its connections.
 // Without a leader it responds with the second part alone. Nothing is collected before a client calls it. This node
-// also adds the risks of the members, here and in `ListMembers`.
+// also adds the risks of the members, and the addresses that are not in the log, here and in `ListMembers`.
 
 import type { Inspection } from "../../../actors/core/actor.ts";
 import type { CallId } from "../../../actors/core/messages.ts";
@@ -61,7 +61,7 @@ const listMembersMethod = (
   // `beginNative` passes the whole call.
   begin: (call, done) =>
     afterListing(context, listMembers, call as NativeCall<ListMembersRequest>, done, async (result) =>
-      isFailure(result) ? result : { members: withRisks(context, await context.inspectNode(), result.members) },
+      isFailure(result) ? result : { members: completed(context, await context.inspectNode(), result.members) },
     ),
 });
 
@@ -88,11 +88,13 @@ function afterListing<Response>(
   return calls.isOpen(call) ? call : null;
 }
 
-function withRisks({ settings }: RequestContext, node: NodeInspection, members: readonly Member[]): Member[] {
+function completed({ settings }: RequestContext, node: NodeInspection, members: readonly Member[]): Member[] {
   const risks = memberRisks(node, settings);
   const replaced = idsIn(node.raft?.membersWithNewDirectory);
+  const addresses = new Map(idsIn(node.peers?.addresses).map((pair) => pair.split("=") as [string, string]));
   return members.map((member) => ({
     ...member,
+    address: member.address || (addresses.get(member.nodeId) ?? ""),
     ...risks.get(member.nodeId),
     replaced: replaced.includes(member.nodeId),
   }));
@@ -101,7 +103,7 @@ function withRisks({ settings }: RequestContext, node: NodeInspection, members: 
 async function clusterState(context: RequestContext, listed: readonly Member[]): Promise<GetClusterResponse> {
   const [node, links] = await Promise.all([context.inspectNode(), context.links()]);
   const { storage } = node;
-  const members = withRisks(context, node, listed);
+  const members = completed(context, node, listed);
   if (storage === undefined) throw new Error("its storage is not running");
   const status = context.clusterStatus();
   const leader = status?.leaderReachable === true ? (status.leader ?? "") : "";

@@ -251,7 +251,7 @@ export interface Member {
   regionId: string;
   /** Its role. */
   role: MemberRole;
-  /** The address at which the other nodes reach it. Empty if they know it from their settings. */
+  /** The address at which the other nodes reach it. Empty if the responding node does not know it. */
   address: string;
   /** The last log entry that it is known to have. */
   matchIndex: bigint;
