@@ -10,7 +10,7 @@ import { type Instant, instant } from "../actors/core/scalars.ts";
 import type { RaftState } from "../actors/raft/state.ts";
 import { unsealed } from "./codec/replication.ts";
 
-/** A leader flushes one batch at a time, so this covers seconds even with the fastest disks. */
+/** A leader appends one batch at a time, so this covers seconds even with the fastest disks. */
 export const batchesMax = 16_384;
 /** The oldest rows are not read, because the other thread may be replacing them. */
 const marginRows = 256;
@@ -86,7 +86,7 @@ function lastAttempt(entries: readonly Entry[]): number | null {
 
 /** The moments of one batch. Infinity: it has not happened. */
 export interface BatchTimes {
-  /** When the flush of the previous batch ended. The leader appends nothing before that. */
+  /** When the previous batch was flushed or committed. The leader waits for that before it appends. */
   readonly diskIdleAt: Instant;
   readonly appendedAt: Instant;
   readonly flushedAt: Instant;
@@ -109,7 +109,7 @@ export function batchTimesOf(memory: SharedArrayBuffer, attempt: number): BatchT
   const read = (batch: number, column: number): Instant =>
     batch < batches ? instant(cells[cellOf(batch, column)] as number) : never;
   return {
-    diskIdleAt: read(low - 1, columns.flushedAt),
+    diskIdleAt: instant(Math.min(read(low - 1, columns.flushedAt), read(low - 1, columns.committedAt))),
     appendedAt: read(low, columns.appendedAt),
     flushedAt: read(low, columns.flushedAt),
     committedAt: read(low, columns.committedAt),

@@ -70,8 +70,8 @@ export function commitInGroups<SomeJob extends Job>(
 const writeSecondsMax = 10;
 
 /**
- * Rejects if `written` takes too long. A leader whose disk hangs would otherwise remain the leader, and no node could
- * write. Counts timer events instead of time, because a suspended process would otherwise look like a hanging disk.
+ * Rejects if `written` takes too long. A leader whose disk hangs could otherwise remain the leader, and never compact
+ * its log. Counts timer events instead of time, because a suspended process would look like a hanging disk.
  */
 export function withinTime<Result>(written: Promise<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {

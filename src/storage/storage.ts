@@ -7,7 +7,8 @@ import { emptyHistogram, record } from "../actors/collections/histogram.ts";
 import type { Inspection } from "../actors/core/actor.ts";
 import { invariant } from "../actors/core/invariant.ts";
 import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../actors/core/messages.ts";
-import { type LogIndex, logIndex, wallTime } from "../actors/core/scalars.ts";
+import { type Instant, type LogIndex, logIndex, wallTime } from "../actors/core/scalars.ts";
+import { newDiskSpeed, recordFlush } from "../actors/rules/slow-disk.ts";
 import type { ActorContext, IoActor, IoMessage } from "../host/io-actor.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { Change, StorageDatabase } from "./database.ts";
@@ -166,12 +167,14 @@ interface LogStore {
   readonly inspect: () => Inspection;
 }
 
-function openLogStore({ post, fail, now }: ActorContext<"storage">, stored: Stored, wal: WriteAheadLog): LogStore {
+function openLogStore(context: ActorContext<"storage">, stored: Stored, wal: WriteAheadLog): LogStore {
+  const { post, fail, now, log, settings } = context;
   // The state after the batch that is currently written.
   let { hardState, last } = stored;
   let compacted = stored.snapshot?.position.index ?? logIndex(0);
   let entriesAppended = 0;
   const flushDurations = emptyHistogram();
+  const speed = newDiskSpeed();
 
   const commits = commitInGroups<Job>(async (jobs) => {
     const entries: Entry[] = [];
@@ -200,10 +203,20 @@ function openLogStore({ post, fail, now }: ActorContext<"storage">, stored: Stor
     if (changed !== null || isRestart || entries.length > 0) {
       const startedAt = now();
       await wal.write({ hardState, isRestart, entries, last: last.index });
-      record(flushDurations, now() - startedAt);
+      onFlushed(startedAt, now());
     }
     reportPersisted(jobs);
   }, fail);
+
+  function onFlushed(startedAt: Instant, endedAt: Instant): void {
+    record(flushDurations, endedAt - startedAt);
+    const { nodeId, electionMsMin } = settings.config.node;
+    if (!recordFlush(speed, startedAt, endedAt, electionMsMin)) return;
+    const flushMs = Math.round(endedAt - startedAt);
+    if (speed.isSlow) log.warn({ flushMs }, `the disk of ${nodeId} is slow: flushes take over ${electionMsMin} ms`);
+    else log.info({ flushMs }, `the disk of ${nodeId} is fast again`);
+    post("raft", { type: "diskSpeed", isSlow: speed.isSlow });
+  }
 
   /** One message reports all appends of a batch. */
   function reportPersisted(jobs: readonly Job[]): void {
@@ -232,6 +245,12 @@ function openLogStore({ post, fail, now }: ActorContext<"storage">, stored: Stor
         commits.enqueue({ type: "barrier", restartAfter: restartAfter ?? null, done, failed });
       }),
     stop: commits.stop,
-    inspect: () => ({ lastIndex: last.index, entriesAppended, commits: commits.count(), flushDurations }),
+    inspect: () => ({
+      lastIndex: last.index,
+      entriesAppended,
+      commits: commits.count(),
+      flushDurations,
+      diskSlow: Number(speed.isSlow),
+    }),
   };
 }

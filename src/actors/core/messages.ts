@@ -349,6 +349,8 @@ const storageToRaft = {
     /** The time of day. */
     flushedAt: optional(measuredTime),
   },
+  /** The disk has become slow, or fast again. See slow-disk.ts. */
+  diskSpeed: { isSlow: flag },
   /** A snapshot that this node has taken is durable. */
   snapshotSaved: { position: snapshotPosition },
   /** `chunk` is null if the snapshot has been replaced. The transfer then starts again with the newest one. */

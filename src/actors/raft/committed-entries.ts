@@ -40,7 +40,7 @@ const agedMs = millis(60_000);
 export function sendToLock(state: RaftState): RaftEffect[] {
   const effects: RaftEffect[] = [];
   while (state.sentToLock !== null) {
-    if (isSnapshotDue(state)) {
+    if (isSnapshotDue(state) && !putsOffSnapshot(state)) {
       if (state.durableIndex < state.sentToLock) break;
       state.isSnapshotInProgress = true;
       const membership = membershipAt(state.log, state.sentToLock);
@@ -62,6 +62,17 @@ export function sendToLock(state: RaftState): RaftEffect[] {
   }
   return effects;
 }
+
+/** Whether a snapshot is due, but the disk of this node lacks entries that it would contain. */
+export const isSnapshotBlocked = (state: RaftState): boolean =>
+  state.durableIndex < (state.sentToLock ?? 0) && isSnapshotDue(state);
+
+/** Clients wait for the entries of a leader. So it waits for its own disk only when the log is about to fill up. */
+const putsOffSnapshot = (state: RaftState): boolean =>
+  state.role.type === "leader" && isSnapshotBlocked(state) && !isSnapshotUrgent(state);
+
+const isSnapshotUrgent = ({ log, config }: RaftState): boolean =>
+  logBytes(log) >= urgentShare * config.node.logBytesMax;
 
 const hasGrownBy = ({ sentToLock, snapshot }: RaftState, entries: number): boolean =>
   sentToLock !== null && sentToLock - snapshot.index >= entries;
@@ -96,7 +107,7 @@ function isSnapshotDue(state: RaftState): boolean {
   const entries = state.snapshotTimer === "expired" ? Math.min(agedEntries, snapshotEntries) : snapshotEntries;
   const share = bytesBetween(state.log, state.snapshot.index, state.sentToLock) / logBytesMax;
   if (!hasGrownBy(state, entries) && share < dueShare) return false;
-  return logBytes(state.log) >= urgentShare * logBytesMax || !isSendingSnapshot(state);
+  return isSnapshotUrgent(state) || !isSendingSnapshot(state);
 }
 
 const isSendingSnapshot = (state: RaftState): boolean =>

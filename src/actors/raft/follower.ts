@@ -33,10 +33,11 @@ const patienceMax = 4;
 /**
  * Each region has its own part of the range of election timeouts, and `leaderRegions` have the first parts. Otherwise
  * distant nodes would campaign at the same time and split the votes, because a request takes longer to arrive than
- * their timers differ. If the responses take longer than the timeout, a candidate waits longer in each vote.
+ * their timers differ. If the responses take longer than the timeout, a candidate waits longer in each vote. A
+ * follower with a slow disk lets the others campaign first.
  */
-export function electionTimer({ config: { cluster, node }, electorate, role }: RaftState): RaftEffect {
-  const patience = role.type === "candidate" ? Math.min(1 + role.undecided, patienceMax) : 1;
+export function electionTimer({ config: { cluster, node }, electorate, role, isDiskSlow }: RaftState): RaftEffect {
+  const patience = role.type === "candidate" ? Math.min(1 + role.undecided, patienceMax) : 1 + Number(isDiskSlow);
   const regions = [...new Set([...node.leaderRegions, ...[...electorate.keys()].sort(), cluster.regionId])];
   const part = (node.electionMsMax - node.electionMsMin) / regions.length;
   const min = node.electionMsMin + part * regions.indexOf(cluster.regionId);

@@ -1,7 +1,7 @@
 // The leader: it appends commands, replicates its log, commits what a quorum has, and steps down when it no longer
 // reaches a quorum (CheckQuorum).
 
-import { cancelTimer, setTimer } from "../core/actor.ts";
+import { both, cancelTimer, setTimer } from "../core/actor.ts";
 import type { Command, RaftMessage } from "../core/messages.ts";
 import { between, type Instant, type LogIndex, logIndex, millis, type NodeId, wallTime } from "../core/scalars.ts";
 import { counterOf } from "../rules/counters.ts";
@@ -74,19 +74,19 @@ function firstCounter(state: RaftState, now: Instant): number | undefined {
 }
 
 /**
- * Commands that arrive in one turn of the event loop, or during a flush, are appended together. They need one flush and
- * one request for each follower. The first leader of a cluster accepts none before the cluster exists.
+ * Commands that arrive in one turn of the event loop, or while a batch is stored, are appended together. They need one
+ * flush and one request for each follower. The first leader of a cluster accepts none before the cluster exists.
  */
 export function propose(state: RaftState, leader: Leader, commands: readonly Command[]): RaftEffect[] {
   if (leader.transfer !== null || state.isFounding) return [];
-  const wasIdle = leader.proposals.length === 0 && isFlushed(state);
+  const wasIdle = leader.proposals.length === 0 && isStored(state, leader);
   for (const command of commands) leader.proposals.push(command);
   return wasIdle && leader.proposals.length > 0 ? [setTimer("append", millis(0))] : [];
 }
 
-/** Appends the proposed commands. If a flush is in progress, this happens when it ends. */
+/** Appends the proposed commands. If the last batch is not stored yet, this happens when it is. */
 export function appendProposals(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
-  if (leader.proposals.length === 0 || !isFlushed(state)) return [];
+  if (leader.proposals.length === 0 || !isStored(state, leader)) return [];
   const before = [...raiseIfDue(state, leader, now), ...timeElapsed(state, leader, now)];
   const effects = appendCommands(state, leader, [...before, ...leader.proposals.splice(0)]);
   // If no more entries follow, the followers and their watches learn of the commit from the next heartbeat.
@@ -107,11 +107,23 @@ function timeElapsed({ config }: RaftState, leader: Leader, now: Instant): Comma
   return [{ type: "elapsed", span: millis(span) }];
 }
 
-const isFlushed = (state: RaftState): boolean => state.durableIndex === lastIndex(state.log);
+/**
+ * Whether the last batch is on the disk of this node, of a majority of its region, or of a quorum. The first of them
+ * sets the pace, so a slow disk of the leader delays nothing while the others can commit without it (thesis §10.2.1).
+ */
+const isStored = ({ durableIndex, commitIndex, log }: RaftState, { regionIndex }: Leader): boolean =>
+  Math.max(durableIndex, regionIndex, commitIndex) === lastIndex(log);
 
 /** This node's log has become durable up to `durableIndex`. */
 export function onLogDurable(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   return [...advanceCommit(state, leader), ...appendProposals(state, leader, now)];
+}
+
+/** A follower has more of the log than before. */
+function onMatch(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
+  const wasStored = isStored(state, leader);
+  const effects = advanceCommit(state, leader);
+  return wasStored ? effects : both(effects, appendProposals(state, leader, now));
 }
 
 export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
@@ -170,7 +182,7 @@ export function onAppendResponse(
   if (message.matchIndex !== null) {
     if (follower.mode === "snapshot" && message.matchIndex < state.log.base.index) return effects;
     recordMatch(follower, message.matchIndex);
-    effects.push(...advanceCommit(state, leader), ...transferIfReady(state, leader));
+    effects.push(...onMatch(state, leader, now), ...transferIfReady(state, leader));
   } else if (follower.mode !== "snapshot") {
     const isNew = probeAt(follower, nextAfterConflict(state, message));
     if (isNew && follower.nextIndex <= state.log.base.index) {
@@ -209,7 +221,7 @@ export function onSnapshotResponse(
   recordMatch(follower, message.position.index);
   // It must restore its lock table now.
   follower.canLead = false;
-  return [...advanceCommit(state, leader), ...replicate(state, leader, from, follower)];
+  return [...onMatch(state, leader, now), ...replicate(state, leader, from, follower)];
 }
 
 /** The highest index of the leader's log that a member has durably. */

@@ -31,7 +31,7 @@ import { isTrusted, noteNewDirectories, replacementsDue, withFoundersDirectories
 import { lastIndex, mayBeOfFounders } from "./log.ts";
 import { newProgress, type Progress } from "./progress.ts";
 import { appendMembership } from "./replication.ts";
-import type { Leader, RaftEffect, RaftState } from "./state.ts";
+import { isImpaired, type Leader, type RaftEffect, type RaftState } from "./state.ts";
 import { beginTransfer } from "./transfer.ts";
 
 /** Applies the newest membership in the log, if it has changed. */
@@ -195,8 +195,8 @@ export function onTransferRequest(
   const voters = state.peers.filter((node) => (to ?? node) === node && isVoterOf(state, node));
   if (voters.length === 0) return reject("noVoter");
   const withRoom = voters.filter((node) => leader.followers.get(node)?.canLead);
-  // A full lock table is full on every node. So a leader that is at a limit itself may hand over to any voter.
-  const effects = beginTransfer(state, leader, state.limits.size > 0 ? voters : withRoom, now);
+  // A full lock table is full on every node, and all disks may be slow. So an impaired leader may choose any voter.
+  const effects = beginTransfer(state, leader, isImpaired(state) ? voters : withRoom, now);
   if (effects.length === 0) return reject("cannotLead");
   leader.transferRequest = requestId;
   return effects;

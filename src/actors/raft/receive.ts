@@ -104,6 +104,9 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
       return asLeader(state, (leader) => onTransferRequest(state, leader, message, now));
     case "persisted":
       return onPersisted(state, message, now);
+    case "diskSpeed":
+      state.isDiskSlow = message.isSlow;
+      return [];
     case "propose":
       return asLeader(state, (leader) => propose(state, leader, message.commands));
     case "read":

@@ -77,7 +77,7 @@ export interface Leader {
   followsTime: boolean;
   /** When the counters were last raised. */
   raisedAt: Instant;
-  /** Commands that arrived during a flush. They are appended together when it ends. */
+  /** Commands that arrived while the last batch was stored. They are appended together afterwards. */
   readonly proposals: Command[];
   /** A majority of this region has had the log durably up to here. Never decreases, because followers rely on it. */
   regionIndex: LogIndex;
@@ -148,6 +148,8 @@ export interface RaftState {
   isLogFull: boolean;
   /** The limits of disk and memory that this node has reached, and since when. */
   readonly limits: Map<Limit, Instant>;
+  /** See slow-disk.ts. */
+  isDiskSlow: boolean;
   /** The log is durable up to here. */
   durableIndex: LogIndex;
   commitIndex: LogIndex;
@@ -214,6 +216,7 @@ export function start(config: Config): RaftState {
     log: emptyLog(),
     isLogFull: false,
     limits: new Map(),
+    isDiskSlow: false,
     durableIndex: logIndex(0),
     commitIndex: logIndex(0),
     committedByLeader: null,
@@ -273,10 +276,12 @@ export const canLead = ({ chunksInStorage, sentToLock }: RaftState): boolean =>
 
 /**
  * What a follower tells its leader about `canLead`. A voter at a limit of its disk or memory would reject all new work,
- * so it must not be chosen. A learner's limit does not keep it from becoming a voter.
+ * and one with a slow disk would not be elected in time, so they must not be chosen. Neither keeps a learner from
+ * becoming a voter.
  */
-export const offersToLead = (state: RaftState): boolean =>
-  canLead(state) && (state.limits.size === 0 || !isVoter(state));
+export const offersToLead = (state: RaftState): boolean => canLead(state) && (!isImpaired(state) || !isVoter(state));
+
+export const isImpaired = ({ limits, isDiskSlow }: RaftState): boolean => limits.size > 0 || isDiskSlow;
 
 /** Whether this node would be the first leader of a cluster whose tokens, lease ids and terms begin with 1. */
 export const countsFromOne = ({ membership, config }: RaftState): boolean =>

@@ -4,9 +4,11 @@
 import { send, setTimer } from "../core/actor.ts";
 import { between, type Instant, type LogIndex, logIndex, type NodeId } from "../core/scalars.ts";
 import { isMajority } from "../rules/electorate.ts";
+import { slowDiskLevel } from "../rules/slow-disk.ts";
+import { isSnapshotBlocked } from "./committed-entries.ts";
 import { lastIndex } from "./log.ts";
 import { beginRoundIfDue } from "./reads.ts";
-import { type Leader, type RaftEffect, type RaftState, sendMessage } from "./state.ts";
+import { isImpaired, type Leader, type RaftEffect, type RaftState, sendMessage } from "./state.ts";
 
 /**
  * Starts a transfer to one of `candidates`. It prefers a region that has a majority without this node, which may be
@@ -54,15 +56,20 @@ export function reportTransfer(state: RaftState): RaftEffect[] {
   return [send("supervisor", { type: "transferSettled" })];
 }
 
-/** The region actor wants the leader among `preferred`. It does not go to a node that would have to hand over again. */
+/**
+ * The region actor wants the leader among `preferred`. It does not go to a node that would have to hand over again, or
+ * that would need the vote of a slow disk in its region.
+ */
 export function moveLeadership(
   state: RaftState,
   leader: Leader,
   preferred: readonly NodeId[],
   now: Instant,
 ): RaftEffect[] {
+  const isFit = (node: NodeId): boolean => node === state.self || leader.followers.get(node)?.canLead === true;
+  const inFitRegions = [...state.electorate.values()].filter((voters) => isMajority(voters, isFit)).flat();
   const keepsIt = (node: NodeId): boolean =>
-    leader.followers.get(node)?.canLead === true && !state.introductions.get(node)?.avoidsLeading;
+    isFit(node) && inFitRegions.includes(node) && !state.introductions.get(node)?.avoidsLeading;
   return beginTransfer(state, leader, preferred.filter(keepsIt), now);
 }
 
@@ -71,11 +78,17 @@ const limitMsMin = 1_000;
 /** A transfer suspends all requests, so one that has failed is not repeated at once. */
 const handOverIntervalMs = 5_000;
 
-/** A leader at a limit of its disk or memory rejects all new work. So it hands over to a voter that has room. */
+/**
+ * A leader at a limit of its disk or memory rejects all new work. So it hands over to a voter that has room. A leader
+ * whose slow disk never catches up can take no snapshot, so it hands over before it reaches the limit of its log.
+ */
 export function handOverAtLimit(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
-  if (state.limits.size === 0 || between(leader.handedOverAt, now) < handOverIntervalMs) return [];
-  if (![...state.limits.values()].some((since) => between(since, now) >= limitMsMin)) return [];
-  const withRoom = state.peers.filter((node) => leader.followers.get(node)?.canLead);
+  if (!isImpaired(state) || between(leader.handedOverAt, now) < handOverIntervalMs) return [];
+  const isAtLimit = [...state.limits.values()].some((since) => between(since, now) >= limitMsMin);
+  if (!isAtLimit && !(state.isDiskSlow && isSnapshotBlocked(state))) return [];
+  // An older version offers to lead although its disk may be just as slow.
+  const isBetter = (node: NodeId): boolean => isAtLimit || (state.introductions.get(node)?.level ?? 0) >= slowDiskLevel;
+  const withRoom = state.peers.filter((node) => leader.followers.get(node)?.canLead && isBetter(node));
   const effects = beginTransfer(state, leader, withRoom, now);
   if (effects.length > 0) leader.handedOverAt = now;
   return effects;

@@ -2,7 +2,7 @@
 // it has processed all messages.
 
 import type { LockToStorage, RaftToStorage } from "../../../src/actors/core/messages.ts";
-import { nodeId, wallTime } from "../../../src/actors/core/scalars.ts";
+import { millis, nodeId, wallTime } from "../../../src/actors/core/scalars.ts";
 import type { Witness } from "../checkers/observer.ts";
 import { createClock } from "../machines/clock.ts";
 import { createDisk, type Disk, load, loseUnflushed, storageOf } from "../machines/disk.ts";
@@ -40,6 +40,7 @@ export function modelDisk(seed: number): ModelDisk {
     random,
     witness,
     wallClock: () => wallTime(1),
+    electionMsMin: millis(500),
   });
   const pace = { delayMin: 0.1, delayMax: 0.1, stallChance: 0, stallMax: 0, latenessMax: 0 };
   const clock = createClock({ rate: 1, reading: 0 });

@@ -228,7 +228,8 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
     const step = plan.clockStepMs;
     if (step > 0) schedule(timetable, random.between(0, plan.faultyMs), () => setClock(node, { step }));
     const wallClock = wallClockOf(plan, timetable, ids.indexOf(id));
-    disks.set(id, createDisk({ pace: { ...plan.disk }, random: stream(`disk of ${id}`), witness, wallClock }));
+    const parts = { witness, wallClock, electionMsMin: plan.node.electionMsMin };
+    disks.set(id, createDisk({ pace: { ...plan.disk }, random: stream(`disk of ${id}`), ...parts }));
   }
   const acting = { ...behaviours, ...watching.behaviours };
   if (losesEntries(plan))

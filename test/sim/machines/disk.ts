@@ -3,7 +3,8 @@
 // flushed, any first part may be on disk, even a part of an append. A failed flush stops the node.
 
 import type { ActorName, LockToStorage, RaftToStorage } from "../../../src/actors/core/messages.ts";
-import type { WallTime } from "../../../src/actors/core/scalars.ts";
+import { instant, type Millis, type WallTime } from "../../../src/actors/core/scalars.ts";
+import { type DiskSpeed, newDiskSpeed, recordFlush } from "../../../src/actors/rules/slow-disk.ts";
 import type { Witness } from "../checkers/observer.ts";
 import type { Random } from "../plans/random.ts";
 import {
@@ -60,17 +61,20 @@ export interface Disk extends DiskContents {
   readonly witness: Witness;
   /** The time of day on this machine. Null: storage reports none, so no leader raises the counters. */
   readonly wallClock: (() => WallTime) | null;
+  readonly electionMsMin: Millis;
   // Lost in a crash:
+  speed: DiskSpeed;
   flushing: Write[];
   queued: Write[];
   /** When the last slice or chunk will have been compressed or verified. The next one begins after it. */
   compressedAt: Moment;
 }
 
-export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness" | "wallClock">): Disk => ({
+export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness" | "wallClock" | "electionMsMin">): Disk => ({
   ...parts,
   ailments: { failing: false, spaceLow: false, full: false, rotten: null },
   onFailure: () => undefined,
+  speed: newDiskSpeed(),
   ...blank(),
 });
 
@@ -84,6 +88,7 @@ export function loseUnflushed(disk: Disk): void {
   const group = disk.flushing;
   disk.flushing = [];
   disk.queued = [];
+  disk.speed = newDiskSpeed();
   const { random } = disk;
   const whole = random.pick([0, group.length, random.below(group.length + 1)]);
   writeAll(disk, group.slice(0, whole));
@@ -157,6 +162,7 @@ function flush(disk: Disk, node: SimNode): void {
   disk.flushing = disk.queued;
   disk.queued = [];
   const { epoch } = node;
+  const startedAt = instant(node.timetable.now);
   const span = random.chance(pace.stallChance)
     ? random.between(pace.flushMax, pace.stallMax)
     : random.between(pace.flushMin, pace.flushMax);
@@ -171,6 +177,9 @@ function flush(disk: Disk, node: SimNode): void {
     disk.flushing = [];
     const responses = writeAll(disk, group, disk.wallClock?.());
     witness.flushed?.(node.id);
+    if (recordFlush(disk.speed, startedAt, instant(node.timetable.now), disk.electionMsMin)) {
+      post(node, "storage", "raft", { type: "diskSpeed", isSlow: disk.speed.isSlow });
+    }
     // What was queued in the meantime is flushed next. Writes that the responses cause come after it.
     if (disk.queued.length > 0) flush(disk, node);
     for (const response of responses) send(node, response);

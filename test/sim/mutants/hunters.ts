@@ -17,6 +17,7 @@ import * as queues from "./stories-queues.ts";
 import * as raft from "./stories-raft.ts";
 import * as regions from "./stories-regions.ts";
 import * as repeats from "./stories-repeats.ts";
+import * as slowDisks from "./stories-slow-disks.ts";
 import * as snapshots from "./stories-snapshots.ts";
 
 /** Runs one seed, and returns the broken rule or null. */
@@ -51,6 +52,7 @@ export const stories = {
   ...members,
   ...levels,
   ...disks,
+  ...slowDisks,
   ...founding,
   ...counters,
 } as const;

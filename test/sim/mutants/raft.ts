@@ -169,11 +169,34 @@ export const raftMutants: Mutants = {
     search: "      if (state.durableIndex < state.sentToLock) break;\n",
     hunts: [{ by: "seeds", at: 2, seeds: 60, says: /a snapshot contains only entries that are durable in the log/ }],
   },
+  "leader-awaits-own-disk": {
+    bug: "a leader appends nothing until its own disk has flushed the last batch",
+    file: "actors/raft/leader.ts",
+    search: "Math.max(durableIndex, regionIndex, commitIndex) ===",
+    replace: "durableIndex ===",
+    hunts: [{ by: "slowLeader", seeds: 1, says: /a slow minority of disks delays no request/ }],
+  },
+  "snapshot-stalls-leader": {
+    bug: "a leader applies nothing while a snapshot waits for its slow disk",
+    file: "actors/raft/committed-entries.ts",
+    search: " && !putsOffSnapshot(state)",
+    hunts: [{ by: "slowSnapshot", seeds: 1, says: /a slow minority of disks delays no request/ }],
+  },
+  "slow-disk-offers-to-lead": {
+    bug: "a node with a slow disk offers to lead",
+    file: "actors/raft/state.ts",
+    search: "(!isImpaired(state) ||",
+    replace: "(state.limits.size === 0 ||",
+    hunts: [
+      { by: "allDisksSlow", seeds: 3, says: /slow disks cause no needless election/ },
+      { by: "slowRegion", seeds: 3, says: /a slow minority of disks delays no request/ },
+    ],
+  },
   "read-before-applied": {
     bug: "a confirmed read does not wait until all committed entries are applied",
     file: "actors/raft/reads.ts",
     search: "if (first.round > reached || first.readIndex > (state.sentToLock ?? -1)) break;",
     replace: "if (first.round > reached) break;",
-    hunts: [{ by: "installs", at: 3, seeds: 20, says: /a read waits until all entries that were committed/ }],
+    hunts: [{ by: "installs", seeds: 20, says: /a read waits until all entries that were committed/ }],
   },
 };

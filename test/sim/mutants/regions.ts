@@ -70,7 +70,7 @@ export const regionMutants: Mutants = {
     hunts: [
       {
         by: "regions",
-        at: 2,
+        at: 4,
         seeds: 20,
         says: /a read waits until all entries that were committed|a read names the holder of a lock/,
       },

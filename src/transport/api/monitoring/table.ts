@@ -215,6 +215,7 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
   ],
   Disk: [
     histogram("storage_flush_seconds", "storage.flushDurations", short, "Time to write and flush a batch of the log."),
+    gauge("storage_disk_slow", "storage.diskSlow", "1 while the disk is too slow for an election, otherwise 0."),
     counter("storage_entries_appended_total", "storage.entriesAppended", "Log entries that were written."),
     gauge("storage_used_bytes", "storage.usedBytes", "Size of the log and the snapshots on disk."),
     gauge("storage_used_ratio", "storage.usedShare", "Used share of the disk, or of STORAGE_MAP_BYTES if higher."),
