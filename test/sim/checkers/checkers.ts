@@ -194,10 +194,7 @@ function noteCommittedEntry(ledger: Ledger, node: NodeId, entry: Entry): void {
   ledger.committed.push(entry);
   ledger.committedBy = electoratesOf(ledger).filter((voters) => isHeldByQuorum(ledger, voters));
   requireQuorum(ledger, node);
-  if (command.type === "write") {
-    const plainId = command.write.type === "cancel" ? undefined : command.write.by?.plainId;
-    noteCommitted(ledger.beliefs, plainId ?? command.requestId, index);
-  }
+  if (command.type === "write") noteCommitted(ledger.beliefs, command.requestId, index);
   ledger.onCommitted?.(entry, node);
 }
 

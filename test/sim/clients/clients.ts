@@ -12,7 +12,6 @@ import {
   wallTime,
 } from "../../../src/actors/core/scalars.ts";
 import type { ClusterStatus, Operation, Result } from "../../../src/actors/formats/operations.ts";
-import { withOwnIds } from "../../../src/transport/api/authorization.ts";
 import { drawRate } from "../machines/clock.ts";
 import { bring, post, type SimNode } from "../machines/node.ts";
 import type { IoActor } from "../machines/node-shape.ts";
@@ -135,14 +134,12 @@ export interface Crowd {
   /** The number of requests whose clients still wait. */
   open: number;
   readonly hasPrincipals: boolean;
-  /** Whether the attempts with a principal have other ids than those without. */
-  readonly hasOwnIds: boolean;
   /** Late copies of requests no longer arrive. */
   isSilent: boolean;
 }
 
 export const createCrowd = (
-  parts: Pick<Crowd, "timetable" | "random" | "manners" | "witness" | "nodes" | "hasPrincipals" | "hasOwnIds">,
+  parts: Pick<Crowd, "timetable" | "random" | "manners" | "witness" | "nodes" | "hasPrincipals">,
 ): Crowd => ({
   ...parts,
   unreachable: new Set(),
@@ -275,10 +272,8 @@ function deliver(
   { request, call, budget }: { request: Request; call: CallId; budget: number },
 ): void {
   const stampedOperation = stamped(request.operation, wallClock(crowd, host.id));
-  const permitted = crowd.hasPrincipals ? withPrincipal(stampedOperation, request.client.name, call) : stampedOperation;
-  const { operation, requestId } = crowd.hasOwnIds
-    ? withOwnIds(permitted, request.requestId)
-    : { operation: permitted, requestId: request.requestId };
+  const { requestId, client } = request;
+  const operation = crowd.hasPrincipals ? withPrincipal(stampedOperation, client.name, call) : stampedOperation;
   bring(host, "clients", "gateway", {
     type: "request",
     call,

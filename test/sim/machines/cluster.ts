@@ -5,7 +5,6 @@ import type { Config } from "../../../src/actors/core/config.ts";
 import type { ActorName } from "../../../src/actors/core/messages.ts";
 import { instant, type NodeId } from "../../../src/actors/core/scalars.ts";
 import { actorNames } from "../../../src/actors/core/topology.ts";
-import { aliasLevel } from "../../../src/actors/formats/members.ts";
 import { founding } from "../../../src/actors/founding/receive.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
 import { lease } from "../../../src/actors/lease/receive.ts";
@@ -203,8 +202,6 @@ export function createCluster(plan: Plan, watching: Watching = {}): Cluster {
   const crowd = createCrowd({
     timetable,
     hasPrincipals: plan.hasPrincipals,
-    // The model of the queues knows one id of each request.
-    hasOwnIds: initialLevel(plan) >= aliasLevel && plan.queues === null,
     random: stream("clients"),
     manners: { ...plan.manners },
     witness: allClients([
