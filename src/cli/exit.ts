@@ -77,10 +77,13 @@ const advice: Partial<Record<LockErrorCode, (name: string) => string>> = {
   REVISION_GONE: () => "start again without --after",
 };
 
+export const upgradeAdvice = "the nodes need an upgrade for this command";
+
 const adviceFor = ({ code, message, details }: LockError): string | undefined => {
   if (code === "UNREACHABLE" && /certificate|TLS/.test(message)) {
     return "check --ca, --cert and --key, and whether --endpoints need https://";
   }
+  if (details.serviceReason === "unserved") return upgradeAdvice;
   const { lock = "" } = details;
   return advice[code]?.(/^[\w.:/@+-]+$/.test(lock) ? lock : "NAME");
 };

@@ -18,7 +18,7 @@ import { lookUp, settledWithin } from "../system/names.ts";
 import { fallbackWarning, type HttpProxy, proxyLookUpMsMax, shownWay, waysTo } from "../system/proxy.ts";
 import { warnOfFallback } from "../system/proxy-warning.ts";
 import { endpointsOf, type GlobalOptions, securityOptions } from "./connection.ts";
-import { CommandError, exitCodes, usageError } from "./exit.ts";
+import { CommandError, exitCodes, upgradeAdvice, usageError } from "./exit.ts";
 import { escaped } from "./output.ts";
 
 /** Longer than a resolver needs to get past two name servers that are down. */
@@ -193,11 +193,16 @@ const callOnce = <Request, Response>(
     );
   });
 
+/** How the releases reject a call that they lack. The status alone could also come from a proxy without a route. */
+const unknownMethod = /^(unknown method|The server does not implement the method)/;
+
 /** Why a call has failed. Throws errors that are not the result of a call. */
 export function callProblem(error: unknown): string {
   const { code, details, message, problem } = error as CallFailure;
   if (typeof code !== "number") throw error;
-  return problem ?? connectionProblem(details || message);
+  if (problem !== undefined) return problem;
+  if (code === status.UNIMPLEMENTED && unknownMethod.test(details)) return `${upgradeAdvice} (${details})`;
+  return connectionProblem(details || message);
 }
 
 const accessCodes: Readonly<Record<number, LockErrorCode>> = {
