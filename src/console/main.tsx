@@ -12,6 +12,7 @@ import { type Live, usePoll } from "./live.ts";
 import { isUnavailable, type Problem, problemsOf, silenceOf } from "./model/problems.ts";
 import type { Cluster, Usage } from "./model/responses.ts";
 import { allClients, linkTo, type Route, routeOf } from "./model/routes.ts";
+import { visibleName } from "./model/text.ts";
 import { ActionDialog } from "./parts/action-dialog.tsx";
 import { HasOutage } from "./parts/layout.tsx";
 import { setToken, update, useSharedState } from "./state.ts";
@@ -149,7 +150,7 @@ function Controls({ node, principal, isOffline }: ControlsProps): JSX.Element {
       </button>
       {principal && (
         <span class="muted">
-          Signed in as <bdi class="name">{principal}</bdi>
+          Signed in as <bdi class="name">{visibleName(principal)}</bdi>
         </span>
       )}
       {token !== null && (

@@ -1,5 +1,6 @@
 // Escapes invisible characters in all text and tooltips of the page, as Preact creates their elements. So no view can
-// forget it. Links and requests still carry the real names.
+// forget it. Only a view knows which text is a name, and passes it through `visibleName`. Links and requests still
+// carry the real names.
 
 import { options } from "preact";
 import { visible } from "./model/text.ts";
@@ -14,7 +15,7 @@ export function escapeInvisibleText(): void {
     if (vnode.type !== null) {
       const props = vnode.props as { children?: unknown; title?: unknown };
       if ("children" in props) props.children = escaped(props.children);
-      if ("title" in props) props.title = escaped(props.title);
+      if ("title" in props && typeof vnode.type === "string") props.title = escaped(props.title);
     }
     previous?.(vnode);
   };

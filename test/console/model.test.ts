@@ -5,7 +5,7 @@ import { lockRows } from "../../src/console/model/lock-rows.ts";
 import { problemsOf, silenceOf } from "../../src/console/model/problems.ts";
 import type { Cluster, Lock, Member, PrincipalUsage, Queue, Usage } from "../../src/console/model/responses.ts";
 import { linkTo, type Route, routeOf } from "../../src/console/model/routes.ts";
-import { fieldsOf, visible } from "../../src/console/model/text.ts";
+import { fieldsOf, visible, visibleName } from "../../src/console/model/text.ts";
 
 const test = suite("console/model");
 
@@ -100,6 +100,22 @@ test("characters that are invisible or reorder text are escaped, and all scripts
   );
   const ordinary = "שלום می\u200cروم 鍵 👩\u200d💻\r\n\té";
   assert.is(visible(ordinary), ordinary);
+});
+
+test("a name shows every character that a browser would hide, or show like another", () => {
+  for (const [name, shown] of [
+    ["a\r\n\tb", String.raw`a\u000d\u000a\u0009b`],
+    [" a  b c ", String.raw`\u0020a\u0020\u0020b c\u0020`],
+    ["a\u00a0\u3000\u2800\u3164\u0085b", String.raw`a\u00a0\u3000\u2800\u3164\u0085b`],
+    ["\u200ca\u200db\ufe0f\u200d", String.raw`\u200ca\u200db\ufe0f\u200d`],
+    ["鍵\u202e鍵\u{e0041}", String.raw`鍵\u202e鍵\udb40\udc41`],
+    [String.raw`a\u000ab`, String.raw`a\u005cu000ab`],
+  ] as const) {
+    assert.is(visibleName(name), shown);
+    assert.is(visible(shown), shown);
+  }
+  const ordinary = "שלום می\u200cروم 鍵 👩🏽\u200d💻 ❤\ufe0f\u200d🔥 é DOMAIN\\user";
+  assert.is(visibleName(ordinary), ordinary);
 });
 
 test("metadata is shown as fields only if nothing of it is lost", () => {

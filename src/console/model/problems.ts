@@ -3,6 +3,7 @@
 import { bytes, counted, timeOfDay } from "./format.ts";
 import { type Node, nodesOf } from "./nodes.ts";
 import type { Cluster, Usage } from "./responses.ts";
+import { visibleName } from "./text.ts";
 
 export interface Problem {
   readonly text: string;
@@ -48,7 +49,7 @@ const namedMax = 3;
 function fullnessOf({ table_full, table_bytes, table_bytes_max, principals }: Usage): string[] {
   const size = `${bytes(table_bytes)} of ${bytes(table_bytes_max)}`;
   if (table_full) return [`The lock table is full (${size}). New locks and leases are rejected.`];
-  const full = principals.filter((each) => each.full).map(({ principal }) => principal);
+  const full = principals.filter((each) => each.full).map(({ principal }) => visibleName(principal));
   if (full.length === 0) return [];
   const names =
     full.slice(0, namedMax).join(", ") + (full.length > namedMax ? ` and ${full.length - namedMax} more` : "");

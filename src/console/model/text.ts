@@ -6,14 +6,29 @@
  */
 const invisible = /(?![\t\n\r]|\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** Replaces invisible characters by their escapes in JSON, so that one name cannot pass for another. */
-export const visible = (text: string): string =>
-  text.replace(invisible, (character) =>
-    character
-      .split("")
-      .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
-      .join(""),
-  );
+const escapeOf = (characters: string): string =>
+  characters.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
+/** Replaces invisible characters by their escapes in JSON. */
+export const visible = (text: string): string => text.replace(invisible, escapeOf);
+
+const misleading = new RegExp(
+  [
+    // A browser drops outer spaces, joins repeated ones, and shows other blank characters like a space.
+    /^ +| +$| {2,}|[^\S ]|\u2800/u,
+    // Joiners and variation selectors have a meaning only after an emoji, or a letter of some scripts.
+    /(?<![\p{L}\p{M}\p{Emoji}])\p{DI}|(?<=[\p{ASCII}\p{Script=Latin}])\p{DI}+/u,
+    /(?!\p{Join_Control}|\p{Variation_Selector})[\p{DI}\p{Cc}\p{Cf}]/u,
+    // Text that looks like an escape.
+    /\\(?=u[0-9a-f]{4})/u,
+  ]
+    .map(({ source }) => source)
+    .join("|"),
+  "gu",
+);
+
+/** Escapes more than `visible`, so that the name of a lock or a client cannot pass for another. Apply it only once. */
+export const visibleName = (name: string): string => name.replace(misleading, escapeOf);
 
 /**
  * The names and values of metadata that is a JSON object. Null for other text, and if parsing would lose something,

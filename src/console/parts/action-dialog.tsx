@@ -4,13 +4,14 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { counted, span } from "../model/format.ts";
 import { lockPath } from "../model/routes.ts";
+import { visibleName } from "../model/text.ts";
 import { asRequestError, type RequestError, request } from "../requests.ts";
 import { type Action, state, update } from "../state.ts";
 import { Failure } from "./layout.tsx";
 
 interface Wording {
   readonly verb: string;
-  readonly facts: Readonly<Record<string, string | number>>;
+  readonly facts: Readonly<Record<string, string | number | readonly string[]>>;
   readonly effect: string;
 }
 
@@ -32,7 +33,7 @@ function wordingOf(action: Action): Wording {
       return { verb: "Release by force", facts, effect: `${effect} ${stillWorking}` };
     }
     case "cancel": {
-      const facts = { Client: action.waiter.owner, Locks: action.waiter.demands.map(({ lock }) => lock).join(", ") };
+      const facts = { Client: action.waiter.owner, Locks: action.waiter.demands.map(({ lock }) => lock) };
       return { verb: "Cancel request", facts, effect: "The request leaves its queues, and the client gets an error." };
     }
     case "revoke": {
@@ -43,6 +44,8 @@ function wordingOf(action: Action): Wording {
 }
 
 const stillWorking = "It may still be working: only the fencing token protects the resource then.";
+
+const quoted = (name: string): string => `"${visibleName(name)}"`;
 
 const post = <Body,>(path: string, body: object): Promise<Body> =>
   request(path, { method: "POST", body: JSON.stringify(body) });
@@ -58,15 +61,17 @@ async function execute(action: Action, form: FormData): Promise<string> {
       const path = `${lockPath(lock)}:${isForce ? "forceRelease" : "yield"}`;
       const body = { token: holder.token, reason: form.get("reason"), ...terms };
       const { tokens } = await post<{ tokens: number[] }>(path, body);
-      if (tokens.length === 0) return `The grant of "${lock}" to "${holder.owner}" had already ended.`;
-      return isForce ? `Released "${lock}" from "${holder.owner}".` : `Asked "${holder.owner}" to yield "${lock}".`;
+      if (tokens.length === 0) return `The grant of ${quoted(lock)} to ${quoted(holder.owner)} had already ended.`;
+      return isForce
+        ? `Released ${quoted(lock)} from ${quoted(holder.owner)}.`
+        : `Asked ${quoted(holder.owner)} to yield ${quoted(lock)}.`;
     }
     case "cancel":
       await post(`v1/requests/${encodeURIComponent(action.waiter.request)}:cancel`, { listed: true });
-      return `The request of "${action.waiter.owner}" no longer waits.`;
+      return `The request of ${quoted(action.waiter.owner)} no longer waits.`;
     case "revoke": {
       const { locks } = await request<{ locks: number }>(`v1/leases/${action.lease}`, { method: "DELETE" });
-      return `Revoked the lease of "${action.owner}", which held ${counted(locks, "lock")}.`;
+      return `Revoked the lease of ${quoted(action.owner)}, which held ${counted(locks, "lock")}.`;
     }
   }
 }
@@ -96,7 +101,12 @@ export function ActionDialog({ action }: { action: Action }): JSX.Element {
           {Object.entries(facts).map(([name, value]) => (
             <div key={name}>
               <dt>{name}</dt>
-              <dd dir="auto">{value}</dd>
+              <dd dir="auto">
+                {[value]
+                  .flat()
+                  .map((each) => visibleName(`${each}`))
+                  .join(", ")}
+              </dd>
             </div>
           ))}
         </dl>

@@ -5,6 +5,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Blocker, keyOf } from "../model/blockers.ts";
 import { count, counted } from "../model/format.ts";
 import { type Arrow, type Box, fitInto, type Graph, spacing } from "../model/graph.ts";
+import { visibleName } from "../model/text.ts";
 import { ClientLink, LockLink } from "./values.tsx";
 
 // In pixels.
@@ -111,7 +112,7 @@ interface PartyProps {
 
 function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
   const [lock, ...others] = box.locks;
-  const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => to.party.owner);
+  const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => visibleName(to.party.owner));
   const kind = blocker === undefined ? "" : blocker.isCulprit ? "stalled" : "root";
   return (
     <li class={kind} style={pixels(place)}>

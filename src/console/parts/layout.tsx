@@ -6,7 +6,7 @@ import type { Live } from "../live.ts";
 import { timeOfDay } from "../model/format.ts";
 import { isUnavailable } from "../model/problems.ts";
 import { linkTo, type Route } from "../model/routes.ts";
-import { visible } from "../model/text.ts";
+import { visibleName } from "../model/text.ts";
 import type { RequestError } from "../requests.ts";
 import { update } from "../state.ts";
 
@@ -16,13 +16,13 @@ interface Children {
 
 export function Heading({ title, kind, children }: { title: string; kind?: string } & Children): JSX.Element {
   useEffect(() => {
-    document.title = `${visible(title)} · lockmgr`;
+    document.title = `${visibleName(title)} · lockmgr`;
   }, [title]);
   return (
     <div class="heading">
       <h1>
         {kind !== undefined && <small>{kind} </small>}
-        <bdi>{title}</bdi>
+        <bdi>{visibleName(title)}</bdi>
       </h1>
       {children}
     </div>

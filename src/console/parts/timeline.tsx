@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useNow } from "../live.ts";
 import { counted, span, timeOfDay } from "../model/format.ts";
+import { visibleName } from "../model/text.ts";
 import { type Bar, isLoss, timelineOf } from "../model/timeline.ts";
 import { Empty } from "./layout.tsx";
 
@@ -38,7 +39,7 @@ export function Timeline({ bars, spanMs, untilMs }: TimelineProps): JSX.Element 
     <div class="timeline">
       {lanes.map(({ owner, bars: own }) => (
         <div key={owner} class="lane">
-          <bdi title={owner}>{owner || <i>lock-delay</i>}</bdi>
+          <bdi title={visibleName(owner)}>{visibleName(owner) || <i>lock-delay</i>}</bdi>
           <div class="track" role="img" aria-label={`Last: ${describe(own.at(-1) as Bar, nowMs)}`}>
             {own.map((bar, index) => (
               <span key={index} class={`bar ${classOf(bar)}`} style={placeOf(bar)} title={describe(bar, nowMs)} />

@@ -6,12 +6,14 @@ import { useNow } from "../live.ts";
 import { age, span } from "../model/format.ts";
 import type { Holder } from "../model/responses.ts";
 import { allClients, linkTo } from "../model/routes.ts";
-import { fieldsOf } from "../model/text.ts";
+import { fieldsOf, visibleName } from "../model/text.ts";
 import { update } from "../state.ts";
 
+export const Name = ({ text }: { text: string }): JSX.Element => <bdi>{visibleName(text)}</bdi>;
+
 export const LockLink = ({ name }: { name: string }): JSX.Element => (
-  <a class="name lock" href={linkTo({ view: "lock", name })} title={name}>
-    <bdi>{name}</bdi>
+  <a class="name lock" href={linkTo({ view: "lock", name })} title={visibleName(name)}>
+    <Name text={name} />
   </a>
 );
 
@@ -22,9 +24,9 @@ interface Client {
 }
 
 export const ClientLink = ({ of: { owner, lease_id: lease, context } }: { of: Client }): JSX.Element => (
-  <a class="name" href={linkTo({ view: "client", lease })} title={`${owner}, lease ${lease}`}>
-    <bdi>{owner}</bdi>
-    {context && <bdi class="context"> ({context})</bdi>}
+  <a class="name" href={linkTo({ view: "client", lease })} title={`${visibleName(owner)}, lease ${lease}`}>
+    <Name text={owner} />
+    {context && <bdi class="context"> ({visibleName(context)})</bdi>}
   </a>
 );
 
@@ -49,8 +51,12 @@ export const Fields = ({ text }: { text: string }): JSX.Element => (
 /** Unlike the owner, the principal is not chosen by the client. There is none without an access file. */
 export const Principal = ({ name }: { name: string | undefined }): JSX.Element | null =>
   name ? (
-    <a class="badge principal" href={linkTo({ ...allClients, principal: name })} title={`The principal ${name}`}>
-      <bdi>{name}</bdi>
+    <a
+      class="badge principal"
+      href={linkTo({ ...allClients, principal: name })}
+      title={`The principal ${visibleName(name)}`}
+    >
+      <Name text={name} />
     </a>
   ) : null;
 

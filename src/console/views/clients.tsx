@@ -7,7 +7,7 @@ import { bytes, count } from "../model/format.ts";
 import type { Lease, LeasePage, PrincipalUsage, Usage } from "../model/responses.ts";
 import { linkTo, type Route, withQuery } from "../model/routes.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Search, Table, usePages } from "../parts/layout.tsx";
-import { ClientLink, Countdown, Metadata, Principal } from "../parts/values.tsx";
+import { ClientLink, Countdown, Metadata, Name, Principal } from "../parts/values.tsx";
 
 const orders = [
   ["locks", "Most locks"],
@@ -46,7 +46,7 @@ export function ClientsView({ route, usage }: ClientsProps): JSX.Element {
   ];
   const filter = principal !== "" && (
     <>
-      Only those of <bdi>{principal}</bdi> · <a href={linkTo({ ...route, principal: "" })}>Show all</a>
+      Only those of <Name text={principal} /> · <a href={linkTo({ ...route, principal: "" })}>Show all</a>
     </>
   );
   return (

@@ -6,11 +6,12 @@ import { type Live, useHistory, useLock, usePoll } from "../live.ts";
 import { age, count, counted, timeOfDay } from "../model/format.ts";
 import type { Lock, LockEvent, WaiterPage } from "../model/responses.ts";
 import { isDotSegment, lockPath, withQuery } from "../model/routes.ts";
+import { visibleName } from "../model/text.ts";
 import { barsOf, isLoss } from "../model/timeline.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
 import { Grants, Waiters } from "../parts/tables.tsx";
 import { Timeline } from "../parts/timeline.tsx";
-import { ClientLink, Metadata } from "../parts/values.tsx";
+import { ClientLink, Metadata, Name } from "../parts/values.tsx";
 
 const spans = [
   [60_000, "1 min"],
@@ -79,7 +80,7 @@ function Holders({ lock }: { lock: Live<Lock> }): JSX.Element {
         <>
           {delay && (
             <p class="notice warn">
-              Lock-delay after the grant to <bdi>{delay.owner}</bdi>: unavailable for {age(delay.remaining_ms)}.
+              Lock-delay after the grant to <Name text={delay.owner} />: unavailable for {age(delay.remaining_ms)}.
             </p>
           )}
           <Grants
@@ -109,7 +110,13 @@ const toneOf = (kind: string): string =>
 const columns: readonly Column<LockEvent>[] = [
   { title: "Time", cell: ({ at_ms }) => timeOfDay(at_ms) },
   { title: "Event", cell: ({ kind }) => <span class={`badge ${toneOf(kind)}`}>{words[kind] ?? kind}</span> },
-  { title: "Client", cell: (event) => (event.lease_id === 0 ? <bdi>{event.owner}</bdi> : <ClientLink of={event} />) },
+  {
+    title: "Client",
+    cell: (event) => (event.lease_id === 0 ? <Name text={event.owner} /> : <ClientLink of={event} />),
+  },
   { title: "Token", kind: "number", cell: ({ token }) => token || "–" },
-  { title: "Details", cell: ({ text, principal }) => <Metadata text={principal ? `${principal}: ${text}` : text} /> },
+  {
+    title: "Details",
+    cell: ({ text, principal }) => <Metadata text={principal ? `${visibleName(principal)}: ${text}` : text} />,
+  },
 ];

@@ -210,6 +210,22 @@ async function limits({ rule, call }: Setting): Promise<void> {
     await untilRows(page, "Holders", ["victim"]);
     doesNotMatch(await page.content(), /[\u2028\u202e]/);
   });
+  await rule("every view shows the white space of a name as escapes", async ({ page, visit }) => {
+    const [name, shown] = [" odd\nname ", String.raw`\u0020odd\u000aname\u0020`];
+    const lease = await openLease(call, name);
+    await call("locks:acquire", { lease_id: lease, demands: [{ lock: name }] });
+    await enqueue(call, name, await openLease(call, name));
+    const check = async (): Promise<void> => {
+      await page.getByText(shown).first().waitFor();
+      doesNotMatch((await page.content()).replaceAll(shown, ""), /odd(\s|\\)/);
+    };
+    for (const view of ["locks", "waits", "clients?owner=odd", `client?lease=${lease}`]) await visit(view).then(check);
+    await visit(`lock?name=${encodeURIComponent(name)}`).then(check);
+    await button(page, "Release by force").click();
+    await page.getByRole("dialog").waitFor().then(check);
+    await confirm(page, "test");
+    await page.getByText(`Released "${shown}" from "${shown}".`).waitFor();
+  });
   await rule("a long list is read in pages", async ({ page, visit }) => {
     const names = Array.from({ length: 60 }, (_, index) => `many/${100 + index}`);
     await call("locks:acquire", { lease_id: await openLease(call, "many"), demands: names.map((lock) => ({ lock })) });
