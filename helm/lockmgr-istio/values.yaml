@@ -54,9 +54,16 @@ retries:
   # One or both of these conditions. `unavailable` is accepted but not used: see README.md.
   retryOn: connect-failure,refused-stream
 
+# Keeps the gRPC connections of clients apart, with EnvoyFilters: see README.md.
+separateConnections:
+  enabled: true
+  # The root namespace of Istio, whose filters apply to all gateways and sidecars. Empty: the namespace of this release.
+  rootNamespace: ""
+
 connectionPool:
   tcp:
-    maxConnections: 1024
+    # Each client has connections of its own.
+    maxConnections: 20000
     connectTimeout: 2s
     tcpKeepalive:
       time: 60s
@@ -69,7 +76,8 @@ connectionPool:
     # 0 means no limit. A limit would close connections, and with them their streams.
     maxRequestsPerConnection: 0
     maxRetries: 128
-    idleTimeout: 3600s
+    # Ends only connections without a call. Those of a client that has left stay open for this long.
+    idleTimeout: 60s
 
 # Stops sending requests to a failing node for a while. 34 % allows ejecting one of three or five nodes; a lower value
 # would eject none of three.

@@ -149,6 +149,36 @@ export async function checkRouting(bench: Bench): Promise<void> {
     );
     ok(rendered(bench, "lockmgr-istio no authorization policy").every(({ kind }) => kind !== "AuthorizationPolicy"));
   });
+  await bench.report.rule("every proxy that reads gRPC keeps the connections of clients apart", () => {
+    const filtersIn = (name: string) =>
+      rendered(bench, `lockmgr-istio ${name}`)
+        .filter(({ kind }) => kind === "EnvoyFilter")
+        .map(({ metadata, spec }) => ({ namespace: metadata.namespace, ...spec }));
+    const patchOf = (context: string, cluster: object) => ({
+      applyTo: "CLUSTER",
+      match: { context, cluster },
+      patch: { operation: "MERGE", value: { connection_pool_per_downstream_connection: true } },
+    });
+    const releases = ["lockmgr-us-east", "lockmgr-us-west"];
+    const expected = (namespace: string, portNumber: number) => [
+      {
+        namespace,
+        configPatches: releases.flatMap((name) => [
+          patchOf("ANY", { service: `${name}.${name}.svc.cluster.local`, portNumber }),
+          patchOf("ANY", { service: `${name}-headless.${name}.svc.cluster.local`, portNumber: 9090 }),
+        ]),
+      },
+      // A sidecar knows the port of its pod, not that of the service.
+      ...releases.map((name) => ({
+        namespace: name,
+        workloadSelector: { labels: { "app.kubernetes.io/name": "lockmgr", "app.kubernetes.io/instance": name } },
+        configPatches: [patchOf("SIDECAR_INBOUND", { portNumber: 9090 })],
+      })),
+    ];
+    deepEqual(filtersIn("defaults"), expected("istio-system", 9090));
+    deepEqual(filtersIn("outside of the root namespace"), expected("mesh", 443));
+    deepEqual(["nodes with certificates", "shared connections"].map(filtersIn), [[], []]);
+  });
   await bench.report.rule("outlier detection can eject one of three or five nodes, but never a majority", () => {
     const objects = rendered(bench, "lockmgr-istio-command");
     const policies = objects

@@ -177,6 +177,13 @@ export const renders: readonly Render[] = [
   mesh("one condition for retries", {}, "retries.retryOn=connect-failure"),
   mesh("retries after unavailable", {}, "retries.retryOn=unavailable\\,refused-stream"),
   mesh("retries only after unavailable", {}, "retries.retryOn=unavailable"),
+  mesh("shared connections", {}, "separateConnections.enabled=false"),
+  mesh(
+    "outside of the root namespace",
+    { namespace: "locks" },
+    "separateConnections.rootNamespace=mesh",
+    "ports.grpc=443",
+  ),
   mesh("no authorization policy", {}, "authorizationPolicy.enabled=false"),
   mesh(
     "names",

@@ -5,3 +5,6 @@ retries:
   retryOn: connect-failure,refused-stream
 authorizationPolicy:
   enabled: true
+separateConnections:
+  enabled: true
+  rootNamespace: ""

@@ -124,3 +124,14 @@ retries:
   attempts: 0
   {{- end }}
 {{- end }}
+
+{{/* A patch of an EnvoyFilter that gives each incoming connection its own outgoing ones: (list CONTEXT CLUSTER). */}}
+{{- define "lockmgr-istio.separatePools" -}}
+- applyTo: CLUSTER
+  match:
+    context: {{ first . }}
+    cluster: {{ toJson (last .) }}
+  patch:
+    operation: MERGE
+    value: { connection_pool_per_downstream_connection: true }
+{{- end }}

@@ -77,12 +77,12 @@ spec:
       http:
         http1MaxPendingRequests: 4096
         http2MaxRequests: 20000
-        idleTimeout: 3600s
+        idleTimeout: 60s
         maxRequestsPerConnection: 0
         maxRetries: 128
       tcp:
         connectTimeout: 2s
-        maxConnections: 1024
+        maxConnections: 20000
         tcpKeepalive:
           interval: 15s
           probes: 3
@@ -143,12 +143,12 @@ spec:
       http:
         http1MaxPendingRequests: 4096
         http2MaxRequests: 20000
-        idleTimeout: 3600s
+        idleTimeout: 60s
         maxRequestsPerConnection: 0
         maxRetries: 128
       tcp:
         connectTimeout: 2s
-        maxConnections: 1024
+        maxConnections: 20000
         tcpKeepalive:
           interval: 15s
           probes: 3
@@ -184,6 +184,105 @@ spec:
     connectionPool:
       tcp:
         connectTimeout: 2s
+---
+# Source: lockmgr-istio/templates/envoyfilter.yaml
+# A node has limits per connection, and Envoy would put the gRPC calls of all clients on a few. So gateways and the
+# sidecars of clients get a pool for each connection of a client. No DestinationRule can express this.
+apiVersion: networking.istio.io/v1alpha3
+kind: EnvoyFilter
+metadata:
+  name: lockmgr-istio-outbound
+  namespace: istio-system
+  labels:
+    helm.sh/chart: lockmgr-istio-0.2.0
+    app.kubernetes.io/name: lockmgr-istio
+    app.kubernetes.io/instance: lockmgr-istio
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  configPatches:
+    - applyTo: CLUSTER
+      match:
+        context: ANY
+        cluster: {"portNumber":9090,"service":"lockmgr-us-east.lockmgr-us-east.svc.cluster.local"}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
+    - applyTo: CLUSTER
+      match:
+        context: ANY
+        cluster: {"portNumber":9090,"service":"lockmgr-us-east-headless.lockmgr-us-east.svc.cluster.local"}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
+    - applyTo: CLUSTER
+      match:
+        context: ANY
+        cluster: {"portNumber":9090,"service":"lockmgr-us-west.lockmgr-us-west.svc.cluster.local"}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
+    - applyTo: CLUSTER
+      match:
+        context: ANY
+        cluster: {"portNumber":9090,"service":"lockmgr-us-west-headless.lockmgr-us-west.svc.cluster.local"}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
+---
+# Source: lockmgr-istio/templates/envoyfilter.yaml
+# The sidecar of a node would join these connections again.
+apiVersion: networking.istio.io/v1alpha3
+kind: EnvoyFilter
+metadata:
+  name: lockmgr-us-east-inbound
+  namespace: lockmgr-us-east
+  labels:
+    helm.sh/chart: lockmgr-istio-0.2.0
+    app.kubernetes.io/name: lockmgr-istio
+    app.kubernetes.io/instance: lockmgr-istio
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  workloadSelector:
+    labels:
+      app.kubernetes.io/name: lockmgr
+      app.kubernetes.io/instance: lockmgr-us-east
+  configPatches:
+    - applyTo: CLUSTER
+      match:
+        context: SIDECAR_INBOUND
+        cluster: {"portNumber":9090}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
+---
+# Source: lockmgr-istio/templates/envoyfilter.yaml
+# The sidecar of a node would join these connections again.
+apiVersion: networking.istio.io/v1alpha3
+kind: EnvoyFilter
+metadata:
+  name: lockmgr-us-west-inbound
+  namespace: lockmgr-us-west
+  labels:
+    helm.sh/chart: lockmgr-istio-0.2.0
+    app.kubernetes.io/name: lockmgr-istio
+    app.kubernetes.io/instance: lockmgr-istio
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  workloadSelector:
+    labels:
+      app.kubernetes.io/name: lockmgr
+      app.kubernetes.io/instance: lockmgr-us-west
+  configPatches:
+    - applyTo: CLUSTER
+      match:
+        context: SIDECAR_INBOUND
+        cluster: {"portNumber":9090}
+      patch:
+        operation: MERGE
+        value: { connection_pool_per_downstream_connection: true }
 ---
 # Source: lockmgr-istio/templates/gateway.yaml
 apiVersion: networking.istio.io/v1
