@@ -81,7 +81,8 @@ restore:
   claim: ""
 
 # Environment variables of the nodes: see docs/operate/CONFIGURATION.md. A config map stores them, so use no secrets.
-# FIRST_TOKEN is `clock` unless you set it. README.md describes CREATE_CLUSTER.
+# FIRST_TOKEN is `clock` unless you set it. README.md describes CREATE_CLUSTER. Put a text in quotes if YAML would change
+# it: a region called `no` would become false, and `0500` an octal number.
 config: {}
 #  LOG_LEVEL: debug
 #  QUORUM_TIMEOUT_MS: 5000

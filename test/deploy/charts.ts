@@ -26,6 +26,7 @@ import { type Render, refused, renders } from "./renders.ts";
 import { checkScaling } from "./scaling.ts";
 import { checkSecured } from "./secured.ts";
 import { checkSecurity } from "./security.ts";
+import { checkSpellings } from "./spellings.ts";
 import { checkSystemd } from "./systemd.ts";
 import { withTools } from "./tools.ts";
 import { checkSilentMembers, checkUnsupervised, checkUpdating } from "./updating.ts";
@@ -76,7 +77,7 @@ async function checkCharts(kubernetes: Kubernetes): Promise<void> {
     checkUpgrades(bench).then(() => checkInstallation(bench)),
     checkReleases(bench),
     checkFounding(bench).then(() => checkKeySets(bench)),
-    checkBackups(bench),
+    checkBackups(bench).then(() => checkSpellings(bench)),
     checkUpdating(bench),
     checkSilentMembers(bench).then(() => checkUnsupervised(bench)),
     checkSecurity(report, texts)

@@ -48,6 +48,11 @@ const examples: Values = {
       limits: {},
     },
   },
+  "config.AUDIT": "writes",
+  "config.CREATE_CLUSTER": "false",
+  "config.FIRST_TOKEN": "clock",
+  "config.PEER_TLS_MODE": "optional",
+  "config.X_REQUEST_ID_UNIQUE": "false",
   "image.digest": `sha256:${"0".repeat(64)}`,
   "join[]": "a:9090",
   maxOldSpaceMiB: 512,
@@ -142,12 +147,16 @@ async function checkUpgrade({ report, kubernetes }: Bench, release: string, old:
   });
 }
 
-/** Today's schema may have more keys, more choices and wider ranges. Every other constraint must be the same. */
+/** Today's schema may have more keys, more types, more choices and wider ranges. Every other constraint must be the same. */
 function checkSchema(old: Schema, today: Schema | undefined, path: string): void {
   ok(today !== undefined, `${path} is not allowed any more`);
-  const free = ["description", "properties", "patternProperties", "items", "enum", "minimum", "maximum"];
+  const free = ["description", "properties", "patternProperties", "items", "type", "enum", "minimum", "maximum"];
   for (const [keyword, constraint] of Object.entries(today))
     if (!free.includes(keyword)) deepEqual(constraint, (old as Values)[keyword], `${path}: ${keyword} has changed`);
+  ok(
+    today.type === undefined || [old.type].flat().every((type) => [today.type].flat().includes(type)),
+    `${path} has fewer types`,
+  );
   ok(
     today.enum === undefined || old.enum?.every((choice) => today.enum?.includes(choice)),
     `${path} has fewer choices`,

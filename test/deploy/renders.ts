@@ -220,6 +220,15 @@ export const refused: readonly (Render & { readonly error: RegExp })[] = [
     error: /terminationGracePeriodSeconds 60 leaves less/,
   },
   { ...switched("a heap as large as the memory", "maxOldSpaceMiB=2048"), error: /maxOldSpaceMiB 2048/ },
+  {
+    ...switched("a heap above a limit with a fraction", "resources.limits.memory=1.5Gi", "maxOldSpaceMiB=1536"),
+    error: /maxOldSpaceMiB 1536 must be less than resources\.limits\.memory 1\.5Gi/,
+  },
+  { ...switched("a limit that is no quantity", "resources.limits.memory=2GB"), error: /memory: "2GB" is invalid/ },
+  { ...switched("a negative size", "persistence.size=-1Gi"), error: /persistence\.size: "-1Gi" is invalid/ },
+  { ...switched("an unknown word", "config.AUDIT=true"), error: /AUDIT: "true" is invalid; it must be one of off, / },
+  { ...switched("a region that YAML has made a boolean", "config.LEADER_REGIONS=false"), error: /LEADER_REGIONS/ },
+  { ...switched("a text that no env file can hold", "config.OTEL_SERVICE_NAME=`'"), error: /cannot contain both/ },
   { ...switched("one port for two interfaces", "service.ports.grpc=8080"), error: /must differ/ },
   {
     ...switched("two sources of certificates", "tls.existingSecret=a", "tls.certManager.issuerRef.name=b"),

@@ -276,7 +276,7 @@ token: {{ . }}
 
 {{/* Whether nodes with certificates also accept nodes without; empty if not. */}}
 {{- define "lockmgr.isSwitchingTls" -}}
-{{- if eq (dig "PEER_TLS_MODE" "" (default dict .Values.config)) "optional" }}true{{ end }}
+{{- if eq (get (include "lockmgr.config" . | fromJson) "PEER_TLS_MODE") "optional" }}true{{ end }}
 {{- end }}
 
 {{/* The fields that access.keys adds to `jwt` in the access file. */}}
@@ -375,7 +375,7 @@ lockmgr/regions: {{ include "lockmgr.regionNames" . | quote }}
 {{/* Whether the nodes of this release may create a cluster; empty if one may exist already. */}}
 {{- define "lockmgr.mayFound" -}}
 {{- $fullname := include "lockmgr.fullname" . }}
-{{- $wish := toString (dig "CREATE_CLUSTER" "" (default dict .Values.config)) }}
+{{- $wish := get (include "lockmgr.config" . | fromJson) "CREATE_CLUSTER" }}
 {{- $may := not (or .Values.join (eq $wish "false")) }}
 {{- if .Release.IsInstall }}
 {{- range $number := until 5 }}
@@ -464,7 +464,7 @@ spec:
       {{- include "lockmgr.program" . | nindent 6 }}
       resources:
         requests: { cpu: 50m, memory: 64Mi }
-        limits: { memory: {{ default "256Mi" .memory }} }
+        limits: { memory: {{ default "256Mi" .memory | toJson }} }
       securityContext:
         {{- toYaml $values.securityContext | nindent 8 }}
       {{- with $secrets }}
@@ -500,29 +500,21 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 
 {{/* The maximum JavaScript heap of each thread in MiB; empty for the default of Node. */}}
 {{- define "lockmgr.heapMiB" -}}
-{{- $limit := "" }}
-{{- if not .Values.development }}
-{{- $limit = toString (dig "limits" "memory" "" .Values.resources) }}
-{{- end }}
-{{- $limitMiB := 0 }}
-{{- if regexMatch "^[0-9]+Gi$" $limit }}
-{{- $limitMiB = mul 1024 (trimSuffix "Gi" $limit | int64) }}
-{{- else if regexMatch "^[0-9]+Mi$" $limit }}
-{{- $limitMiB = trimSuffix "Mi" $limit | int64 }}
-{{- end }}
+{{- $limit := dig "limits" "memory" 0 (include "lockmgr.resources" . | fromYaml) | default 0 }}
+{{- $limitMiB := divf (include "lockmgr.quantity" (list "resources.limits.memory" $limit)) 0x1p20 }}
+{{- $heapMiB := divf $limitMiB 2 | int64 }}
 {{- if not (kindIs "invalid" .Values.maxOldSpaceMiB) }}
-{{- $given := int64 .Values.maxOldSpaceMiB }}
-{{- if and $limitMiB (ge $given $limitMiB) }}
-{{- fail (printf "maxOldSpaceMiB %d must be less than resources.limits.memory %s: otherwise Kubernetes kills the node before it collects garbage" $given $limit) }}
+{{- $heapMiB = int64 .Values.maxOldSpaceMiB }}
+{{- if and $limitMiB (ge (float64 $heapMiB) $limitMiB) }}
+{{- fail (printf "maxOldSpaceMiB %d must be less than resources.limits.memory %s: otherwise Kubernetes kills the node before it collects garbage" $heapMiB (include "lockmgr.text" $limit)) }}
 {{- end }}
-{{- if $given }}{{ $given }}{{ end }}
-{{- else if $limitMiB }}
-{{- div $limitMiB 2 }}
 {{- end }}
+{{- if $heapMiB }}{{ $heapMiB }}{{ end }}
 {{- end }}
 
 {{/* Rules between values, which a schema cannot express. */}}
 {{- define "lockmgr.relations" -}}
+{{- $_ := include "lockmgr.quantity" (list "persistence.size" .Values.persistence.size) }}
 {{- $nodes := int (include "lockmgr.replicas" .) }}
 {{- $spared := max 1 (div (sub $nodes 1) 2) }}
 {{- if gt (int .Values.podDisruptionBudget.maxUnavailable) (int $spared) }}

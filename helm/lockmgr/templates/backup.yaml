@@ -6,7 +6,8 @@
 {{- $args := list $stopProxy "--endpoints" (include "lockmgr.clientEndpoint" .) "--dir" "/backups" "--keep" (toString (int $backup.keep)) }}
 {{- $spec := dict "restartPolicy" "Never" "serviceAccountName" (include "lockmgr.serviceAccount" .) "automountServiceAccountToken" false }}
 {{- /* A large lock table takes more memory than the other programs have. */}}
-{{- $memory := dig "limits" "memory" "2Gi" (default dict .Values.resources) }}
+{{- $memory := dig "limits" "memory" 0 (default dict .Values.resources) | default 0 }}
+{{- if eq (include "lockmgr.quantity" (list "resources.limits.memory" $memory)) "0" }}{{ $memory = "2Gi" }}{{ end }}
 {{- $pod := dict "root" . "program" "backup" "args" $args "spec" $spec "backups" $backup.claim "memory" $memory }}
 # Saves a backup to the volume backup.claim, and then deletes the oldest ones.
 apiVersion: batch/v1

@@ -30,11 +30,11 @@ data:
     {{- if $secrets.token }}
     JOIN_TOKEN_FILE=/etc/lockmgr-token/token
     {{- end }}
-    {{- $config := omit (default dict .Values.config) "CREATE_CLUSTER" }}
+    {{- $config := omit (include "lockmgr.config" . | fromJson) "CREATE_CLUSTER" }}
     {{- if not $config.FIRST_TOKEN }}{{ $_ := set $config "FIRST_TOKEN" "clock" }}{{ end }}
     {{- if and .Values.backup.enabled (not (hasKey $config "BACKUP_AGE_MAX_HOURS")) }}
     BACKUP_AGE_MAX_HOURS={{ int .Values.backup.alertAfterHours }}
     {{- end }}
     {{- range $name, $value := $config }}
-    {{ $name }}={{ if kindIs "float64" $value }}{{ if eq (floor $value) $value }}{{ int64 $value }}{{ else }}{{ $value }}{{ end }}{{ else }}{{ $value }}{{ end }}
+    {{ include "lockmgr.envLine" (list $name $value) }}
     {{- end }}

@@ -288,4 +288,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ ternary "1Gi" .Values.persistence.size .Values.development }}
+            storage: {{ ternary "1Gi" .Values.persistence.size .Values.development | toJson }}

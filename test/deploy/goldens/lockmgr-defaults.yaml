@@ -560,7 +560,7 @@ spec:
             - default
           resources:
             requests: { cpu: 50m, memory: 64Mi }
-            limits: { memory: 256Mi }
+            limits: { memory: "256Mi" }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -757,7 +757,7 @@ spec:
           - ReadWriteOnce
         resources:
           requests:
-            storage: 10Gi
+            storage: "10Gi"
 ---
 # Source: lockmgr/templates/tests/locks.yaml
 apiVersion: v1

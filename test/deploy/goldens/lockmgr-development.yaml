@@ -455,7 +455,7 @@ spec:
             - default
           resources:
             requests: { cpu: 50m, memory: 64Mi }
-            limits: { memory: 256Mi }
+            limits: { memory: "256Mi" }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -631,7 +631,7 @@ spec:
           - ReadWriteOnce
         resources:
           requests:
-            storage: 1Gi
+            storage: "1Gi"
 ---
 # Source: lockmgr/templates/tests/locks.yaml
 apiVersion: v1

@@ -581,7 +581,7 @@ spec:
             - us-east
           resources:
             requests: { cpu: 50m, memory: 64Mi }
-            limits: { memory: 256Mi }
+            limits: { memory: "256Mi" }
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -787,7 +787,7 @@ spec:
           - ReadWriteOnce
         resources:
           requests:
-            storage: 10Gi
+            storage: "10Gi"
 ---
 # Source: lockmgr/templates/tests/locks.yaml
 apiVersion: v1
