@@ -147,12 +147,20 @@ async function checkUpgrade({ report, kubernetes }: Bench, release: string, old:
   });
 }
 
+/** Patterns of today, each with a released one that allows less. */
+const widened = new Map<unknown, unknown>([["^(sha|SHA)256:[0-9a-fA-F]{64}$", "^sha256:[0-9a-f]{64}$"]]);
+
 /** Today's schema may have more keys, more types, more choices and wider ranges. Every other constraint must be the same. */
 function checkSchema(old: Schema, today: Schema | undefined, path: string): void {
   ok(today !== undefined, `${path} is not allowed any more`);
   const free = ["description", "properties", "patternProperties", "items", "type", "enum", "minimum", "maximum"];
-  for (const [keyword, constraint] of Object.entries(today))
-    if (!free.includes(keyword)) deepEqual(constraint, (old as Values)[keyword], `${path}: ${keyword} has changed`);
+  for (const [keyword, constraint] of Object.entries(today)) {
+    const was = (old as Values)[keyword];
+    if (keyword === "additionalProperties" && typeof constraint === "object" && typeof was === "object")
+      checkSchema(was as Schema, constraint, `${path}.*`);
+    else if (!free.includes(keyword) && !(widened.has(constraint) && widened.get(constraint) === was))
+      deepEqual(constraint, was, `${path}: ${keyword} has changed`);
+  }
   ok(
     today.type === undefined || [old.type].flat().every((type) => [today.type].flat().includes(type)),
     `${path} has fewer types`,

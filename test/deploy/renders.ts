@@ -93,6 +93,7 @@ export const renders: readonly Render[] = [
     "serviceMonitor.enabled=true",
     "serviceMonitor.tokenSecret=monitor",
   ),
+  switched("a hash in capitals", "tls.existingSecret=a", `access.file.principals.a.tokens={SHA256:${"A".repeat(64)}}`),
   switched("only certificates", "tls.existingSecret=certificates"),
   secured("secured", "replicaCount=1"),
   { ...secured("secured and grown", "replicaCount=3"), args: [...secured("", "replicaCount=3").args, "--is-upgrade"] },
