@@ -590,6 +590,8 @@ const contact = record({
   /** Whom it expects at this address. `toNode` is null if it knows only the region. */
   toRegion: region,
   toNode: nullable(node),
+  /** Whether the node that it expects has never run in its cluster. */
+  isTargetNew: flag,
   /** Whether it is known to be a node, or could do the same harm as a client. */
   isProven: flag,
 });

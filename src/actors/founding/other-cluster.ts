@@ -32,7 +32,9 @@ export function whoGivesWay({ config, phase, membership }: FoundingState, theirs
   // A caller whose name has run in this cluster is left from that node's former cluster, or has lost its data since.
   // Either way it is the one that is wrong, whatever the clocks showed.
   const hasRunHere = namesake !== undefined && namesake.directory !== null;
-  if (!hasRunHere && phase.type === "member" && isOlder(theirs.uid, membership.uid)) return "cluster";
+  // Nor can a cluster have lost this node if it has never had it. Removed founders still know its address, for example.
+  const isStranger = namesake === undefined && theirs.isTargetNew;
+  if (!hasRunHere && !isStranger && phase.type === "member" && isOlder(theirs.uid, membership.uid)) return "cluster";
   return isOnlyVoter(membership, config.node.nodeId) || (startsAlone(config) && namesake === undefined) ? "node" : null;
 }
 

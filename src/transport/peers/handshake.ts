@@ -50,6 +50,8 @@ export function helloTo(
   { membership, since, directory }: Identity,
 ): Hello {
   const { cluster, node } = config;
+  const hasRunThere = ({ node: id, region, directory: recorded }: Member): boolean =>
+    region === toRegionId && id === (toNodeId ?? id) && recorded !== null;
   return {
     version,
     nodeId: node.nodeId,
@@ -75,6 +77,7 @@ export function helloTo(
     neverFounds,
     ...(node.leaderRegions.length > 0 && !node.leaderRegions.includes(cluster.regionId) && { avoidsLeading: true }),
     ...(httpAddress?.port ? { http: { port: httpAddress.port, isSecure: Boolean(tls) } } : {}),
+    ...(membership !== null && !membership.members.some(hasRunThere) && { isTargetNew: true }),
   };
 }
 
@@ -129,6 +132,7 @@ export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
   isMember: theirs.since.index > 0,
   toRegion: theirs.toRegionId,
   toNode: theirs.toNodeId,
+  isTargetNew: theirs.isTargetNew === true,
   isProven,
 });
 

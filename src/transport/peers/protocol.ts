@@ -77,6 +77,8 @@ export interface Hello {
   readonly avoidsLeading?: true;
   /** How it serves HTTP, for links to its console. Absent if it has an earlier version, or no fixed port. */
   readonly http?: { readonly port: number; readonly isSecure: boolean };
+  /** Its log records no data directory for the node that it expects. Absent if it has an earlier version. */
+  readonly isTargetNew?: true;
 }
 
 /**
@@ -108,10 +110,11 @@ const helloFields = {
   level: integer,
   hosts: list(knownHost),
 };
-const plainHello = record<Omit<Hello, "isTracing" | "avoidsLeading" | "neverFounds" | "http">>(helloFields);
+const plainHello = record<Pick<Hello, keyof typeof helloFields>>(helloFields);
 const httpPort = record<NonNullable<Hello["http"]>>({ port: integer, isSecure: flag });
-/** Precedes `http`. It is neither a flag nor `addedMark`, so each of the optional fields can be absent. */
+/** These are neither a flag nor `addedMark`, so each of the optional fields can be absent. */
 const httpMark = 0xfe;
+const newTargetMark = 0xfd;
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
@@ -121,22 +124,27 @@ export const helloCodec: Codec<Hello> = {
     avoidsLeading: added(constant<true>(true)),
     neverFounds: added(flag),
     http: added(httpPort),
+    isTargetNew: added(constant<true>(true)),
   }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
     flag.write(writer, hello.isTracing);
     if (hello.avoidsLeading) writer.byte(addedMark);
     if (hello.neverFounds !== undefined) flag.write(writer, hello.neverFounds);
-    if (hello.http === undefined) return;
-    writer.byte(httpMark);
-    httpPort.write(writer, hello.http);
+    if (hello.http !== undefined) {
+      writer.byte(httpMark);
+      httpPort.write(writer, hello.http);
+    }
+    if (hello.isTargetNew) writer.byte(newTargetMark);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
     const isTracing = !reader.isAtEnd && flag.read(reader);
     const avoids = reader.skipIf(addedMark) && { avoidsLeading: true as const };
-    const readHttp = () => reader.skipIf(httpMark) && { http: httpPort.read(reader) };
-    const later = reader.isAtEnd ? {} : readHttp() || { neverFounds: flag.read(reader), ...readHttp() };
+    const readNewTarget = () => reader.skipIf(newTargetMark) && { isTargetNew: true as const };
+    const readMarked = () =>
+      reader.skipIf(httpMark) ? { http: httpPort.read(reader), ...readNewTarget() } : readNewTarget();
+    const later = reader.isAtEnd ? {} : readMarked() || { neverFounds: flag.read(reader), ...readMarked() };
     reader.skipAll();
     return { ...hello, isTracing, ...avoids, ...later };
   },

@@ -68,6 +68,12 @@ export const foundingMutants: Mutants = {
     search: " && isOlder(theirs.uid, membership.uid)",
     hunts: [{ by: "removedFoundersReturn", at: 2, ...wrongOneStops }],
   },
+  "stranger-stops-cluster": {
+    bug: "a cluster gives way to removed founders whose clocks were behind",
+    file: rules,
+    search: " && !isStranger",
+    hunts: [{ by: "removedFounderWithEarlyClock", ...wrongOneStops }],
+  },
   "restored-node-gives-way": {
     bug: "a restored node gives way to the cluster that it replaces",
     file: rules,

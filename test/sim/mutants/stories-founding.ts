@@ -114,6 +114,19 @@ export function removedFoundersReturn(seed: number): void {
   meet(cluster, [...founders.slice(4), ...joined]);
 }
 
+/** Two of three founders create a second cluster that seems to be the older one. One of them was removed before. */
+export function removedFounderWithEarlyClock(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 3);
+  const strays = founders.slice(0, 2);
+  request(cluster, alice, { type: "removeMember", node: strays[0] as NodeId }, joined[0]);
+  for (const id of strays) Object.assign(diskOf(cluster, id), { wallClock: () => wallTime(1_000_000) });
+  createAgain(cluster, strays);
+  unblockAll(cluster.network);
+  pass(cluster, 10_000);
+  const stopped = othersThan(cluster, strays).filter((id) => phaseOf(cluster, id) !== "member");
+  check(stopped.length === 0, "the first cluster serves", () => `not ${stopped}`);
+}
+
 /** The founder is restored from a backup while the other nodes of its former cluster still run, and call it. */
 export function restoreBesideFormerCluster(seed: number): void {
   const { cluster, founders } = grow(seed, 1);

@@ -109,6 +109,14 @@ const gaveWay = [{ type: "otherCluster", caller: "b" }];
 const restored: Scene = { settings: { restoreId: "own" }, node: { isRestored: true, newClusterUid: "own" } };
 /** A cluster of several nodes that was created at the time 2, and of which b is no member. */
 const founders: Scene = { membership: { ...clusterOf("a", "c"), uid: "own@2" }, node: { founding: "never" } };
+/** The same, but b is a founder that has never run in it. */
+const withoutB: Scene = {
+  membership: {
+    ...clusterOf(),
+    uid: "own@2",
+    members: clusterOf("a", "b", "c").members.map((each) => (each.node === "b" ? { ...each, directory: null } : each)),
+  },
+};
 
 const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a cluster that names its id", {}, {}, true],
@@ -127,6 +135,13 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a cluster whose id has no time, if its own has one", founders, {}, true],
   ["a younger cluster", founders, { uid: "other@3" }, false],
   ["an older cluster that expects another node", founders, { uid: "other@1", toNodeId: nodeId("z") }, false],
+  ["a cluster that seems older, if neither has had the other", founders, { uid: "other@1", isTargetNew: true }, false],
+  [
+    "an older cluster of the same founders, which has never had it",
+    withoutB,
+    { uid: "other@1", isTargetNew: true },
+    true,
+  ],
   ["a namesake of a member that seems older", founders, { uid: "other@1", nodeId: nodeId("c") }, false],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {

@@ -1,10 +1,11 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { logIndex, regionId, term } from "../../../src/actors/core/scalars.ts";
+import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { helloTo, httpUrlOf, introductionOf } from "../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeHello, messageBytesMax, newPeerMessages } from "../../../src/transport/peers/protocol.ts";
 import { protocolName } from "../../../src/transport/peers/stream.ts";
+import { membershipOf } from "../../actors/raft/members.ts";
 import { settingsOf } from "../actor-context.ts";
 
 const test = suite("transport/peers protocol");
@@ -66,6 +67,25 @@ test("a node says in its handshake if its LEADER_REGIONS name only other regions
     return introductionOf(decodeHello(encodeHello(hello).subarray(protocolName.length + 4))).avoidsLeading;
   });
   assert.equal(said, [undefined, undefined, true]);
+});
+
+test("a member says in its handshake if the node that it calls has never run in its cluster", () => {
+  const region = regionId("default");
+  const { members, ...rest } = membershipOf(["a", "b", "c"]);
+  const recorded = members.map((each) => ({ ...each, region, directory: each.node === "c" ? null : "disk" }));
+  const since = { index: logIndex(1), term: term(1) };
+  const identity = { membership: { ...rest, members: recorded }, since, directory: "disk" };
+  const targets = [
+    { regionId: region, nodeId: nodeId("b") },
+    { regionId: region, nodeId: nodeId("c") },
+    { regionId: region, nodeId: null },
+    { regionId: regionId("removed"), nodeId: null },
+  ];
+  const said = targets.map((target) => {
+    const bytes = encodeHello(helloTo(target, { ...settingsOf(), httpAddress: { port: 8080 } }, identity));
+    return decodeHello(bytes.subarray(protocolName.length + 4)).isTargetNew;
+  });
+  assert.equal(said, [undefined, true, undefined, true]);
 });
 
 test.run();
