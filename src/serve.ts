@@ -6,10 +6,12 @@ import { availableParallelism, hostname } from "node:os";
 import { isatty } from "node:tty";
 import { getHeapStatistics } from "node:v8";
 import { wallTime } from "./actors/core/scalars.ts";
-import { accessWarnings, protectionOf } from "./config/addresses.ts";
+import { accessWarnings, protectionOf, withPorts } from "./config/addresses.ts";
+import { readFlags } from "./config/flags.ts";
 import { type OwnProcess, readSettings, type SettingsToCheck } from "./config/parse.ts";
 import type { Settings } from "./config/settings.ts";
 import { banner } from "./host/banner.ts";
+import { announce, beginDevNode, devEnvironment } from "./host/dev-node.ts";
 import { exitCodes, StartError } from "./host/io-actor.ts";
 import { canSharePort } from "./host/listen.ts";
 import { openLog } from "./host/logger.ts";
@@ -39,9 +41,10 @@ const own: OwnProcess = {
   restoreIdIn,
 };
 const argv = process.argv.slice(2);
-const source: Source = { argv, env: process.env, read: (env) => readSettings(argv, env, own) };
+const isDev = readFlags(argv).given.has("dev");
+const source: Source = { argv, env: isDev ? devEnvironment : process.env, read: (env) => readSettings(argv, env, own) };
 const problem = workingDirectoryProblem();
-const result = problem === null ? source.read(process.env) : { problems: [problem] };
+const result = problem === null ? source.read(source.env) : { problems: [problem] };
 
 if ("help" in result) writeSync(stdout, `${result.help}\n`);
 else if ("version" in result) writeSync(stdout, `${result.version}\n`);
@@ -75,10 +78,18 @@ async function serve(configured: Settings): Promise<void> {
   // Files that a node creates, such as DATA_DIR, are accessible to its own user only.
   process.umask(0o077);
   const entry = (thread: string): URL => installedProgram(`transport/threads/${thread}`);
-  await runNode({ settings, entry, log, settingsAfter: (discovery, last) => settingsAfter(discovery, last, source) });
-  if (isatty(stdout)) writeSync(stdout, banner(settings));
+  if (isDev) beginDevNode();
+  const node = await runNode({
+    settings,
+    entry,
+    log,
+    settingsAfter: (discovery, last) => settingsAfter(discovery, last, source),
+  });
+  const real = withPorts(settings, node.ports);
+  if (isDev) await node.ready().then(() => announce(real));
+  else if (isatty(stdout)) writeSync(stdout, banner(real));
   else {
-    const { grpcAddress, httpAddress, regionAddress, dataDir } = settings;
+    const { grpcAddress, httpAddress, regionAddress, dataDir } = real;
     log.info({ version, grpcAddress, httpAddress, regionAddress, dataDir, ...protectionOf(settings) }, "serving");
   }
 }

@@ -2,7 +2,7 @@
 // other port is open to this machine only, unless OPEN_ACCESS=true.
 
 import { addressText, listenAddress, unquoted } from "./kinds.ts";
-import type { Address, Settings } from "./settings.ts";
+import type { Address, Ports, Settings } from "./settings.ts";
 import { type AddressFlag, addressFlags, type Draft, flagOf, type Values, type Variable } from "./table.ts";
 
 export interface Addresses {
@@ -138,6 +138,13 @@ export function ownAddress(
   if (!isKnown && JOIN.length === 0) return null;
   return addressText({ host: isEverywhere({ host, port }) ? hostname : host, port });
 }
+
+export const withPorts = (settings: Settings, { grpc, http, region }: Ports): Settings => ({
+  ...settings,
+  grpcAddress: { ...settings.grpcAddress, port: grpc ?? settings.grpcAddress.port },
+  httpAddress: { ...settings.httpAddress, port: http ?? settings.httpAddress.port },
+  regionAddress: { ...settings.regionAddress, port: region ?? settings.regionAddress.port },
+});
 
 export const isLoopback = (host: string): boolean => /^(localhost|::1|127(\.\d+){3})$/i.test(host);
 

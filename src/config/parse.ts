@@ -99,7 +99,7 @@ export function readSettings(
   // A check does not look into the data directory.
   const process = given.has("check") ? { ...own, restoreIdIn: () => null } : own;
   const settings = freeze({
-    ...settingsOf(values, addresses, process),
+    ...settingsOf(values, addresses, process, given.has("dev")),
     otlpProtocol,
     ...(warnings.length > 0 && { warnings }),
   });
@@ -169,7 +169,12 @@ function readValues(
   return { values: values as Values, wrong, set, nameOf };
 }
 
-function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit<Settings, "otlpProtocol"> {
+function settingsOf(
+  values: Values,
+  addresses: Addresses,
+  own: OwnProcess,
+  isDev: boolean,
+): Omit<Settings, "otlpProtocol"> {
   const ownRegion = regionId(values.REGION_ID);
   const memberOf = (name: string): NodeId => memberId(ownRegion, name);
   const founders = [values.NODE_ID, ...values.RAFT_PEERS.map(({ nodeName }) => nodeName)];
@@ -197,12 +202,15 @@ function settingsOf(values: Values, addresses: Addresses, own: OwnProcess): Omit
         incarnation: own.incarnation,
         newClusterUid: restoreId ?? own.incarnation,
         ...(restoreId !== null && { isRestored: true }),
+        ...(isDev && { isDev }),
         // A restore asks for a new cluster.
         founding: isJoining
           ? "join"
           : values.CREATE_CLUSTER === "false" && restoreId === null
             ? "never"
-            : "afterAsking",
+            : isDev && peers.length === 0
+              ? "atOnce"
+              : "afterAsking",
         peerAddresses: peers.map(addressText),
         hashSeed: own.hashSeed,
         ...((restoreId !== null || values.FIRST_TOKEN === "clock") && { counter: counterAt(own.startedAt) }),

@@ -10,6 +10,9 @@ export interface Address {
   readonly port: number;
 }
 
+/** The ports on which a node listens. They differ from its settings where those are 0. */
+export type Ports = Readonly<Partial<Record<"grpc" | "http" | "region", number>>>;
+
 /** The address of another node. The name of a node in another region is not configured: it is learned from the node. */
 export interface Peer extends Address {
   readonly regionId: RegionId;

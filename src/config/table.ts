@@ -275,6 +275,10 @@ export const otherFlags = {
     description: "accepted for compatibility, and has no effect: see CREATE_CLUSTER. Cannot be combined with JOIN",
   },
   check: { takes: null, description: "check the settings, the certificates and the access file, and exit" },
+  dev: {
+    takes: null,
+    description: "a node for tests: free ports, a temporary directory, no settings from the environment",
+  },
   help: { takes: null, description: "print this and exit" },
   version: { takes: null, description: "print the version and exit" },
 } as const;

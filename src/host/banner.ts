@@ -8,11 +8,16 @@ const reachable = ({ host, port }: Address): string => {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 };
 
+/** The endpoint and the URL for a client on this machine. */
+export const clientAddresses = ({ grpcAddress, httpAddress, tls }: Settings): Record<"grpc" | "http", string> => ({
+  grpc: reachable(grpcAddress),
+  http: `${tls === null ? "http" : "https"}://${reachable(httpAddress)}`,
+});
+
 /** The text of the banner. */
 export function banner(settings: Settings): string {
   const { cluster } = settings.config;
-  const grpc = reachable(settings.grpcAddress);
-  const http = `${settings.tls === null ? "http" : "https"}://${reachable(settings.httpAddress)}`;
+  const { grpc, http } = clientAddresses(settings);
   const curl = [
     "curl",
     ...(settings.tls?.ca ? [`--cacert ${settings.tls.ca}`] : []),

@@ -4,7 +4,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { type Endpoint, expose, type Remote, wrap } from "comlink";
 import type { Inspection } from "../actors/core/actor.ts";
-import type { Settings } from "../config/settings.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 import type { HostedActor, PlacedThread } from "./placement.ts";
 import type { ChannelEnd } from "./thread.ts";
 
@@ -14,10 +14,12 @@ export type NodeInspection = Readonly<Record<string, Inspection>>;
 /** The procedures of a worker that the main thread calls. */
 export interface ThreadControl {
   /**
-   * Starts the actors of this worker. Returns null, or the reason why they cannot start. `grpcPort` replaces GRPC_PORT,
-   * which may be 0.
+   * Starts the actors of this worker. Returns the ports that they have opened, or the reason why they cannot start.
+   * `known` replaces the ports of the settings, which may be 0.
    */
-  readonly start: (grpcPort: number) => Promise<StartProblem | null>;
+  readonly start: (known: Ports) => Promise<Ports | StartProblem>;
+  /** See `IoActor.ready`. */
+  readonly ready: () => Promise<void>;
   /** Stops an actor that does I/O. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Ends the thread immediately. The call never returns a result. */

@@ -5,7 +5,7 @@ import type { Logger } from "pino";
 import type { Inbox, Inspection, Timeout } from "../actors/core/actor.ts";
 import type { ActorName, Channels } from "../actors/core/messages.ts";
 import type { Instant } from "../actors/core/scalars.ts";
-import type { Settings } from "../config/settings.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 
 /**
  * The messages that an I/O actor can receive: all of its inbox except timeouts, because the host sets no timers for it.
@@ -35,6 +35,10 @@ export interface ActorContext<Self extends ActorName> {
 }
 
 export interface IoActor<Self extends ActorName> {
+  /** The ports that it has opened. */
+  readonly ports?: Ports;
+  /** Resolves when it can serve clients for the first time. */
+  readonly ready?: Promise<void>;
   readonly receive: (message: IoMessage<Self>) => void;
   readonly inspect: () => Inspection;
   /** Stops cleanly: when the promise resolves, no work is in progress. */

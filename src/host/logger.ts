@@ -13,16 +13,18 @@ const stderr = 2;
 export function openLog(settings: Pick<Settings, "logLevel" | "config">): Logger {
   const { node, cluster } = settings.config;
   const options = { level: settings.logLevel, base: { node: node.nodeId, region: cluster.regionId } };
-  return pino(options, logStream(standardOutput(), isatty(stdout)));
+  // With `--dev`, standard output has only the addresses.
+  const descriptor = node.isDev ? stderr : stdout;
+  return pino(options, logStream(linesTo(descriptor), isatty(descriptor)));
 }
 
 /** Drops the lines that cannot be written: a full disk or a closed terminal must not stop the node. */
-function standardOutput(): DestinationStream {
+function linesTo(descriptor: number): DestinationStream {
   let hasFailed = false;
   return {
     write: (line) => {
       // A part of the line that failed may have been written.
-      const error = writeAll(stdout, hasFailed ? `\n${line}` : line);
+      const error = writeAll(descriptor, hasFailed ? `\n${line}` : line);
       if (error !== null && !hasFailed) writeAll(stderr, `lockmgr: log lines are lost: ${error.message}\n`);
       hasFailed = error !== null;
     },

@@ -8,7 +8,7 @@ import type { Logger } from "pino";
 import type { Inbox } from "../actors/core/actor.ts";
 import type { ActorName, Channels } from "../actors/core/messages.ts";
 import { channels } from "../actors/core/topology.ts";
-import type { Settings } from "../config/settings.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 import { newBatchTimes } from "./batch-times.ts";
 import { codecOf } from "./codec/channels.ts";
 import {
@@ -47,8 +47,10 @@ export type SupervisorMessage = Exclude<Inbox<"supervisor">, { type: "timeout" }
 
 export interface Threads {
   readonly all: readonly Thread[];
-  /** Starts the actors. Resolves with the problems that prevent it; the list is empty if all actors run. */
-  readonly start: () => Promise<readonly StartProblem[]>;
+  /** Starts the actors. Resolves with the problems that prevent it, and the real ports if there are none. */
+  readonly start: () => Promise<{ readonly problems: readonly StartProblem[]; readonly ports: Ports }>;
+  /** Resolves when the node can serve clients for the first time. */
+  readonly ready: () => Promise<unknown>;
   /** Stops all instances of an I/O actor. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Sends a message from the supervisor. */
@@ -142,24 +144,31 @@ export function spawnThreads(options: SpawnOptions): Threads {
     for (const message of messages) if (!ending) onMessage(message as SupervisorMessage);
   }
 
-  async function start(): Promise<readonly StartProblem[]> {
-    const found = await portProblems(settings);
-    if (found.length > 0) return found;
+  async function start(): ReturnType<Threads["start"]> {
+    const problems: StartProblem[] = [...(await portProblems(settings))];
+    if (problems.length > 0) return { problems, ports: {} };
     const grpc = await reserveGrpcPort(settings);
-    if (grpc instanceof StartError) return [grpc];
-    const startAll = (threads: readonly Thread[]): Promise<(StartProblem | null)[]> =>
-      Promise.all(threads.map(({ control }) => control.start(grpc.port)));
+    if (grpc instanceof StartError) return { problems: [grpc], ports: {} };
+    let ports: Ports = { grpc: grpc.port };
+    const startAll = async (threads: readonly Thread[]): Promise<void> => {
+      for (const result of await Promise.all(threads.map(({ control }) => control.start(ports)))) {
+        if ("exitCode" in result) problems.push(result);
+        else ports = { ...ports, ...result };
+      }
+    };
     const serving = all.filter(({ actors }) => actors.includes("clients"));
-    const others = all.filter((thread) => !serving.includes(thread));
-    const results = await Promise.all([startAll(serving).finally(grpc.release), startAll(others)]);
-    const problems = results.flat().filter((problem) => problem !== null);
+    const listening = startAll(serving).finally(grpc.release);
+    // `peers` tells these ports to other nodes.
+    if (grpc.port === 0 || settings.httpAddress.port === 0) await listening;
+    await Promise.all([listening, startAll(all.filter((thread) => !serving.includes(thread)))]);
     if (problems.length === 0) noteStarted();
-    return problems;
+    return { problems, ports };
   }
 
   return {
     all,
     start,
+    ready: () => Promise.all(all.map(({ control }) => control.ready())),
     stop: async (actor) => {
       const hosts = all.filter(({ actors }) => actors.includes(actor));
       await Promise.all(hosts.map(({ control }) => control.stop(actor)));

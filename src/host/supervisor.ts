@@ -6,7 +6,7 @@ import { writeSync } from "node:fs";
 import type { Logger } from "pino";
 import type { Discovery } from "../actors/core/messages.ts";
 import { between, type Instant } from "../actors/core/scalars.ts";
-import type { Settings } from "../config/settings.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 import type { StartProblem } from "./control.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
@@ -55,8 +55,14 @@ interface NodeOptions {
   readonly settingsAfter?: (discovery: Discovery, last: Settings) => Settings;
 }
 
+export interface StartedNode {
+  readonly ports: Ports;
+  /** Resolves when the node can serve clients for the first time. */
+  readonly ready: () => Promise<unknown>;
+}
+
 /** Starts a node, and ends the process after a signal or a failure. Resolves when the node accepts requests. */
-export async function runNode(options: NodeOptions): Promise<void> {
+export async function runNode(options: NodeOptions): Promise<StartedNode> {
   const { entry, timing = defaultTiming, settingsAfter = (_, last) => last } = options;
   let { settings, log } = options;
   let phase: "starting" | "running" | "restarting" | "stopping" | "ending" = "starting";
@@ -145,17 +151,17 @@ export async function runNode(options: NodeOptions): Promise<void> {
     log = openLog(settings);
     threads = spawn();
     starting = start();
-    await starting;
-    log.info("started again");
+    log.info({ ports: await starting }, "started again");
   }
 
   /** Never resolves if the node does not start. */
-  async function start(): Promise<void> {
-    const problems = await threads.start();
+  async function start(): Promise<Ports> {
+    const { problems, ports } = await threads.start();
     if (phase !== "starting") return new Promise(() => undefined);
     if (problems.length > 0) return refuse(problems);
     phase = "running";
     stopWatching = watchHealth(threads, log, (thread) => crash(undefined, "a thread does not respond", { thread }));
+    return ports;
   }
 
   async function refuse(problems: readonly StartProblem[]): Promise<never> {
@@ -171,7 +177,7 @@ export async function runNode(options: NodeOptions): Promise<void> {
   process.on("uncaughtException", (error) => crash(error, "uncaught exception"));
   for (const signal of Object.keys(signalExitCodes) as Signal[]) process.on(signal, onSignal);
   let starting = start();
-  await starting;
+  return { ports: await starting, ready: () => threads.ready() };
 }
 
 const discoveryMessages: Readonly<Record<Discovery["type"], string>> = {

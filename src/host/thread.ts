@@ -9,7 +9,8 @@ import type { Config } from "../actors/core/config.ts";
 import type { ActorName, Timers } from "../actors/core/messages.ts";
 import type { Instant } from "../actors/core/scalars.ts";
 import { mayLinger } from "../actors/core/topology.ts";
-import type { Settings } from "../config/settings.ts";
+import { withPorts } from "../config/addresses.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 import { codecOf } from "./codec/channels.ts";
 import type { ActorContext, IoActor, IoMessage, StartIoActor } from "./io-actor.ts";
 import { openOutbox, type Post, takeMessages } from "./outbox.ts";
@@ -86,8 +87,10 @@ export interface Failure {
 }
 
 export interface HostedThread {
-  /** Starts the pure actors, then the I/O actors one after the other. */
-  readonly start: () => Promise<void>;
+  /** Starts the pure actors, then the I/O actors one after the other. Resolves with the ports that they have opened. */
+  readonly start: () => Promise<Ports>;
+  /** See `IoActor.ready`. */
+  readonly ready: () => Promise<void>;
   /** Stops an I/O actor. Messages that are sent to it afterwards are dropped. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   readonly inspect: () => Readonly<Record<string, Inspection>>;
@@ -121,6 +124,8 @@ export function hostThread(options: ThreadOptions): HostedThread {
   let scheduled = false;
   let broken = false;
   let messagesRead = 0;
+  let ports: Ports = {};
+  let ready: Promise<void> | undefined;
 
   function fail(failure: Failure): void {
     if (broken) return;
@@ -202,7 +207,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
     const pending: AnyMessage[] = [];
     actor.read = (message) => void pending.push(message);
     const context: ActorContext<"peers"> = {
-      settings,
+      settings: withPorts(settings, ports),
       log: options.log.child({ actor: actor.name }),
       post: (to, message) => routes[to]?.(message),
       instance: options.instance,
@@ -214,6 +219,8 @@ export function hostThread(options: ThreadOptions): HostedThread {
       batchTimes: options.batchTimes,
     };
     const running: IoActor<"peers"> = await start(context);
+    ports = { ...ports, ...running.ports };
+    ready ??= running.ready;
     actor.inspect = running.inspect;
     actor.read = (message) => running.receive(message as IoMessage<"peers">);
     actor.stop = async () => {
@@ -224,7 +231,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
     for (const message of pending) actor.read(message);
   }
 
-  async function start(): Promise<void> {
+  async function start(): Promise<Ports> {
     const implementations = await Promise.all(
       actors.map(async (name) => [name, await options.registry[name]()] as const),
     );
@@ -251,10 +258,12 @@ export function hostThread(options: ThreadOptions): HostedThread {
       if (implementation.type === "io")
         await hostIoActor(hosted.get(name) as Hosted, implementation.start as unknown as StartIoActor<"peers">);
     }
+    return ports;
   }
 
   return {
     start,
+    ready: async () => ready,
     stop: async (actor) => hosted.get(actor)?.stop(),
     inspect: () => Object.fromEntries([...hosted.values()].map((actor) => [actor.name, actor.inspect()])),
     messagesRead: () => messagesRead,

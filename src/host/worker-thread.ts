@@ -4,7 +4,8 @@
 import { performance } from "node:perf_hooks";
 import { workerData } from "node:worker_threads";
 import type { Remote } from "comlink";
-import type { Settings } from "../config/settings.ts";
+import { withPorts } from "../config/addresses.ts";
+import type { Ports, Settings } from "../config/settings.ts";
 import { type NodeControl, reachControl, type StartProblem, serveControl, type WorkerInit } from "./control.ts";
 import { giveBackMemory } from "./give-back.ts";
 import { limitHeapGrowth } from "./heaps.ts";
@@ -36,8 +37,8 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
     process.exit(exitCodes.broken);
   });
 
-  async function start(grpcPort: number): Promise<StartProblem | null> {
-    const settings = { ...configured, grpcAddress: { ...configured.grpcAddress, port: grpcPort } };
+  async function start(known: Ports): Promise<Ports | StartProblem> {
+    const settings = withPorts(configured, known);
     const ofNode = {
       inspectNode: () => node.inspectNode(),
       nodeStarted: () => node.nodeStarted(),
@@ -46,10 +47,10 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
     const own = { registry, settings, actors, instance, channels, batchTimes };
     host = hostThread({ ...own, clockwork: machineClockwork, log, fail, ...ofNode });
     try {
-      await host.start();
+      const ports = await host.start();
       giveBackMemory(actors, settings.config.node.electionMsMin);
       if (actors.includes("lock")) limitHeapGrowth();
-      return null;
+      return ports;
     } catch (error) {
       if (error instanceof StartError) return { message: error.message, exitCode: error.exitCode };
       throw error;
@@ -59,6 +60,7 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
   serveControl(
     {
       start,
+      ready: async () => host?.ready(),
       stop: async (actor) => host?.stop(actor),
       end: () => process.exit(0),
       inspect: () => host?.inspect() ?? {},

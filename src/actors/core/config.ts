@@ -58,6 +58,8 @@ export interface NodeConfig {
   readonly newClusterUid: string;
   /** Whether the node has started with a backup. */
   readonly isRestored?: true;
+  /** Whether the node was started with `--dev`. */
+  readonly isDev?: true;
   /**
    * What a node does whose log defines no members. `afterAsking`: it helps to create a cluster if it finds none. `atOnce`
    * is for hosts that know that none exists. `joinInAnyRegion`: its region counts only once the cluster confirms it.

@@ -16,6 +16,7 @@ import { asStored } from "./rules/aliases.ts";
 import { type Budget, begin, proceed } from "./rules/apply.ts";
 import { newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";
 import { alarmsOf, leaseOutcome } from "./rules/commands.ts";
+import { delaysEndedByTest } from "./rules/delays.ts";
 import { freedBy } from "./rules/freed.ts";
 import { evaluateView } from "./rules/views.ts";
 import { abandonBackup, backUp, beginBackup, continueBackup, endBackup } from "./snapshot/backup.ts";
@@ -131,6 +132,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   const { entries, audience, context } = applying;
   const results: RequestResult[] = [];
   const digests: Effects = [];
+  const shortened: LeaseChange[] = [];
   let isMarked = false;
   for (; applying.next < entries.length && slice.stepsLeft > 0; applying.next += 1) {
     const entry = entries[applying.next] as Entry;
@@ -152,6 +154,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
     }
     if (!isApplied) break;
     applying.application = null;
+    if (state.isDev) for (const change of delaysEndedByTest(table, entry.command)) shortened.push(change);
     if (entry.command.type === "elapsed") state.isGatewayBehind = true;
     if (entry.index % state.digestEntries === 0) {
       digests.push(send("raft", { type: "digest", digest: { index: entry.index, digest: stateDigest(table) } }));
@@ -162,6 +165,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   const events = context.events.splice(0);
   const effects: Effects = [];
   if (changes.length > 0) effects.push(send("lease", { type: "changed", changes }));
+  if (shortened.length > 0) effects.push(send("lease", { type: "changed", changes: shortened }));
   effects.push(...handOver(results), ...respondAll(state, results), ...digests);
   if (events.length > 0) updatePaces(state.paces, events, slice.now);
   if (context.unqueued.length > 0) noteWaitEnds(state.waitEnds, table, context.unqueued.splice(0), slice.now);

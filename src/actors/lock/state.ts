@@ -19,6 +19,7 @@ import { noWatching, type Watching } from "./watch/watches.ts";
 export interface LockState {
   /** The `incarnation` of this node, which identifies its gateway. */
   readonly gateway: string;
+  readonly isDev: boolean;
   readonly digestEntries: number;
   readonly sliceRecords: number;
   readonly lockTableBytesMax: number;
@@ -73,6 +74,7 @@ export function startLock({ cluster, node }: Config): LockState {
   const freshTable = (): Table => emptyTable(cluster.retention, node.hashSeed);
   return {
     gateway: node.incarnation,
+    isDev: node.isDev === true,
     digestEntries: cluster.digestEntries,
     sliceRecords: node.sliceRecords,
     lockTableBytesMax: node.lockTableBytesMax,

@@ -178,7 +178,9 @@ function onLoaded(state: RaftState, message: Extract<StorageToRaft, { type: "loa
   state.durableIndex = lastIndex(state.log);
   state.commitIndex = state.snapshot.index;
   const { cluster, node } = state.config;
-  const { nodeId: self, address, version, level } = node;
+  const { nodeId: self, version, level } = node;
+  // If the system chooses the port, `peers` introduces this node.
+  const address = node.address?.endsWith(":0") ? null : node.address;
   const { directory } = message;
   const own = { node: self, region: cluster.regionId, address, directory, version, level };
   state.introductions.set(self, own);

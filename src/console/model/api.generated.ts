@@ -1102,6 +1102,13 @@ export interface components {
       readonly disk_used_percent: number;
       /** @description Whether disk space is low. A leader then rejects new locks and leases. */
       readonly disk_low: boolean;
+      /** @description Whether it was started with `--dev`, for tests. */
+      readonly dev?: boolean;
+      /**
+       * Format: int64
+       * @description The port on which it serves gRPC.
+       */
+      readonly grpc_port?: number;
     };
     /** @description The current leader. It is repeated after 10 seconds without changes, as a keepalive. */
     readonly ObserveResponse: {

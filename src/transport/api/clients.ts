@@ -50,7 +50,9 @@ const listed = [...serviceNames, "grpc.health.v1.Health"];
 
 /** `open` is replaced in tests. */
 export const startClients = async (actor: ActorContext<"clients">, open = openAccess): Promise<IoActor<"clients">> => {
-  const { settings, now, inspectNode, instance } = actor;
+  const { now, inspectNode, instance } = actor;
+  // A copy, which gets the real port as soon as the server listens.
+  const settings = { ...actor.settings };
   const isFirst = instance === 0;
   const log = isFirst ? actor.log : withOwnLevel(actor.log, "silent");
   const observer = await openRequestObserver(actor);
@@ -86,10 +88,18 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   addLegacyServices(services, context, metrics);
   addNativeServices(services, { context, metrics });
   addReflection(services, context, listed);
+  const setHealth = addHealth(services, context, serviceNames);
+  let noteReady = (): void => undefined;
+  const ready = new Promise<void>((resolve) => {
+    noteReady = resolve;
+  });
   const readiness = newReadiness({
     leaderWaitMs: settings.config.node.leaderWaitMs,
     hasRegions: () => regions.views().length > 0,
-    onChange: addHealth(services, context, serviceNames),
+    onChange: (isReady) => {
+      setHealth(isReady);
+      if (isReady) noteReady();
+    },
     // A node is not ready while some of its threads still start.
     catchUp: () => void actor.nodeStarted().then(() => actor.post("gateway", { type: "catchUp", call: instance })),
   });
@@ -105,6 +115,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   };
 
   const grpc = await openGrpcServer({ services, ...context }, certificates, log);
+  settings.grpcAddress = { ...settings.grpcAddress, port: grpc.port };
   const monitoring = isFirst ? startMonitoring({ context, metrics, inspectNode, log }) : null;
   const http = monitoring
     ? await openHttp(monitoring).catch(async (error) => {
@@ -123,6 +134,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   }
 
   const ioActor: IoActor<"clients"> = {
+    ready,
+    ports: { grpc: grpc.port, ...(http && { http: http.port }) },
     receive: (message) => {
       switch (message.type) {
         case "timed":

@@ -28,12 +28,13 @@ export function joinCluster(
   { settings, log }: Pick<ActorContext<"peers">, "settings" | "log">,
   { ask }: Questions,
   directoryId: string,
+  ownAddress = settings.config.node.address,
 ): () => void {
   const { config, join, nodeName } = settings;
   const request = {
     nodeId: nodeName,
     regionId: config.cluster.regionId,
-    address: config.node.address ?? "",
+    address: ownAddress ?? "",
     directoryId,
   };
   const members = join.map((server) => ({ server, addresses: addressesInTurn(server.host) }));

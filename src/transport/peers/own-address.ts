@@ -45,6 +45,8 @@ export function newOwnAddress(options: OwnAddressOptions): OwnAddress {
   const { settings, log, membership, isCertified, onFound, reconnect } = options;
   const { nodeId, address: configured } = settings.config.node;
   let address = configured;
+  const isPortChosen = configured?.endsWith(":0") === true;
+  const get = (): string | null => (isPortChosen ? configured.replace(/0$/, String(options.port())) : address);
   let isStopped = false;
   let hasWarned = false;
   let timer: NodeJS.Timeout | undefined;
@@ -57,6 +59,7 @@ export function newOwnAddress(options: OwnAddressOptions): OwnAddress {
     known === null || (known !== undefined && host !== null && isLoopback(addressIn(known).host) && !isLoopback(host));
 
   async function onConnected(theirs: Hello, ends: Ends): Promise<void> {
+    if (isPortChosen) return onFound(theirs);
     // If there are other founders, their settings contain the address.
     if (configured !== null || settings.peers.length > 0) return;
     const port = options.port();
@@ -77,7 +80,7 @@ export function newOwnAddress(options: OwnAddressOptions): OwnAddress {
   }
 
   return {
-    get: () => address,
+    get,
     onConnected,
     stop: () => {
       isStopped = true;

@@ -240,7 +240,8 @@ export async function startPeers(
         return notice(message.notice, message.peer);
       case "joining":
         if (!message.isOn) return stopJoining();
-        stopJoining = joining?.joinCluster(context, questions, identity?.directory ?? "") ?? stopJoining;
+        stopJoining =
+          joining?.joinCluster(context, questions, identity?.directory ?? "", ownAddress.get()) ?? stopJoining;
         break;
       case "giveWay":
         // The other cluster may already have a stream, and its entries must not mix with those of this one.
@@ -269,6 +270,7 @@ export async function startPeers(
 
   return {
     receive,
+    ports: { region: server.port },
     inspect: () => ({
       ...inspect(server, connections, certificates),
       addresses: [

@@ -2,7 +2,7 @@
 // in the record of the lock-delay, and the lock becomes available when both have passed.
 
 import { itemsFrom } from "../../collections/sorted-list.ts";
-import type { AlarmId, DelayRecord } from "../../core/messages.ts";
+import type { AlarmId, Command, DelayRecord, LeaseChange } from "../../core/messages.ts";
 import { type FencingToken, type Millis, millis } from "../../core/scalars.ts";
 import { delayAlarm, holdAlarm, parseAlarm } from "../../rules/alarms.ts";
 import { putDelay, removeDelay } from "../table/queue-table.ts";
@@ -42,6 +42,19 @@ export function* lastingHolds(table: Table, lock: string, token: FencingToken | 
     if (!record?.hold) return;
     yield record;
   }
+}
+
+/**
+ * On a node with `--dev`, the force-release of a test kit lets the lock-delays of its lock run out at once. Only their
+ * timers change, so the lock table still depends on the log alone.
+ */
+export function* delaysEndedByTest(table: Table, command: Command): Iterable<LeaseChange> {
+  if (command.type !== "write" || command.write.type !== "forceRelease") return;
+  const { lock, reason } = command.write;
+  const delays = table.delaysOf.get(lock);
+  if (reason !== "taken away by a test" || delays === undefined) return;
+  for (const { token, delay } of itemsFrom(delays.records))
+    if (delay > 0) yield { type: "alarmSet", alarm: delayAlarm(lock, token), span: millis(0) };
 }
 
 function replaceDelay(context: ApplyContext, former: DelayRecord, latter: DelayRecord): void {

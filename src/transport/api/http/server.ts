@@ -24,6 +24,7 @@ import type { RequestContext } from "../request-context.ts";
 import { foreignPageProblem } from "./origin.ts";
 
 export interface HttpServer {
+  readonly port: number;
   readonly inspect: () => Inspection;
   /** Accepts no more requests. Resolves when all have ended, at the latest when `deadline` resolves. */
   readonly stop: (deadline: Promise<void>) => Promise<void>;
@@ -172,6 +173,7 @@ export async function openHttpServer(
   const connections = trackConnections(server);
   const port = await listen(server, settings.httpAddress, "HTTP_PORT");
   return {
+    port,
     inspect: () => ({ httpPort: port, httpConnections: connections.size, ...certificates?.inspect() }),
     stop: async (deadline) => {
       void deadline.then(() => {

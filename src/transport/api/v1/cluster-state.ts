@@ -111,7 +111,7 @@ async function clusterState(context: RequestContext, listed: readonly Member[]):
 }
 
 const nodeState = (
-  { settings: { config, version }, clusterStatus }: RequestContext,
+  { settings: { config, version, grpcAddress }, clusterStatus }: RequestContext,
   storage: Inspection,
 ): NodeState => ({
   nodeId: config.node.nodeId,
@@ -122,6 +122,8 @@ const nodeState = (
   dataBytes: BigInt(Number(storage.usedBytes)),
   diskUsedPercent: Math.min(100, Math.round(Number(storage.usedShare) * 100)),
   diskLow: storage.spaceLow === 1,
+  dev: config.node.isDev,
+  grpcPort: grpcAddress.port,
 });
 
 const toLink = ({ node, region, isUp, roundTrip, httpUrl }: LinkView): Link => ({

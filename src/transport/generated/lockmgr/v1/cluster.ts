@@ -114,6 +114,10 @@ export interface NodeState {
   diskUsedPercent: number;
   /** Whether disk space is low. A leader then rejects new locks and leases. */
   diskLow: boolean;
+  /** Whether it was started with `--dev`, for tests. */
+  dev?: boolean | undefined;
+  /** The port on which it serves gRPC. */
+  grpcPort?: number | undefined;
 }
 
 /** The connection to another node. */
@@ -416,6 +420,8 @@ function createBaseNodeState(): NodeState {
     dataBytes: 0n,
     diskUsedPercent: 0,
     diskLow: false,
+    dev: undefined,
+    grpcPort: undefined,
   };
 }
 
@@ -453,6 +459,12 @@ export const NodeState: MessageFns<NodeState> = {
     }
     if (message.diskLow !== false) {
       writer.uint32(64).bool(message.diskLow);
+    }
+    if (message.dev !== undefined) {
+      writer.uint32(72).bool(message.dev);
+    }
+    if (message.grpcPort !== undefined) {
+      writer.uint32(80).uint32(message.grpcPort);
     }
     return writer;
   },
@@ -532,6 +544,22 @@ export const NodeState: MessageFns<NodeState> = {
             }
 
             message.diskLow = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.dev = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.grpcPort = reader.uint32();
             continue;
           }
         }
