@@ -12,21 +12,39 @@ export interface PemCertificates {
   readonly certificates: readonly X509Certificate[];
   /** Exactly these certificates, with the trust settings that they have in the file. */
   readonly pem: string;
+  /** Why the others are left out. */
+  readonly skipped: readonly string[];
 }
 
-/** Throws an error if there is no certificate, or if one is damaged. Other blocks and text are left out. */
-export function certificatesIn(text: string, path: string): PemCertificates {
+/**
+ * Throws an error if no certificate is left, or if one is damaged and must not be skipped. Other blocks and text are
+ * left out.
+ */
+export function certificatesIn(text: string, path: string, { skipsDamaged = false } = {}): PemCertificates {
   const pattern = /^(.*?)(-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----[^-]*(?:-----END \3-----)?)/gm;
-  const blocks = [...withLineBreaks(text).matchAll(pattern)];
-  if (blocks.length === 0) throw new Error(`${path} contains no certificate in PEM format`);
-  const certificates = blocks.map(([, before = "", block = ""], index) => {
-    try {
-      // It may be commented out, or joined to a comment.
-      if (before.trim() !== "") throw new Error("there is other text before -----BEGIN on its line");
-      return new X509Certificate(block);
-    } catch (error) {
-      throw new Error(`certificate ${index + 1} in ${path} is invalid: ${(error as Error).message}`);
+  const blocks = [
+    ...withLineBreaks(text)
+      .replace(/^[ \t]+/gm, "")
+      .matchAll(pattern),
+  ];
+  const certificates: X509Certificate[] = [];
+  const skipped: string[] = [];
+  let pem = "";
+  for (const [index, [, before, block = ""]] of blocks.entries()) {
+    const name = `certificate ${index + 1} in ${path}`;
+    if (before !== "") {
+      skipped.push(`${name} counts as commented out: there is other text before -----BEGIN on its line`);
+      continue;
     }
-  });
-  return { certificates, pem: blocks.map(([, , block]) => `${block}\n`).join("") };
+    try {
+      certificates.push(new X509Certificate(block));
+      pem += `${block}\n`;
+    } catch (error) {
+      const problem = `${name} is invalid: ${(error as Error).message}`;
+      if (!skipsDamaged) throw new Error(problem);
+      skipped.push(problem);
+    }
+  }
+  if (pem === "") throw new Error(skipped[0] ?? `${path} contains no certificate in PEM format`);
+  return { certificates, pem, skipped };
 }

@@ -21,6 +21,8 @@ export interface Certificates {
   readonly maintain: (server: Server) => void;
   /** When the certificate of this node expires, or an authority that it needs. In milliseconds since 1970. */
   readonly expiresAt: () => number;
+  /** The certificates in the files that are not used, each with its setting. */
+  readonly warnings: () => readonly string[];
   /** The seconds are negative after the expiry. `tlsReloadFailed` is 1 while the files are invalid. */
   readonly inspect: () => { readonly tlsExpiresSeconds: number; readonly tlsReloadFailed: number };
   /** Reads the files, and ends connections, as it happens regularly. */
@@ -55,6 +57,7 @@ interface Content {
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
   readonly expiresAt: number;
+  readonly warnings: readonly string[];
 }
 
 /** Throws a `StartError` with the name of the setting if the files are invalid. */
@@ -64,6 +67,11 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
     setting: names.cert,
     log,
   });
+  function warn({ warnings }: Content): void {
+    for (const reason of warnings) log.warn({ reason }, "a certificate is not used");
+  }
+  warn(current.value());
+  current.onChange(warn);
   const logFailure = limitLines(log);
   /** Until when the other side of each connection is trusted. */
   const guarded = new Map<TLSSocket, number>();
@@ -118,6 +126,7 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
       });
     },
     expiresAt: () => current.value().expiresAt,
+    warnings: () => current.value().warnings,
     inspect: () => ({
       tlsExpiresSeconds: Math.floor((current.value().expiresAt - Date.now()) / 1_000),
       tlsReloadFailed: Number(current.hasFailed()),
@@ -138,7 +147,7 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
       throw new SettingError(setting, (error as Error).message);
     }
   }
-  const chain = load(names.cert, files.cert, certificatesIn).certificates;
+  const { certificates: chain, skipped } = load(names.cert, files.cert, certificatesIn);
   const key = load(names.key, files.key, privateKeyIn);
   const trusted = files.ca === null ? null : load(names.ca, files.ca, certificatesIn);
   const authorities = trusted?.certificates ?? null;
@@ -160,7 +169,11 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
   // The authorities may sign only the certificates of others. When the last one has expired, none of these is trusted.
   const lastAuthority = Math.max(...(authorities ?? chain).map(({ validTo }) => Date.parse(validTo)));
   const expiresAt = Math.min(chainExpiresAt([...chain, ...(authorities ?? [])]), lastAuthority);
-  return { own, options, authorities, expiresAt };
+  const warnings = [
+    ...skipped.map((reason) => `${names.cert}: ${reason}`),
+    ...(trusted?.skipped ?? []).map((reason) => `${names.ca}: ${reason}`),
+  ];
+  return { own, options, authorities, expiresAt, warnings };
 }
 
 function unexpired(content: Content, { cert }: TlsFiles): Content {

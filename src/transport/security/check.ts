@@ -49,7 +49,7 @@ export async function checkNode(
   // A single node may have a certificate that only its clients trust.
   const expectsNodes = settings.peers.length > 0 || settings.neverFounds || peerSetting !== "TLS_CERT";
   async function checkForNodes(files: TlsFiles): Promise<string> {
-    const { chain, options, summary: ofFiles } = readCertificate(files, peerNames);
+    const { chain, options, summary: ofFiles } = readCertificate(files, peerNames, warnings);
     const summary = ownHosts.length === 0 ? `${ofFiles}; host not compared` : ofFiles;
     if (ownHosts.length === 0 && expectsNodes) warnings.push(`${peerSetting}: ${hostNotCompared}`);
     const problem = hostProblem(chain, ownHosts) ?? (await trustProblem(options, files));
@@ -77,7 +77,7 @@ export async function checkNode(
   }
 
   const forClients =
-    tls === null ? "" : await attempt("TLS_CERT", () => readCertificate(tls, clientSettingNames).summary);
+    tls === null ? "" : await attempt("TLS_CERT", () => readCertificate(tls, clientSettingNames, warnings).summary);
   const forNodes = peerTls === null ? "" : await attempt(peerSetting, () => checkForNodes(peerTls));
   const rights = accessFile === null ? "" : await attempt("ACCESS_FILE", () => checkRights(accessFile));
   if (joinTokenFile !== null) await attempt("JOIN_TOKEN_FILE", () => readToken(joinTokenFile));
@@ -100,8 +100,10 @@ interface OwnCertificate {
   readonly summary: string;
 }
 
-function readCertificate(files: TlsFiles, names: SettingNames): OwnCertificate {
+/** Adds to `warnings`. Clients and nodes can have the same files. */
+function readCertificate(files: TlsFiles, names: SettingNames, warnings: string[]): OwnCertificate {
   const certificates = openCertificates(files, names, silent);
+  warnings.push(...certificates.warnings().filter((warning) => !warnings.includes(warning)));
   const options = certificates.options();
   const own = new X509Certificate(options.cert as string);
   const until = new Date(certificates.expiresAt()).toISOString();

@@ -124,8 +124,9 @@ function systemContext(): SecureContext {
 export async function fetchKeySet(source: KeySource, timeoutMs: number, signal?: AbortSignal): Promise<string> {
   const url = new URL(source.keys_url);
   const isSecure = url.protocol === "https:";
-  // Kubernetes replaces both files while the node runs.
-  const ca = source.ca_file === undefined ? undefined : certificatesIn(readText(source.ca_file), source.ca_file).pem;
+  // Kubernetes replaces both files while the node runs. A damaged authority matters only if the issuer needs it.
+  const { ca_file: caFile } = source;
+  const trusted = caFile === undefined ? null : certificatesIn(readText(caFile), caFile, { skipsDamaged: true });
   const token = source.token_file === undefined ? null : readToken(source.token_file);
   const headers = {
     accept: "application/jwk-set+json, application/json",
@@ -137,7 +138,7 @@ export async function fetchKeySet(source: KeySource, timeoutMs: number, signal?:
   const addresses = await lookUp(url.hostname.replace(/^\[|\]$/g, ""));
   // Explicitly, because an environment variable of Node.js changes the default.
   const options: RequestOptions = {
-    ...(isSecure && { secureContext: ca === undefined ? systemContext() : createSecureContext({ ca }) }),
+    ...(isSecure && { secureContext: trusted === null ? systemContext() : createSecureContext({ ca: trusted.pem }) }),
     headers,
     signal,
     lookup: lookupOption(Promise.resolve(addresses)),
@@ -153,6 +154,8 @@ export async function fetchKeySet(source: KeySource, timeoutMs: number, signal?:
       request.on("error", (error) => reject(error instanceof AggregateError ? error.errors[0] : error));
       request.on("response", (response) => bodyOf(response).then(resolve, reject));
     });
+  } catch (error) {
+    throw new Error([(error as Error).message, ...(trusted?.skipped ?? [])].join("; "));
   } finally {
     clearTimeout(timer);
     request.destroy();

@@ -34,7 +34,7 @@ export function parseKeys(json: string): JwtKeys {
   if (!Array.isArray(keys)) throw new Error("jwt.keys: not a JSON Web Key Set: it has no list `keys`");
   const understood = keys.flatMap((jwk: JsonWebKey) => {
     try {
-      return isForSignatures(jwk) ? keyOf(jwk) : null;
+      return isForEncryption(jwk) ? null : keyOf(jwk);
     } catch {
       // RFC 7517 §5: a key that is not understood is skipped.
       return [];
@@ -45,9 +45,10 @@ export function parseKeys(json: string): JwtKeys {
   return understood.filter((key) => key !== null);
 }
 
-/** RFC 7517 §4.2 and §4.3. */
-const isForSignatures = ({ use, key_ops: operations }: JsonWebKey): boolean =>
-  (use ?? "sig") === "sig" && (!Array.isArray(operations) || operations.includes("verify"));
+/** RFC 7517 §4.2 and §4.3. Keys for signatures also have other values, such as `jwt-svid` of SPIFFE, or empty ones. */
+const isForEncryption = ({ use, key_ops: operations }: JsonWebKey): boolean =>
+  use === "enc" ||
+  (Array.isArray(operations) && operations.length > 0 && !operations.some((each) => ["verify", "sign"].includes(each)));
 
 export const countUsable = (keys: JwtKeys): number => keys.filter(({ algorithms }) => algorithms.length > 0).length;
 

@@ -76,7 +76,7 @@ test("a node does not start with invalid certificates, and names the setting and
     ["cert", "", /^TLS_CERT: .*cert.pem contains no certificate in PEM format$/],
     ["ca", second.cert + truncated, /^TLS_CA: certificate 2 in .*ca.pem is invalid: /],
     ["ca", truncated + second.cert, /^TLS_CA: certificate 1 in .*ca.pem is invalid: /],
-    ["ca", `${first.cert}# ${second.cert}`, /^TLS_CA: certificate 2 in .* other text before -----BEGIN/],
+    ["ca", `# ${first.cert}`, /^TLS_CA: certificate 1 in .* other text before -----BEGIN/],
     ["key", withPassword("pkcs8"), /^TLS_KEY: the private key in .*key.pem has a password/],
     ["key", withPassword("pkcs1"), /^TLS_KEY: the private key in .*key.pem has a password/],
   ];
@@ -128,6 +128,28 @@ test("all parts of files that were joined without a line break are used", async 
   }
   stop();
   assert.equal(outcomes, Array(12).fill(true));
+});
+
+test("an authority that is commented out is not trusted, with a warning, and an indented one is", async () => {
+  const outcomes: unknown[] = [];
+  for (const other of [`#${second.cert}`, second.cert.replace(/^(?=.)/gm, "# "), second.cert.replace(/^/gm, "  ")]) {
+    const files = writeCertificates(freshDirectory(), ofServer, first);
+    writeFileSync(files.ca as string, other + first.cert);
+    const { certificates, logged, stop } = await serve(files);
+    // Here the node verifies the other side, with the same options as for its clients.
+    for (const authority of [first, second]) {
+      const server = await serve(writeCertificates(freshDirectory(), authority.issue({ ips: [host] }), first));
+      outcomes.push(await dial(server.port, certificates.options()).then(works, () => false));
+      server.stop();
+    }
+    writeFileSync(files.ca as string, first.cert + other);
+    certificates.check();
+    stop();
+    outcomes.push(
+      logged.flatMap(({ reason }) => /^TLS_CA: certificate (\d) .* other text/.exec(`${reason}`)?.[1] ?? []),
+    );
+  }
+  assert.equal(outcomes, [true, false, ["1", "2"], true, false, ["1", "2"], true, true, []]);
 });
 
 async function assertRejected(connecting: Promise<TLSSocket>): Promise<void> {

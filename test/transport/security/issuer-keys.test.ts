@@ -169,9 +169,14 @@ test("the token is read for every fetch, and goes only to a server that the auth
     assert.is(await fetchKeySet(source, patienceMs), keySet([first]));
   }
   assert.match(await outcomeOf(fetchKeySet({ ...source, ca_file: undefined }, patienceMs)), /certificate/);
+  const damaged = `${authority.cert.slice(0, -100)}\n`;
+  writeFileSync(source.ca_file, newAuthority("other").cert + damaged);
+  assert.match(await outcomeOf(fetchKeySet(source, patienceMs)), /verify.*; certificate 2 in .*ca is invalid/);
+  writeFileSync(source.ca_file, `${damaged}${authority.cert}# ${authority.cert}`);
+  assert.is(await fetchKeySet(source, patienceMs), keySet([first]));
   writeFileSync(source.token_file, "old\nnew\n");
   assert.match(await outcomeOf(fetchKeySet(source, patienceMs)), /token must contain one token of ASCII characters$/);
-  assert.equal(issuer.requests, ["Bearer old", "Bearer new"]);
+  assert.equal(issuer.requests, ["Bearer old", "Bearer new", "Bearer new"]);
 });
 
 test.run();
