@@ -19,6 +19,7 @@
 
   <modules>
     <module>client</module>
+    <module>junit</module>
     <module>shedlock</module>
     <module>spring-integration</module>
   </modules>

@@ -20,6 +20,8 @@ const boms: Readonly<Record<string, readonly string[]>> = {
   managed: ["io.grpc:grpc-bom:1.64.0", "com.google.protobuf:protobuf-bom:4.36.2"],
 };
 
+const server = join(root, "dist", "src", "cli", "main.js");
+
 function stdoutOf({ code, output, stdout }: RunResult): string {
   assert.equal(code, 0, output);
   return stdout;
@@ -86,6 +88,7 @@ export const javaChecks = {
   "the programs of docs/use/JAVA.md, also the released ones, do what it says, also with other gRPC and Protobuf": (
     endpoint: string,
   ) => withExamples(pages, endpoint, (examples) => runExamples(endpoint, examples)),
+  "the test of docs/use/TESTING.md passes in a new project, in several JVMs at once": runKitExample,
 };
 
 /** Runs the command of the page with all checks. It uses a copy, because other parts run the classes of the checkout. */
@@ -98,7 +101,7 @@ async function install(endpoint: string): Promise<Installation> {
   const repository = `-Dmaven.repo.local=${newRepository()}`;
   const command = /^\$ mvn (.*\binstall\b.*)$/m.exec(readPage())?.[1] ?? assert.fail("the page installs nothing");
   const args = command.split(" ").filter((arg) => !["-DskipTests", "-q"].includes(arg));
-  const env = { LOCKMGR_TEST_ENDPOINT: endpoint };
+  const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
   assertTested(await maven([...args, "-Plint", repository], { cwd: checkout, env }));
   return { checkout, repository };
 }
@@ -176,6 +179,32 @@ async function runExamples(endpoint: string, examples: readonly Placed<Block>[])
     const printed = stdoutOf(await run("java", [...quickStart, ...classpath(project), name], { cwd }));
     assert.ok(isShown(printed, printsOf(text)), `${name}: expected\n${printsOf(text)}\nprinted\n${printed}`);
   }
+}
+
+/** The project has the artifact that the page names, and finds the server in its node_modules. */
+async function runKitExample(endpoint: string): Promise<void> {
+  const { checkout, repository } = await installed(endpoint);
+  const page = readFileSync(join(root, "docs", "use", "TESTING.md"), "utf8");
+  const example = blocksOf(page).find(({ language }) => language === "java") ?? assert.fail("no test is shown");
+  const kit = /`(lockmgr:lockmgr-junit:[^`]+)`/.exec(page)?.[1] ?? assert.fail("no artifact is named");
+  const cwd = temporaryDirectory();
+  const jvms = ["first", "second"];
+  for (const name of jvms) {
+    const folder = join(cwd, "src", "test", "java", name);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, `${/class (\w+)/.exec(example.text)?.[1]}.java`), `package ${name}; ${example.text}`);
+  }
+  mkdirSync(join(cwd, "node_modules", ".bin"), { recursive: true });
+  symlinkSync(server, join(cwd, "node_modules", ".bin", "lockmgr"));
+  // The versions of JUnit and of the plugins are those that are downloaded already.
+  const parent = readFileSync(join(checkout, relative(root, javaFolder), "pom.xml"), "utf8");
+  const junit = `org.junit.jupiter:junit-jupiter:${/<junit.version>(.*)</.exec(parent)?.[1]}`;
+  const dependencies = [kit, junit].map((each) => `<dependency>${coordinatesOf(each)}<scope>test</scope></dependency>`);
+  const build = /<build>.*?<\/build>/s.exec(parent)?.[0];
+  writeFileSync(join(cwd, "pom.xml"), pomOf("app", `<dependencies>${dependencies.join("")}</dependencies>${build}`));
+  const options = ["-Dmaven.compiler.release=17", `-DforkCount=${jvms.length}`, `-DargLine=${quickStart.join(" ")}`];
+  const printed = stdoutOf(await maven(["test", ...options, repository], { cwd }));
+  assert.match(printed, new RegExp(`Tests run: ${jvms.length}, Failures: 0, Errors: 0, Skipped: 0$`, "m"));
 }
 
 const pomOf = (name: string, content: string) =>

@@ -67,7 +67,8 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
   }
 
   /**
-   * Returns the lock of the job that runs on this thread; with nested jobs, the innermost.
+   * Returns the lock of the job that runs on this thread; with nested jobs, the innermost. A unit
+   * test can provide one with {@link TestJob}.
    *
    * @throws IllegalStateException if this thread has no lock of this kind of provider
    */
@@ -143,7 +144,7 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
   }
 
   /** Another thread may have unlocked a job. */
-  private static Deque<JobLock> runningJobs() {
+  static Deque<JobLock> runningJobs() {
     Deque<JobLock> jobs = JOBS.get();
     jobs.removeIf(JobLock::isUnlocked);
     return jobs;

@@ -1,0 +1,168 @@
+package lockmgr.junit;
+
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Consumer;
+import lockmgr.LockClient;
+import lockmgr.LockClientBuilder;
+import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.BeforeEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+
+/**
+ * Runs a real node: for all tests of a class if the field is static, otherwise for each test.
+ *
+ * <pre>{@code
+ * @RegisterExtension static final LockmgrExtension node = new LockmgrExtension();
+ * }</pre>
+ *
+ * <p>The server is the program that LOCKMGR_SERVER names, or else {@code lockmgr} in {@code
+ * node_modules/.bin} or on PATH. If LOCKMGR_TEST_NODE has the HTTP URL of a running node, the
+ * extension uses that one.
+ */
+public final class LockmgrExtension
+    implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+  private final Map<String, String> environment;
+  private final Consumer<? super LockClientBuilder> settings;
+
+  /** The classes and tests that are running. The first opens the node, and the last closes it. */
+  private final Set<String> users = new HashSet<>();
+
+  private Node node;
+  private Relay relay;
+  private Operator operator;
+  private LockClient client;
+  private volatile boolean isDev;
+
+  /** Gives {@link #client()} the default ttl. */
+  public LockmgrExtension() {
+    this(builder -> {});
+  }
+
+  /** Changes the settings of {@link #client()}, for example its ttl. */
+  public LockmgrExtension(Consumer<? super LockClientBuilder> settings) {
+    this(System.getenv(), settings);
+  }
+
+  LockmgrExtension(Map<String, String> environment, Consumer<? super LockClientBuilder> settings) {
+    this.environment = environment;
+    this.settings = Objects.requireNonNull(settings, "the settings must not be null");
+  }
+
+  /** Returns a connected client, which the extension closes. */
+  public synchronized LockClient client() {
+    return running(client);
+  }
+
+  /** Returns the endpoint for other clients. {@link #cutOff} affects them, too. */
+  public synchronized String endpoint() {
+    return running(relay).endpoint();
+  }
+
+  /**
+   * Releases a lock by force, and returns when it is free or has passed to a waiter. The holder
+   * learns of it a moment later.
+   *
+   * @throws IllegalStateException if the lock is not held
+   */
+  public void takeAway(String lock) throws InterruptedException {
+    operator().takeAway(Objects.requireNonNull(lock, "the lock must not be null"));
+  }
+
+  /** Lets the node stop answering its clients, until {@link #reconnect}. Their leases run out. */
+  public synchronized void cutOff() {
+    running(relay).setCut(true);
+  }
+
+  /** Lets the node answer again. */
+  public synchronized void reconnect() {
+    running(relay).setCut(false);
+  }
+
+  /**
+   * Reconnects, and ends all waits, locks, lock-delays and minimum holds of the node.
+   *
+   * @throws IllegalStateException if the node was not started with {@code --dev}
+   */
+  public void reset() throws InterruptedException {
+    var ofNode = operator();
+    if (!isDev) {
+      throw new IllegalStateException(
+          "cannot reset the node of LOCKMGR_TEST_NODE: it was not started with --dev");
+    }
+    reconnect();
+    ofNode.clear();
+  }
+
+  @Override
+  public void beforeAll(ExtensionContext context) throws Exception {
+    enter(context.getUniqueId());
+  }
+
+  @Override
+  public void beforeEach(ExtensionContext context) throws Exception {
+    enter(context.getUniqueId());
+  }
+
+  @Override
+  public void afterEach(ExtensionContext context) throws Exception {
+    leave(context.getUniqueId());
+  }
+
+  @Override
+  public void afterAll(ExtensionContext context) throws Exception {
+    leave(context.getUniqueId());
+  }
+
+  /** JUnit also calls {@link #leave} if this fails. */
+  synchronized void enter(String user) throws Exception {
+    users.add(user);
+    if (users.size() == 1) {
+      node = Node.open(environment, Path.of("").toAbsolutePath());
+      relay = new Relay(node.grpc());
+      operator = new Operator(node.grpc());
+      isDev = operator.isDev();
+      var builder = LockClient.builder(relay.endpoint()).connectTimeout(Node.PATIENCE);
+      settings.accept(builder);
+      client = builder.connect();
+    }
+  }
+
+  synchronized void leave(String user) throws Exception {
+    if (!users.remove(user) || !users.isEmpty()) {
+      return;
+    }
+    try (var first = node;
+        var second = relay;
+        var third = operator;
+        var last = client) {
+      // A client that is cut off would wait for its releases.
+      if (relay != null) {
+        reconnect();
+      }
+    } finally {
+      node = null;
+      relay = null;
+      operator = null;
+      client = null;
+    }
+  }
+
+  private synchronized Operator operator() {
+    return running(operator);
+  }
+
+  private static <T> T running(T part) {
+    if (part == null) {
+      throw new IllegalStateException(
+          "the node does not run: give the field @RegisterExtension, and use it in a test or in a"
+              + " method such as @BeforeEach");
+    }
+    return part;
+  }
+}

@@ -1,0 +1,140 @@
+package lockmgr.junit;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.SECONDS;
+
+import java.io.File;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.TimeoutException;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/**
+ * The node of a test: a new process, or the node that the environment names.
+ *
+ * @param process null for a node that was running already
+ */
+record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
+  /** This limit only ends what hangs, also on a busy machine. */
+  static final Duration PATIENCE = Duration.ofMinutes(2);
+
+  static Node open(Map<String, String> environment, Path directory) throws Exception {
+    String url = environment.getOrDefault("LOCKMGR_TEST_NODE", "");
+    return url.isEmpty() ? start(program(environment, directory)) : new Node(locate(url), null);
+  }
+
+  @Override
+  public void close() {
+    if (process != null) {
+      stop(process);
+    }
+  }
+
+  /** An interrupt does not end the wait. */
+  private static void stop(Process process) {
+    // Process.destroy would also close the pipes to which the node still writes.
+    process.toHandle().destroy();
+    process.onExit().completeOnTimeout(process, PATIENCE.toSeconds(), SECONDS).join();
+    if (process.isAlive()) {
+      process.destroyForcibly().onExit().join();
+    }
+  }
+
+  private static Path program(Map<String, String> environment, Path directory) {
+    String named = environment.getOrDefault("LOCKMGR_SERVER", "");
+    var projects = Stream.iterate(directory, Objects::nonNull, Path::getParent);
+    // Windows spells it Path.
+    String path = environment.getOrDefault("PATH", environment.getOrDefault("Path", ""));
+    var candidates =
+        Stream.concat(
+                projects.map(project -> project.resolve("node_modules/.bin").toFile()),
+                Stream.of(path.split(File.pathSeparator)).filter(s -> !s.isEmpty()).map(File::new))
+            .map(folder -> new File(folder, File.separatorChar == '/' ? "lockmgr" : "lockmgr.cmd"));
+    return (named.isEmpty() ? candidates : Stream.of(new File(named)))
+        .filter(file -> file.isFile() && file.canExecute())
+        .findFirst()
+        .orElseThrow(() -> missing(named))
+        .toPath()
+        .toAbsolutePath();
+  }
+
+  private static IllegalStateException missing(String named) {
+    return new IllegalStateException(
+        (named.isEmpty()
+                ? "the program lockmgr is neither in node_modules/.bin nor on PATH"
+                : "LOCKMGR_SERVER is not the path of a program: " + named)
+            + ". Install it with `npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER"
+            + " to its path, or LOCKMGR_TEST_NODE to the HTTP URL of a running node");
+  }
+
+  private static Node start(Path program) throws Exception {
+    var process = new ProcessBuilder(program.toString(), "serve", "--dev").start();
+    var log = Relay.inBackground(() -> new String(process.getErrorStream().readAllBytes(), UTF_8));
+    String problem;
+    try {
+      var firstLine = Relay.inBackground(process.inputReader(UTF_8)::readLine);
+      String line = firstLine.get(PATIENCE.toSeconds(), SECONDS);
+      var grpc = field("grpc", Objects.toString(line, ""));
+      if (grpc.isPresent()) {
+        return new Node(address(grpc.get()), process);
+      }
+      problem = line == null ? "ended before it was ready" : "printed no endpoint, but " + line;
+    } catch (TimeoutException e) {
+      problem = "was not ready after " + PATIENCE.toSeconds() + " s";
+    } catch (Exception e) {
+      process.destroy();
+      throw e;
+    }
+    stop(process);
+    throw new IllegalStateException(
+        "`%s serve --dev` %s\n%s"
+            .formatted(program, problem, log.get(PATIENCE.toSeconds(), SECONDS)));
+  }
+
+  private static InetSocketAddress locate(String url) {
+    var parts = Pattern.compile("(http://[^/?]+)/?(?:\\?grpc=(.+))?").matcher(url);
+    try {
+      if (!parts.matches()) {
+        throw new IOException("expected http://HOST:PORT, or http://HOST:PORT?grpc=HOST:PORT");
+      }
+      if (parts.group(2) != null) {
+        return address(URI.create(url).getQuery().substring("grpc=".length()));
+      }
+      var cluster = URI.create(parts.group(1) + "/v1/cluster");
+      var connection = cluster.toURL().openConnection(Proxy.NO_PROXY);
+      connection.setConnectTimeout((int) PATIENCE.toMillis());
+      connection.setReadTimeout((int) PATIENCE.toMillis());
+      try (var body = connection.getInputStream()) {
+        String port =
+            field("grpc_port", new String(body.readAllBytes(), UTF_8))
+                .orElseThrow(() -> new IOException("it tells no gRPC port; add ?grpc=HOST:PORT"));
+        return address(cluster.getHost() + ":" + port);
+      }
+    } catch (IOException | IllegalArgumentException e) {
+      throw new IllegalStateException(
+          "cannot use LOCKMGR_TEST_NODE=" + url + ": " + e.getMessage(), e);
+    }
+  }
+
+  /** Reads a number, or a string without escapes. The name must be unique in the JSON text. */
+  private static Optional<String> field(String name, String json) {
+    var values = Pattern.compile('"' + name + "\":\"?([^\",}]+)").matcher(json).results();
+    return values.findFirst().map(value -> value.group(1));
+  }
+
+  private static InetSocketAddress address(String endpoint) throws IOException {
+    var parts = Pattern.compile("(.+):(\\d+)").matcher(endpoint);
+    if (!parts.matches()) {
+      throw new IOException("invalid gRPC endpoint: " + endpoint + " (expected HOST:PORT)");
+    }
+    return new InetSocketAddress(parts.group(1), Integer.parseInt(parts.group(2)));
+  }
+}
