@@ -188,11 +188,14 @@ async function runKitExample(endpoint: string): Promise<void> {
   const example = blocksOf(page).find(({ language }) => language === "java") ?? assert.fail("no test is shown");
   const kit = /`(lockmgr:lockmgr-junit:[^`]+)`/.exec(page)?.[1] ?? assert.fail("no artifact is named");
   const cwd = temporaryDirectory();
+  const imports = `import java.time.Duration; import lockmgr.junit.LockmgrExtension; import org.junit.jupiter.api.Test;
+    import org.junit.jupiter.api.extension.RegisterExtension; import static org.junit.jupiter.api.Assertions.*;`;
   const jvms = ["first", "second"];
   for (const name of jvms) {
     const folder = join(cwd, "src", "test", "java", name);
     mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, `${/class (\w+)/.exec(example.text)?.[1]}.java`), `package ${name}; ${example.text}`);
+    const file = join(folder, `${/class (\w+)/.exec(example.text)?.[1]}.java`);
+    writeFileSync(file, `package ${name}; ${imports} ${example.text}`);
   }
   mkdirSync(join(cwd, "node_modules", ".bin"), { recursive: true });
   symlinkSync(server, join(cwd, "node_modules", ".bin", "lockmgr"));
