@@ -81,6 +81,7 @@ test("the main thread keeps only the ends of the supervisor's channels", () => {
     "supervisor → gateway",
     "gateway → supervisor",
     "raft → supervisor",
+    "founding → supervisor",
   ]);
   closeAll(joined);
 });

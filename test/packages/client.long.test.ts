@@ -15,7 +15,7 @@ import {
 import { root } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
-import { loaders } from "./loaders.ts";
+import { checkTestingPage, loaders } from "./loaders.ts";
 import { bytesUnder, checkTypes, must, projectWith } from "./projects.ts";
 
 const test = suite("packages/client");
@@ -75,6 +75,18 @@ test("the worker thread starts with a variable whose name is not UTF-8, and with
 for (const [where, check] of Object.entries(loaders)) {
   test(`the SDK works ${where}`, () => check(project, node.site.grpc));
 }
+
+for (const runner of ["node:test", "Jest", "Vitest"] as const) {
+  test(`the example of TESTING.md passes under ${runner}`, () => checkTestingPage(project, runner));
+}
+
+test("without a server, the test kit says how to install one", async () => {
+  writeFileSync(
+    join(project, "none.cjs"),
+    'require("lockmgr/testing").startTestNode().catch((e) => console.log(e.message))',
+  );
+  assert.match(await must(project, `PATH=/none "${process.execPath}" none.cjs`), /npm install .*LOCKMGR_SERVER/);
+});
 
 test("the types work in both kinds of modules, and reject wrong calls", () => checkTypes(project, root));
 

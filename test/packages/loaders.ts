@@ -1,11 +1,12 @@
 // Test runners and bundlers, which load the SDK in their own way. Each runs the same program in a project that has
 // `lockmgr`, with its default settings.
 
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Format } from "esbuild";
 import * as assert from "uvu/assert";
 import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { blocksOf } from "../docs/page.ts";
 import { cachedFolder, installOnce } from "../interop/cache.ts";
 import { fetchStep } from "../interop/fetching.ts";
 import { root } from "../interop/run.ts";
@@ -87,11 +88,13 @@ const underJest =
     assert.is(JSON.parse(await must(cwd, command, { LOCKMGR_ENDPOINTS: endpoint })).numPassedTests, 2);
   };
 
+/** Later versions of both need a newer Node.js than the SDK does. */
+const installedVitest = (): Promise<string> => installed("vitest", "vitest@3.2.7", "vite@6.4.6");
+
 const underVitest =
   (pool: string): Check =>
   async (project, endpoint) => {
-    // Later versions of both need a newer Node.js than the SDK does.
-    const tools = await installed("vitest", "vitest@3.2.7", "vite@6.4.6");
+    const tools = await installedVitest();
     const cwd = folderWith(project, {
       "lock.test.mjs": `
         import { createRequire } from "node:module";
@@ -170,6 +173,38 @@ export const loaders: Readonly<Record<string, Check>> = {
   "in an ES module bundle of esbuild": inBundle(esbuild("esm")),
   "in a bundle of webpack": inBundle(webpack),
 };
+
+/** With the fake timers of `mocks`, a reset must wait for the node several times. */
+const withFakeTimers = (mocks: string): string => `
+  test("fake timers", async () => {
+    ${mocks};
+    const node = await startTestNode({ ttlMs: 600_000, requestTimeoutMs: ${patienceMs} });
+    await node.client.acquire("a", { lockDelayMs: 600_000 });
+    await node.reset();
+    await node.client.acquire("a", { waitMs: 0 }).finally(node.close);
+  });`;
+
+/** Runs the example of the page in two processes at once; the second then has a test with fake timers. */
+export async function checkTestingPage(project: string, runner: "node:test" | "Jest" | "Vitest"): Promise<void> {
+  const example = blocksOf(readFileSync(join(root, "docs/use/TESTING.md"), "utf8"))[0]?.text ?? "";
+  const globals = example.replace(/^import \{ test \}.*/m, "");
+  const required = globals.replace(/^import (.*) from (".*");/gm, "const $1 = require($2);").replace(" as ", ": ");
+  const timeout = `--testTimeout ${patienceMs}`;
+  async function outputOf(extension: string, text: string, mocks: string, args: string): Promise<string> {
+    const files = { [`a.test.${extension}`]: text, [`b.test.${extension}`]: text + withFakeTimers(mocks) };
+    return must(folderWith(project, files), `node ${args}`, { LOCKMGR_SERVER: join(root, "dist/src/cli/main.js") });
+  }
+  if (runner === "node:test") {
+    const args = "--test --test-concurrency 2 --test-reporter tap";
+    assert.match(await outputOf("mjs", example, "test.mock.timers.enable()", args), "# pass 3");
+  } else if (runner === "Jest") {
+    const args = `"${await installed("jest", "jest@29.7.0")}/jest/bin/jest.js" --cacheDirectory cache --json -w 2 ${timeout}`;
+    assert.is(JSON.parse(await outputOf("js", required, "jest.useFakeTimers()", args)).numPassedTests, 3);
+  } else {
+    const args = `"${await installedVitest()}/vitest/vitest.mjs" run --globals --reporter json --maxWorkers 2 ${timeout}`;
+    assert.is(JSON.parse(await outputOf("mjs", globals, "vi.useFakeTimers()", args)).numPassedTests, 3);
+  }
+}
 
 /** A project that uses this checkout, as after `npm link`. */
 export function linkedProject(): string {

@@ -51,6 +51,12 @@ export const bytesUnder = (folder: string): number =>
 const use = `
     import { connect, LockError } from "lockmgr";
     export { fencedRedisCommands } from "lockmgr/guards";
+    import { startTestNode } from "lockmgr/testing";
+    export async function lose(): Promise<void> {
+      await using node = await startTestNode({ ttlMs: 1_000 });
+      // @ts-expect-error: a lock is given by its name
+      await node.takeAway(await node.client.acquire("name"));
+    }
     export async function use(): Promise<number> {
       await using client = await connect(["a:1"], { ttlMs: 5_000 });
       const attempt = await client.tryAcquire("name", { mode: "shared" });

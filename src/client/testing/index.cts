@@ -1,0 +1,111 @@
+// `lockmgr/testing`: a real node for the tests of a program, and the means to make that program lose its locks. It
+// depends on no test runner, and uses only the HTTP routes that every node has.
+
+import { uptime } from "node:os";
+import { type Client, type ConnectOptions, connect } from "../index.cts";
+import { type Relay, startRelay } from "./relay.cts";
+import { call, type HostAndPort, openServer, patienceMs, setTimeout } from "./server.cts";
+
+export interface TestNode extends AsyncDisposable {
+  /** Connected to `endpoint`. */
+  readonly client: Client;
+  /** For further clients. */
+  readonly endpoint: string;
+  /**
+   * Takes a lock from its holders, and resolves when it is free or has passed to a waiter. The holders learn of it a
+   * moment later. Rejects if the lock is not held.
+   */
+  takeAway(lock: string): Promise<void>;
+  /** From now on, the node does not answer at `endpoint`. Its leases still expire. */
+  cutOff(): void;
+  reconnect(): void;
+  /** Reconnects, and ends all waits, locks, lock-delays and minimum holds. Rejects for a node without `--dev`. */
+  reset(): Promise<void>;
+  /** Closes `client`, and stops the node unless LOCKMGR_TEST_NODE names it. */
+  close(): Promise<void>;
+}
+
+/** Starts a node, or uses the one that LOCKMGR_TEST_NODE names. `options` are those of its `client`. */
+export async function startTestNode(options: ConnectOptions = {}): Promise<TestNode> {
+  const { url, stop } = await openServer();
+  let relay: Relay | undefined;
+  try {
+    const { node } = await call<{ node: { dev?: boolean; grpc_port?: number } }>(url, "/v1/cluster");
+    relay = await startRelay(grpcAddressOf(url, node.grpc_port));
+    const { endpoint, setCutOff, close: closeRelay } = relay;
+    const client = await connect(endpoint, { connectTimeoutMs: patienceMs, ...options });
+    async function close(): Promise<void> {
+      setCutOff(false);
+      await client.close().finally(() => Promise.all([closeRelay(), stop()]));
+    }
+    return {
+      client,
+      endpoint,
+      takeAway: (lock) => takeAway(url, lock),
+      cutOff: () => setCutOff(true),
+      reconnect: () => setCutOff(false),
+      reset: async () => {
+        if (node.dev !== true) throw new Error(`cannot reset ${url.origin}: it was not started with --dev`);
+        setCutOff(false);
+        await repeat("cannot reset the node", () => clearSome(url));
+      },
+      close,
+      [Symbol.asyncDispose]: close,
+    };
+  } catch (error) {
+    await Promise.all([relay?.close(), stop()]);
+    throw error;
+  }
+}
+
+function grpcAddressOf(url: URL, port: number | undefined): HostAndPort {
+  const address = url.searchParams.get("grpc") ?? `${url.hostname}:${port}`;
+  const [, host, digits] = /^\[?(.+?)\]?:(\d+)$/.exec(address) ?? [];
+  if (host !== undefined && Number(digits) <= 65_535) return { host, port: Number(digits) };
+  throw new Error(`no gRPC address is known for ${url}: end LOCKMGR_TEST_NODE with ?grpc=host:port`);
+}
+
+interface LockState {
+  readonly name: string;
+  readonly delays: readonly unknown[];
+  readonly queue_length: number;
+}
+
+const pathOf = (lock: string): string => `/v1/locks/${encodeURIComponent(lock)}`;
+
+/** With this reason, a node with `--dev` also lets the lock-delays run out. */
+const force = (url: URL, lock: string): Promise<{ tokens: readonly number[] }> =>
+  call(url, `${pathOf(lock)}:forceRelease`, { reason: "taken away by a test" });
+
+async function takeAway(url: URL, name: string): Promise<void> {
+  const failure = `cannot take away lock ${JSON.stringify(name)}`;
+  if ((await force(url, name)).tokens.length === 0) throw new Error(`${failure}: it is not held`);
+  await repeat(failure, async () => {
+    const { lock } = await call<{ lock: LockState }>(url, pathOf(name));
+    return lock.delays.length === 0 ? null : "its lock-delay lasts";
+  });
+}
+
+/** Clears the first page of locks. Waits end before any lock is freed, because they would be granted. */
+async function clearSome(url: URL): Promise<string | null> {
+  const { queues } = await call<{ queues: readonly { lock: string }[] }>(url, "/v1/queues");
+  for (const { lock } of queues) {
+    const { waiters } = await call<{ waiters: readonly { request: string }[] }>(url, `${pathOf(lock)}/waiters`);
+    for (const { request } of waiters)
+      await call(url, `/v1/requests/${encodeURIComponent(request)}:cancel`, { listed: true });
+  }
+  const { locks } = await call<{ locks: readonly LockState[] }>(url, "/v1/locks");
+  for (const { name, queue_length } of locks) if (queue_length === 0) await force(url, name);
+  return locks[0] === undefined ? null : `a program still uses lock ${JSON.stringify(locks[0].name)}`;
+}
+
+const repeatSecondsMax = 30;
+
+/** Repeats `step` until it returns no problem. Test frameworks do not fake `uptime`. */
+async function repeat(failure: string, step: () => Promise<string | null>): Promise<void> {
+  const deadline = uptime() + repeatSecondsMax;
+  for (let problem = await step(); problem !== null; problem = await step()) {
+    if (uptime() > deadline) throw new Error(`${failure}: ${problem} after ${repeatSecondsMax} s`);
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+}

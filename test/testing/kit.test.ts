@@ -1,0 +1,120 @@
+// `lockmgr/testing` with real nodes. The tests set variables of the process.
+
+import { once } from "node:events";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import type { Lock } from "../../src/client/index.ts";
+import { startTestNode, type TestNode } from "../../src/client/testing/index.cts";
+import { until } from "../cluster/nodes/cluster.ts";
+import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
+import { root } from "../interop/run.ts";
+import { patienceMs } from "../patience.ts";
+import { suite } from "../suite.ts";
+
+const test = suite("testing/kit");
+const patient = { ttlMs: 600_000, requestTimeoutMs: patienceMs };
+const lasting = { lockDelayMs: 600_000, holdAtLeastMs: 600_000 };
+const failureOf = (work: Promise<unknown>): Promise<string> =>
+  work.then(
+    () => "none",
+    (error: Error) => error.message,
+  );
+
+async function lossOf({ signal }: Lock): Promise<string> {
+  if (!signal.aborted) await once(signal, "abort");
+  return signal.reason.code;
+}
+
+let node: TestNode;
+test.before(async () => {
+  const project = temporaryDirectory();
+  for (const folder of ["node_modules", "below"]) mkdirSync(join(project, folder));
+  symlinkSync(root, join(project, "node_modules", "lockmgr"));
+  process.chdir(join(project, "below"));
+  node = await startTestNode(patient).finally(() => process.chdir(root));
+});
+test.before.each(() => {
+  for (const name of ["LOCKMGR_SERVER", "LOCKMGR_TEST_NODE"]) delete process.env[name];
+});
+test.after(() => node.close());
+
+for (const name of ["a/b c%2F:verify", ".."]) {
+  test(`takeAway frees a lock with a lock-delay and a minimum hold: ${name}`, async () => {
+    const lock = await node.client.acquire(name, lasting);
+    await node.takeAway(name);
+    await (await node.client.acquire(name, { waitMs: 0 })).release();
+    assert.is(await lossOf(lock), "LOST");
+    assert.match(await failureOf(node.takeAway(name)), "it is not held");
+  });
+}
+
+test("takeAway leaves the lock to the next waiter", async () => {
+  await node.client.acquire("passed", lasting);
+  let next: Promise<Lock> | undefined;
+  await new Promise((onQueued) => (next = node.client.acquire("passed", { onQueued })));
+  await node.takeAway("passed");
+  assert.is(await (await next)?.release(), "released");
+});
+
+test("any other force-release keeps the lock-delay, and a reset ends it", async () => {
+  await node.client.acquire("delayed", lasting);
+  await node.client.forceRelease("delayed", { reason: "by the program" });
+  await node.client.acquire("other", lasting);
+  await node.takeAway("other");
+  assert.not((await node.client.tryAcquire("delayed")).acquired);
+  await node.reset();
+  assert.ok((await node.client.tryAcquire("delayed")).acquired);
+});
+
+test("a reset reconnects, grants no waiter, and clears more than a page of locks", async () => {
+  const names = Array.from({ length: 101 }, (_, index) => `many/${index}`);
+  const [first] = await Promise.all(names.map((name) => node.client.acquire(name, lasting)));
+  await first?.release();
+  let wait: Promise<string> | undefined;
+  await new Promise((onQueued) => (wait = failureOf(node.client.acquire("many/1", { onQueued }))));
+  node.cutOff();
+  await node.reset();
+  assert.match((await wait) ?? "", /cancel/);
+  await Promise.all(names.map((name) => node.client.acquire(name, { waitMs: 0 })));
+});
+
+test("a client that is cut off loses its lock, and works again afterwards", async () => {
+  process.env.LOCKMGR_SERVER = join(root, "dist/src/cli/main.js");
+  const own = await startTestNode({ ...patient, ttlMs: 1_000 });
+  try {
+    const lock = await own.client.acquire("cut");
+    own.cutOff();
+    assert.is(await lossOf(lock), "LOST");
+    own.reconnect();
+    await until("it acquires again", async () => (await failureOf(own.client.acquire("cut"))) === "none");
+  } finally {
+    await own.close();
+  }
+});
+
+test("a running node without --dev is used, but neither reset nor stopped", async () => {
+  const running = await untilReady(launch((await planSites(1, temporaryDirectory()))[0] as Site));
+  try {
+    for (const query of ["", `?grpc=${running.site.grpc}`]) {
+      process.env.LOCKMGR_TEST_NODE = running.site.http + query;
+      const named = await startTestNode(patient);
+      await named.client.acquire("named", { lockDelayMs: 100 });
+      await named.takeAway("named");
+      await named.client.acquire("named", { waitMs: 0 });
+      assert.match(await failureOf(named.reset()).finally(named.close), "was not started with --dev");
+    }
+  } finally {
+    await kill(running);
+  }
+});
+
+test("the error of a start names its cause", async () => {
+  process.env.LOCKMGR_SERVER = join(temporaryDirectory(), "broken.js");
+  writeFileSync(process.env.LOCKMGR_SERVER, 'console.error("no disk"); process.exit(3)');
+  assert.match(await failureOf(startTestNode()), "ended with exit code 3\nno disk");
+  process.env.LOCKMGR_TEST_NODE = "localhost:8080";
+  assert.match(await failureOf(startTestNode()), "invalid LOCKMGR_TEST_NODE");
+});
+
+test.run();
