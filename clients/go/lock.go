@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "lockmgr/generated/lockmgrv1"
+	"lockmgr/internal/contextkey"
 )
 
 // A Lock is a grant of one or more locks. It is safe for concurrent use.
@@ -74,14 +75,15 @@ func (l *Lock) onEvent(event *pb.Event) {
 	l.lose(Forced)
 }
 
-type lockKey struct{}
+type lockKey = contextkey.Lock
 
 // Token returns the fencing token of the innermost lock that ctx is derived from, or 0 if there is none.
 func Token(ctx context.Context) uint64 {
 	if lock, ok := ctx.Value(lockKey{}).(*Lock); ok {
 		return lock.token
 	}
-	return 0
+	token, _ := ctx.Value(lockKey{}).(uint64) // From lockmgrtest.WithToken.
+	return token
 }
 
 // Token returns the fencing token, which is higher than that of every earlier holder. Send it with every write to the

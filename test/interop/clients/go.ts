@@ -12,6 +12,8 @@ import { emptyBuildFolder } from "../cache.ts";
 import { runFetching } from "../fetching.ts";
 import { isInstalled, type RunOptions, type RunResult, root, run } from "../run.ts";
 import type { Toolchain } from "../toolchains.ts";
+import { kitEnvironment, kitExample } from "./kits.ts";
+import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "go");
 const compileMsMax = 1_800_000;
@@ -59,6 +61,22 @@ export const goChecks = {
   "the programs of docs/use/GO.md and docs/use/migration do what the pages say, also those of the releases": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),
+  "the test kit and its example in docs/use/TESTING.md work in two processes of go test": async (
+    _endpoint: string,
+    service: Service,
+  ) => {
+    const cwd = temporaryDirectory();
+    writeFileSync(join(cwd, "page_test.go"), kitExample("go"));
+    for (const args of [
+      ["init", "example"],
+      ["edit", "-require=lockmgr@v0.0.0", `-replace=lockmgr=${folder}`],
+      ["tidy"],
+    ]) {
+      stdoutOf(await runFetching("go", ["mod", ...args], { cwd }));
+    }
+    const args = ["-count=1", "-vet=off", "-p=2", `-timeout=${patienceMs}ms`, "-v", ".", "lockmgr/lockmgrtest"];
+    assert.match(await go("test", args, { cwd, env: kitEnvironment(service) }), /^--- PASS: TestLostLock/m);
+  },
 };
 
 function stubsIn(module: string): string {

@@ -2,7 +2,7 @@
 // current dependencies. Its own tests use the oldest dependencies that it supports.
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { at, until, withCluster } from "../../cluster/nodes/cluster.ts";
 import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
@@ -13,6 +13,7 @@ import { emptyBuildFolder } from "../cache.ts";
 import { protect } from "../protection.ts";
 import { type RunOptions, type RunResult, root, run } from "../run.ts";
 import { pythonEnvironment, requirementsIn, type Toolchain } from "../toolchains.ts";
+import { kitEnvironment, kitExample } from "./kits.ts";
 import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "python");
@@ -135,6 +136,19 @@ export const pythonChecks = {
   },
   "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
+  "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (
+    _endpoint: string,
+    service: Service,
+  ) => {
+    const [cwd, packages] = [temporaryDirectory(), temporaryDirectory()];
+    cpSync(installed.client, packages, { recursive: true });
+    cpSync(join(folder, "tests", "test_testing.py"), join(cwd, "test_testing.py"));
+    writeFileSync(join(cwd, "test_page.py"), kitExample("python"));
+    const env = { ...kitEnvironment(service), PYTHONPATH: packages };
+    const args = ["-m", "pytest", "-n", "2", "-W", "error", "test_page.py", "test_testing.py", "-rp"];
+    const result = await run(join(installed.developerPrograms, "python"), args, { cwd, env, withinMs: 5 * patienceMs });
+    assert.match(outputOf(result), /^PASSED test_page\.py/m);
+  },
 };
 
 function stubsIn(sources: string): string {

@@ -1,0 +1,74 @@
+// Finds the program of the server, and runs it for one test.
+
+package lockmgrtest
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const startMax = 2 * time.Minute
+
+func findServer() (string, error) {
+	if named := os.Getenv("LOCKMGR_SERVER"); named != "" {
+		return exec.LookPath(named)
+	}
+	folder, err := os.Getwd()
+	for below := ""; err == nil && folder != below; below, folder = folder, filepath.Dir(folder) {
+		if program, err := exec.LookPath(filepath.Join(folder, "node_modules", ".bin", "lockmgr")); err == nil {
+			return program, nil
+		}
+	}
+	return exec.LookPath("lockmgr")
+}
+
+// serve returns the URL of a new node.
+func serve(t testing.TB) string {
+	t.Helper()
+	program, err := findServer()
+	if err != nil {
+		t.Fatalf("cannot find the program lockmgr (%v): install it with `npm install git+file:///path/to/lockmgr`, "+
+			"or set LOCKMGR_SERVER to its path", err)
+	}
+	// Not the context of the test, because the node must outlive the cleanup of its clients.
+	ctx, cancel := context.WithCancel(context.Background())
+	t.Cleanup(cancel)
+	server := exec.CommandContext(ctx, program, "serve", "--dev")
+	var log bytes.Buffer
+	server.Stderr, server.WaitDelay = &log, waitMax
+	server.Cancel = func() error {
+		if server.Process.Signal(syscall.SIGTERM) != nil { // Windows has no such signal.
+			return server.Process.Kill()
+		}
+		return nil
+	}
+	stdout, err := server.StdoutPipe()
+	if err == nil {
+		err = server.Start()
+	}
+	if err != nil {
+		t.Fatalf("cannot run %s: %v", program, err)
+	}
+	stop := func() {
+		cancel()
+		_ = server.Wait() // It always fails after cancel.
+	}
+	limit := time.AfterFunc(startMax, cancel)
+	line, _ := bufio.NewReader(stdout).ReadBytes('\n')
+	limit.Stop()
+	var address struct{ HTTP string }
+	if json.Unmarshal(line, &address) != nil || address.HTTP == "" {
+		stop()
+		t.Fatalf("`%s` ended, or printed no address within %v:\n%s%s", server, startMax, line, &log)
+	}
+	t.Cleanup(stop)
+	return address.HTTP
+}

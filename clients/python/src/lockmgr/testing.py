@@ -1,0 +1,171 @@
+"""A real node for the tests of a program that takes locks. With pytest, use the fixture `lockmgr_node`."""
+
+import json
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+from tempfile import TemporaryFile
+from threading import Timer
+from typing import Any, Self
+from urllib.parse import parse_qs, quote, urlsplit
+
+from ._client import Client, connect
+from ._relay import Relay
+
+__all__ = ["Node"]
+
+_START_SECONDS = 120
+_WAIT_SECONDS = 30
+
+
+class Node:
+    """Starts `lockmgr serve --dev`, unless `url` or LOCKMGR_TEST_NODE is the HTTP URL of a running node.
+
+    Use it with `with`, or call `close`. Its methods block, and raise RuntimeError if they fail.
+    """
+
+    endpoint: str
+    """For further clients, also those of `connect_async`. `cut_off` affects all of them."""
+    client: Client
+    """A client with the default settings, connected to `endpoint`."""
+
+    def __init__(self, url: str | None = None) -> None:
+        with ExitStack() as stack:
+            self._url = urlsplit(url or _running_node() or stack.enter_context(_serve()))
+            if self._url.scheme != "http" or not self._url.hostname:
+                raise RuntimeError(f"LOCKMGR_TEST_NODE or url must be http://host:port, not {self._url.geturl()!r}")
+            state = self._call("/v1/cluster")["node"]
+            self._is_dev = state.get("dev", False)
+            mapped = urlsplit("//" + parse_qs(self._url.query).get("grpc", [""])[0])
+            if not (port := mapped.port if mapped.netloc else state.get("grpc_port")):
+                raise RuntimeError(f"the gRPC port of {self._url.netloc} is unknown: end the URL with ?grpc=host:port")
+            self._relay = stack.enter_context(closing(Relay(mapped.hostname or self._url.hostname, port)))
+            self.endpoint = self._relay.endpoint
+            self.client = stack.enter_context(connect(self.endpoint, connect_timeout=_WAIT_SECONDS))
+            stack.callback(self.reconnect)
+            self._stack = stack.pop_all()
+
+    def take_away(self, lock: str) -> None:
+        """Force-releases a held lock. Returns when it is free, or a waiter has it. The holder learns it soon after."""
+        if not self._force(lock):
+            raise RuntimeError(f"cannot take away lock {lock!r}: it is not held")
+        for _ in _polls():
+            if not self._call(_path_of(lock))["lock"]["delays"]:
+                return
+        raise RuntimeError(f"lock {lock!r} still has a lock-delay after {_WAIT_SECONDS} s: use a node with --dev")
+
+    def cut_off(self) -> None:
+        """Makes `endpoint` silent, so that its clients lose their locks within their ttl."""
+        self._relay.passing.clear()
+
+    def reconnect(self) -> None:
+        """Ends `cut_off`. The clients connect again by themselves."""
+        self._relay.passing.set()
+
+    def reset(self) -> None:
+        """Reconnects, and ends all locks, waits, lock-delays and minimum holds, also those of other processes."""
+        if not self._is_dev:
+            raise RuntimeError(f"cannot reset the node at {self._url.netloc}: it was not started with --dev")
+        self.reconnect()
+        for _ in _polls():
+            if not (locks := self._call("/v1/locks")["locks"]):
+                return
+            for lock in locks:
+                if not lock["queue_length"]:  # Otherwise a waiter would get the lock.
+                    self._force(lock["name"])
+                    continue
+                for waiter in self._call(f"{_path_of(lock['name'])}/waiters")["waiters"]:
+                    self._call(f"/v1/requests/{quote(waiter['request'], safe='')}:cancel", {"listed": True})
+        raise RuntimeError(f"cannot reset the node in {_WAIT_SECONDS} s: a client still acquires {locks[0]['name']!r}")
+
+    def close(self) -> None:
+        """Closes `client` and `endpoint`, and stops the node if this object has started it."""
+        self._stack.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _force(self, lock: str) -> Any:
+        # With this reason, a node with --dev also ends the lock-delays.
+        return self._call(f"{_path_of(lock)}:forceRelease", {"reason": "taken away by a test"})["tokens"]
+
+    def _call(self, path: str, body: object = None) -> Any:
+        try:
+            # Unlike urllib, http.client ignores the proxy variables.
+            with closing(HTTPConnection(self._url.netloc, timeout=_WAIT_SECONDS)) as connection:
+                connection.request("POST" if body else "GET", path, json.dumps(body) if body else None)
+                with connection.getresponse() as response:
+                    result = json.load(response)
+        except (OSError, HTTPException, ValueError) as error:
+            raise RuntimeError(f"no response from the HTTP API of a node at {self._url.netloc}: {error!r}") from error
+        if response.status != 200:
+            raise RuntimeError(f"{path} failed with status {response.status}: {result.get('message')}")
+        return result
+
+
+def _path_of(lock: str) -> str:
+    return f"/v1/locks/{quote(lock, safe='')}"
+
+
+def _polls() -> Iterator[None]:
+    deadline = time.monotonic() + _WAIT_SECONDS
+    while True:
+        yield
+        if time.monotonic() > deadline:
+            return
+        time.sleep(0.01)
+
+
+def _running_node() -> str | None:
+    return os.environ.get("LOCKMGR_TEST_NODE")
+
+
+def _find_server() -> str:
+    named = os.environ.get("LOCKMGR_SERVER")
+    installed = [str(folder / "node_modules/.bin/lockmgr") for folder in (Path.cwd(), *Path.cwd().parents)]
+    for candidate in [named] if named else [*installed, "lockmgr"]:
+        if program := shutil.which(candidate):
+            return program
+    place = f"at {named!r}" if named else "in node_modules/.bin or on PATH"
+    raise RuntimeError(
+        f"cannot find the program lockmgr {place}: install it with `npm install git+file:///path/to/lockmgr`, "
+        "or set LOCKMGR_SERVER to its path"
+    )
+
+
+@contextmanager
+def _serve() -> Iterator[str]:
+    """Runs a node, and yields its URL."""
+    command = [_find_server(), "serve", "--dev"]
+    with (
+        TemporaryFile("w+", errors="replace") as log,
+        subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log) as server,
+    ):
+        limit = Timer(_START_SECONDS, server.kill)
+        try:
+            limit.start()
+            assert server.stdout
+            line = server.stdout.readline().decode(errors="replace")
+            limit.cancel()
+            try:
+                url = json.loads(line)["http"]
+            except (ValueError, LookupError, TypeError):
+                log.seek(0)
+                problem = f"ended, or printed no address within {_START_SECONDS} s"
+                raise RuntimeError(f"`{' '.join(command)}` {problem}:\n{line}{log.read()}") from None
+            yield url
+        finally:
+            limit.cancel()
+            server.terminate()
+            try:
+                server.wait(_WAIT_SECONDS)
+            finally:
+                server.kill()
