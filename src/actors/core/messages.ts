@@ -622,7 +622,13 @@ const foundingAnswer = {
 };
 export type FoundingAnswer = KindOf<typeof foundingAnswer>;
 
-const foundingNotice = oneOf("notice", { neverCreates: 0, clusterFound: 1, joinedByOthers: 2, doubtfulCall: 3 });
+const foundingNotice = oneOf("notice", {
+  neverCreates: 0,
+  clusterFound: 1,
+  joinedByOthers: 2,
+  doubtfulCall: 3,
+  stray: 4,
+});
 export type FoundingNotice = ValueOf<typeof foundingNotice>;
 
 const foundingToPeers = {

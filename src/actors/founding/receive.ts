@@ -116,10 +116,12 @@ function onMet(state: FoundingState, { contact: theirs, ticket }: Message<"met">
   const who = whoGivesWay(state, theirs);
   if (who !== null && theirs.isProven) return [...giveWay(state, theirs.node, who), ...answer(ticket, "starting")];
   if (phase.type !== "member" && theirs.isProven && namesThisNode(theirs, config)) state.earlyCaller = theirs;
+  const isShown = ticket !== null && theirs.isProven && isStray(state, theirs);
   return [
+    ...(isShown ? [note("stray", theirs.node)] : []),
     ...(who === null ? [] : [note("doubtfulCall", theirs.node)]),
     ...(hasCluster(state, theirs) ? onClusterFound(state, theirs.node) : []),
-    ...answer(ticket, theirs.isProven && isStray(state, theirs) ? "showCluster" : "goOn"),
+    ...answer(ticket, isShown ? "showCluster" : "goOn"),
   ];
 }
 

@@ -58,7 +58,7 @@ export const foundingMutants: Mutants = {
   "stray-caller-not-told": {
     bug: "a second cluster gives way only if the first one can call it",
     file: phases,
-    search: 'isStray(state, theirs) ? "showCluster"',
+    search: 'isShown ? "showCluster"',
     replace: 'false ? "showCluster"',
     hunts: [{ by: "foundersMove", ...goesOn }],
   },

@@ -100,6 +100,7 @@ test("a second cluster gives way when it calls the first, and tells the nodes th
   await Promise.all([a, b, c].map(({ peers }) => peers.stop()));
   tunnel.close();
   assert.equal([a.discoveries(), b.discoveries(), c.discoveries()], [gaveWay, [], gaveWay]);
+  assert.ok(b.room.logged.some(({ msg, peer }) => peer === "a" && /from a second cluster/.test(String(msg))));
 });
 
 const callOfB = (changes: Partial<Hello> = {}) =>
