@@ -121,8 +121,11 @@ final class Session extends ClientCall.Listener<SessionResponse> {
         (isFinal(message) ? receivers.remove(id) : receivers.get(id)).accept(message);
       }
     }
-    // One at a time, so that a busy watch lets the loop renew in between.
-    stream.request(1);
+    // One at a time, so that a busy watch lets the loop renew in between. After the end, the thread
+    // of the connection may be gone.
+    if (!hasEnded) {
+      stream.request(1);
+    }
   }
 
   @Override
