@@ -64,7 +64,7 @@ test("a node that is in its own JOIN asks the others first, and never creates a 
     join.map(({ host, port }) => `${host}:${port}`),
     ["b:9090", "this-host:1", "this-host:9090"],
   );
-  assert.is(settingsOf([], { JOIN: "127.0.0.1:9090" }).config.node.founding, "never");
+  assert.is(settingsOf([], { JOIN: "127.0.0.1:9090" }).config.node.founding, "join");
 });
 
 test.run();

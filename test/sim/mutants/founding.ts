@@ -66,7 +66,7 @@ export const foundingMutants: Mutants = {
     bug: "a cluster gives way to a younger one that names one of its nodes",
     file: rules,
     search: " && isOlder(theirs.uid, membership.uid)",
-    hunts: [{ by: "removedFoundersReturn", at: 2, ...wrongOneStops }],
+    hunts: [{ by: "lateFounderStrays", at: 2, seeds: 10, says: /the first cluster stays/ }],
   },
   "stranger-stops-cluster": {
     bug: "a cluster gives way to removed founders whose clocks were behind",

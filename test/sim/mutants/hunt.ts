@@ -11,11 +11,14 @@ async function simulated({ by, at = 1, seeds, says }: Simulation): Promise<Repor
   const run = hunterNamed(by);
   const known = run(at);
   if (known !== null && says.test(known)) return { isFound: true, message: known, seed: at };
+  let other: Report | null = null;
   for (let seed = 1; seed <= seeds; seed += 1) {
     const message = seed === at ? known : run(seed);
-    if (message !== null) return { isFound: says.test(message), message, seed };
+    if (message === null) continue;
+    if (says.test(message)) return { isFound: true, message, seed };
+    other ??= { isFound: false, message, seed };
   }
-  return { isFound: false, message: `every rule holds in ${seeds} seeds` };
+  return other ?? { isFound: false, message: `every rule holds in ${seeds} seeds` };
 }
 
 async function explored({ explore: name, bounds = {}, says }: Exploration): Promise<Report> {

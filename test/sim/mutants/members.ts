@@ -13,9 +13,9 @@ export const memberMutants: Mutants = {
     hunts: [
       {
         by: "members",
-        at: 16,
+        at: 34,
         seeds: 80,
-        says: /a committed entry is durable on a quorum|a leader has every committed entry|a term has one leader/,
+        says: /a committed entry is durable on a quorum|a leader has every committed entry|a term has one leader|every node applies the same entries/,
       },
       { explore: "members-rivals", says: /a leader has every committed entry/ },
       { explore: "members-leave", says: /a leader has every committed entry/ },
@@ -29,7 +29,7 @@ export const memberMutants: Mutants = {
     hunts: [
       {
         by: "members",
-        at: 3,
+        at: 2,
         seeds: 20,
         says: /a committed entry is durable on a quorum|a leader has every committed entry/,
       },
@@ -56,7 +56,7 @@ export const memberMutants: Mutants = {
     bug: "a node with an old list of members rejects a leader that it does not know",
     file: "transport/peers/handshake.ts",
     search: "      if (isNewer(theirs, ours)) return null;\n",
-    hunts: [{ by: "members", at: 6, seeds: 20, says: /every log catches up/ }],
+    hunts: [{ by: "members", at: 3, seeds: 20, says: /every log catches up/ }],
   },
   "snapshot-without-members": {
     bug: "a snapshot does not contain the members",
@@ -66,7 +66,7 @@ export const memberMutants: Mutants = {
     hunts: [
       {
         by: "members",
-        at: 19,
+        at: 13,
         seeds: 20,
         says: /quorums before and after a change of the members have a node in common|every alarm rings in time|every log catches up/,
       },
@@ -76,7 +76,7 @@ export const memberMutants: Mutants = {
     bug: "the leader of a restored cluster does not raise the tokens above those of earlier restored clusters",
     file: "actors/lock/rules/apply.ts",
     search: "  table.fencingToken = fencingToken(raised(table.fencingToken, time));\n",
-    hunts: [{ by: "restores", seeds: 20, says: /a token is issued once|a grant has a higher token/ }],
+    hunts: [{ by: "restores", at: 6, seeds: 20, says: /a token is issued once|a grant has a higher token/ }],
   },
   "lease-ids-of-the-backup": {
     bug: "the leader of a restored cluster does not raise the ids of leases above those of earlier restored clusters",

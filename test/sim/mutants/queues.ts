@@ -200,7 +200,7 @@ export const queueMutants: Mutants = {
     file: "actors/lock/watch/watches.ts",
     search: "    if (watcher.sentThrough >= index && watcher.present === null) {",
     replace: "    if (index >= 0) {",
-    hunts: [{ by: "queues", at: 9, seeds: 60, says: /a watcher receives every event once, in order/ }],
+    hunts: [{ by: "queues", at: 6, seeds: 60, says: /a watcher receives every event once, in order/ }],
   },
   "waiting-sent-to-nobody": {
     bug: "a gateway does not send queued requests to a new leader",
@@ -213,7 +213,7 @@ export const queueMutants: Mutants = {
     file: "actors/gateway/timers.ts",
     search: "const retryDelaysMax = 10;",
     replace: "const retryDelaysMax = 1000;",
-    hunts: [{ by: "liveness", seeds: 30, says: /gets its response soon|every waiter is served in time/ }],
+    hunts: [{ by: "liveness", at: 4, seeds: 30, says: /gets its response soon|every waiter is served in time/ }],
   },
   "waiting-is-the-answer": {
     bug: "a gateway treats the notice that a request is queued as its final response",

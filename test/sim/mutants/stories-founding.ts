@@ -127,6 +127,25 @@ export function removedFounderWithEarlyClock(seed: number): void {
   check(stopped.length === 0, "the first cluster serves", () => `not ${stopped}`);
 }
 
+/** A founder that has never started creates a second cluster with one that has lost its disk. Each names the other. */
+export function lateFounderStrays(seed: number): void {
+  const cluster = createCluster({ ...calmPlan(seed), losses: { kind: "foundings", everyMs: 0, isReckless: true } });
+  const [kept, wiped, late] = cluster.ids as [NodeId, NodeId, NodeId];
+  cluster.missing.add(late);
+  startAll(cluster);
+  awaitThat(cluster, "a cluster", 10_000, () => phaseOf(cluster, kept) === "member");
+  take(cluster, alice, acquire("job", "alice", 300_000), kept);
+  pass(cluster, 200);
+  const { directory } = diskOf(cluster, kept);
+  cluster.missing.clear();
+  createAgain(cluster, [wiped, late]);
+  unblockAll(cluster.network);
+  awaitOneCluster(cluster, 6000);
+  pass(cluster, 6000);
+  const serves = phaseOf(cluster, kept) === "member" && diskOf(cluster, kept).directory === directory;
+  check(serves, "the first cluster stays", () => `${phaseOf(cluster, kept)}`);
+}
+
 /** The founder is restored from a backup while the other nodes of its former cluster still run, and call it. */
 export function restoreBesideFormerCluster(seed: number): void {
   const { cluster, founders } = grow(seed, 1);
