@@ -2,7 +2,10 @@
 
 import { once } from "node:events";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import * as assert from "uvu/assert";
 import type { Lock } from "../../src/client/index.ts";
 import { startTestNode, type TestNode } from "../../src/client/testing/index.cts";
@@ -57,6 +60,23 @@ test("takeAway leaves the lock to the next waiter", async () => {
   assert.is(await (await next)?.release(), "released");
 });
 
+test("what a client sends while it is cut off never arrives", async () => {
+  const socket = connect(Number(node.endpoint.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+  const frame = (type: number, payload: string): Buffer =>
+    Buffer.concat([Buffer.from([0, 0, payload.length, type, 0, 0, 0, 0, 0]), Buffer.from(payload)]);
+  const ping = (payload: string): Promise<boolean> =>
+    new Promise((resolve) => {
+      socket.on("data", (chunk) => chunk.includes(payload) && resolve(true)).on("close", () => resolve(false));
+      socket.write(frame(6, payload));
+    });
+  socket.write(Buffer.concat([Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(4, "")]));
+  assert.ok(await ping("in time!"));
+  node.cutOff();
+  const isAnswered = ping("too late");
+  node.reconnect();
+  assert.not(await isAnswered.finally(() => socket.destroy()));
+});
+
 test("any other force-release keeps the lock-delay, and a reset ends it", async () => {
   await node.client.acquire("delayed", lasting);
   await node.client.forceRelease("delayed", { reason: "by the program" });
@@ -93,7 +113,7 @@ test("a client that is cut off loses its lock, and works again afterwards", asyn
   }
 });
 
-test("a running node without --dev is used, but neither reset nor stopped", async () => {
+test("a running node without --dev is used, keeps its lock-delays, and is neither reset nor stopped", async () => {
   const running = await untilReady(launch((await planSites(1, temporaryDirectory()))[0] as Site));
   try {
     for (const query of ["", `?grpc=${running.site.grpc}`]) {
@@ -102,9 +122,35 @@ test("a running node without --dev is used, but neither reset nor stopped", asyn
       await named.client.acquire("named", { lockDelayMs: 100 });
       await named.takeAway("named");
       await named.client.acquire("named", { waitMs: 0 });
+      await named.client.acquire(`kept${query}`, lasting);
+      await named.client.forceRelease(`kept${query}`, { reason: "taken away by a test" });
+      assert.match(await failureOf(named.client.acquire(`kept${query}`, { waitMs: 200 })), "timed out");
       assert.match(await failureOf(named.reset()).finally(named.close), "was not started with --dev");
     }
   } finally {
+    await kill(running);
+  }
+});
+
+test("takeAway does not wait for the minimum hold of the next holder", async () => {
+  const running = await untilReady(launch((await planSites(1, temporaryDirectory()))[0] as Site));
+  let named: TestNode | undefined;
+  const proxy = createServer(async (request, response) => {
+    const post = request.method === "POST" ? { method: "POST", body: await text(request) } : undefined;
+    const body = await (await fetch(running.site.http + request.url, post)).text();
+    if (post) await (await named?.client.acquire("job", lasting))?.release();
+    response.end(body);
+  });
+  try {
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    process.env.LOCKMGR_TEST_NODE = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    named = await startTestNode(patient);
+    await named.client.acquire("job");
+    await named.takeAway("job");
+    assert.not((await named.client.tryAcquire("job")).acquired);
+  } finally {
+    proxy.close();
+    await named?.close();
     await kill(running);
   }
 });

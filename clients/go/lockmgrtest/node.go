@@ -14,8 +14,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +25,7 @@ import (
 	"lockmgr/internal/contextkey"
 )
 
-const waitMax = 30 * time.Second
+const waitMax, pause = 30 * time.Second, 10 * time.Millisecond
 
 // WithToken returns a context for which [lockmgr.Token] returns token. It needs no node, and holds no lock.
 func WithToken(ctx context.Context, token uint64) context.Context {
@@ -35,10 +37,10 @@ type Node struct {
 	Client   *lockmgr.Client // Has the default settings, and is connected to Endpoint.
 	Endpoint string          // For further clients. CutOff affects all of them.
 
-	t     testing.TB
-	host  string // Of the HTTP API, with the port.
-	isDev bool
-	relay *relay
+	t        testing.TB
+	host     string // Of the HTTP API, with the port.
+	isDev    bool
+	isCutOff atomic.Bool
 }
 
 // Start runs `lockmgr serve --dev` until the end of the test. It takes that program from LOCKMGR_SERVER, from
@@ -60,8 +62,7 @@ func Start(t testing.TB) *Node {
 	if _, port, err := net.SplitHostPort(target); err != nil || port == "0" {
 		t.Fatalf("the gRPC port of %s is unknown: end the URL with ?grpc=host:port", n.host)
 	}
-	n.isDev, n.relay = state.Dev, startRelay(t, target)
-	n.Endpoint = n.relay.endpoint
+	n.isDev, n.Endpoint = state.Dev, startRelay(t, target, &n.isCutOff)
 	if n.Client, err = lockmgr.Connect(t.Context(), n.Endpoint, lockmgr.Config{ConnectTimeout: waitMax}); err != nil {
 		t.Fatalf("cannot connect to the node at %s: %v", target, err)
 	}
@@ -76,10 +77,13 @@ func Start(t testing.TB) *Node {
 // after.
 func (n *Node) TakeAway(lock string) {
 	n.t.Helper()
-	if len(n.force(lock).Tokens) == 0 {
+	tokens := n.force(lock).Tokens
+	if len(tokens) == 0 {
 		n.t.Fatalf("cannot take away lock %q: it is not held", lock)
 	}
-	for start := time.Now(); len(n.call(pathOf(lock), "").Lock.Delays) > 0; time.Sleep(10 * time.Millisecond) {
+	// A higher token is that of a waiter, which has had the lock in the meantime.
+	isOld := func(d delay) bool { return d.Token <= slices.Max(tokens) }
+	for start := time.Now(); slices.ContainsFunc(n.call(pathOf(lock), "").Lock.Delays, isOld); time.Sleep(pause) {
 		if time.Since(start) > waitMax {
 			n.t.Fatalf("lock %q still has a lock-delay after %v: use a node with --dev", lock, waitMax)
 		}
@@ -87,10 +91,10 @@ func (n *Node) TakeAway(lock string) {
 }
 
 // CutOff makes Endpoint silent, so that its clients lose their locks within their TTL.
-func (n *Node) CutOff() { n.relay.setSilent(true) }
+func (n *Node) CutOff() { n.isCutOff.Store(true) }
 
 // Reconnect ends CutOff. The clients connect again by themselves.
-func (n *Node) Reconnect() { n.relay.setSilent(false) }
+func (n *Node) Reconnect() { n.isCutOff.Store(false) }
 
 // Reset reconnects, and ends all locks, waits, lock-delays and minimum holds, also those of other tests on this node.
 // It refuses a node that was not started with --dev.
@@ -100,7 +104,7 @@ func (n *Node) Reset() {
 		n.t.Fatalf("cannot reset the node at %s: it was not started with --dev", n.host)
 	}
 	n.Reconnect()
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	for start := time.Now(); ; time.Sleep(pause) {
 		locks := n.call("/v1/locks", "").Locks
 		if len(locks) == 0 {
 			return
@@ -130,6 +134,8 @@ func pathOf(lock string) string { return "/v1/locks/" + escape(lock) }
 // escape also encodes colons, which url.PathEscape does not.
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
+type delay struct{ Token uint64 }
+
 // response has the fields that this package reads, of all routes.
 type response struct {
 	Message string
@@ -138,7 +144,7 @@ type response struct {
 		GRPCPort int `json:"grpc_port"`
 	}
 	Tokens []uint64
-	Lock   struct{ Delays []struct{} }
+	Lock   struct{ Delays []delay }
 	Locks  []struct {
 		Name        string
 		QueueLength int `json:"queue_length"`

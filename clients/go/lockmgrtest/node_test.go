@@ -7,6 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -94,6 +98,25 @@ func TestTakeAwayFreesTheLockOrLeavesItToAWaiter(t *testing.T) {
 	node.TakeAway(name)
 	if err := <-waiter; err != nil || len(must(node.Client.Check(ctx, name)).Holders) != 1 {
 		t.Fatalf("the waiter does not hold the lock: %v", err)
+	}
+}
+
+func TestTakeAwayDoesNotWaitForTheHoldOfAWaiter(t *testing.T) {
+	t.Parallel()
+	node, ctx := Start(t), t.Context()
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.host})
+	proxy.ModifyResponse = func(response *http.Response) error {
+		if response.Request.Method == http.MethodPost {
+			must(node.Client.Acquire(ctx, "job", lockmgr.HoldAtLeast(time.Hour))).Release()
+		}
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	defer server.Close()
+	node.host = server.Listener.Addr().String()
+	must(node.Client.Acquire(ctx, "job"))
+	if node.TakeAway("job"); len(must(node.Client.Check(ctx, "job")).Delays) != 1 {
+		t.Fatal("the minimum hold has ended")
 	}
 }
 

@@ -6,23 +6,18 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
-type relay struct {
-	endpoint string
-	changed  *sync.Cond // Its mutex guards isSilent.
-	isSilent bool
-}
-
-// startRelay ends the relay and all its goroutines with the test.
-func startRelay(t testing.TB, target string) *relay {
+// startRelay returns the endpoint of a relay, which ends with the test, as do all its goroutines.
+func startRelay(t testing.TB, target string, isSilent *atomic.Bool) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatalf("cannot listen on loopback: %v", err)
 	}
-	r := &relay{endpoint: listener.Addr().String(), changed: sync.NewCond(&sync.Mutex{})}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -35,8 +30,8 @@ func startRelay(t testing.TB, target string) *relay {
 				defer client.Close()
 				if node, err := new(net.Dialer).DialContext(ctx, "tcp", target); err == nil {
 					defer context.AfterFunc(ctx, func() { client.Close(); node.Close() })()
-					running.Go(func() { r.copy(node, client) })
-					r.copy(client, node)
+					running.Go(func() { pass(node, client, isSilent) })
+					pass(client, node, isSilent)
 				}
 			})
 		}
@@ -44,41 +39,24 @@ func startRelay(t testing.TB, target string) *relay {
 	t.Cleanup(func() {
 		listener.Close()
 		cancel()
-		r.setSilent(false)
+		isSilent.Store(false)
 		running.Wait()
 	})
-	return r
+	return listener.Addr().String()
 }
 
-func (r *relay) setSilent(isSilent bool) {
-	r.changed.L.Lock()
-	defer r.changed.L.Unlock()
-	r.isSilent = isSilent
-	r.changed.Broadcast()
-}
-
-// awaitPassing returns when the relay is not silent, and reports whether it had to wait.
-func (r *relay) awaitPassing() (hasWaited bool) {
-	r.changed.L.Lock()
-	defer r.changed.L.Unlock()
-	for ; r.isSilent; hasWaited = true {
-		r.changed.Wait()
-	}
-	return hasWaited
-}
-
-func (r *relay) copy(source, target net.Conn) {
+func pass(source, target net.Conn, isSilent *atomic.Bool) {
 	defer source.Close()
 	defer target.Close()
-	buffer := make([]byte, 32<<10)
-	for {
+	// A connection that was used in the silence ends with it. Otherwise old requests could arrive after a reset.
+	for buffer := make([]byte, 32<<10); ; {
 		size, err := source.Read(buffer)
-		// A connection that was used in the silence ends with it. Otherwise old requests could arrive after a reset.
-		if r.awaitPassing() || err != nil {
-			return
+		if err != nil || isSilent.Load() {
+			break
 		}
-		if _, err := target.Write(buffer[:size]); err != nil {
-			return
-		}
+		_, _ = target.Write(buffer[:size]) // If it fails, the other direction ends the connection.
+	}
+	for isSilent.Load() {
+		time.Sleep(pause)
 	}
 }

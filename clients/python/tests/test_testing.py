@@ -56,6 +56,20 @@ def test_take_away_leaves_the_lock_to_a_waiter(lockmgr_node: Node) -> None:
         assert lockmgr_node.client.verify("job", waiter.result().token).current
 
 
+def test_take_away_does_not_wait_for_the_hold_of_a_waiter(lockmgr_node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    force = lockmgr_node._force
+
+    def force_and_pass_on(name: str) -> object:
+        tokens = force(name)
+        lockmgr_node.client.acquire(name, hold_at_least=HOUR).release()
+        return tokens
+
+    monkeypatch.setattr(lockmgr_node, "_force", force_and_pass_on)
+    lockmgr_node.client.acquire("job")
+    lockmgr_node.take_away("job")
+    assert lockmgr_node.client.check("job").delays
+
+
 def test_take_away_cancels_a_block_of_the_asyncio_client(lockmgr_node: Node) -> None:
     async def work() -> None:
         async with await lockmgr.connect_async(lockmgr_node.endpoint) as client, client.lock("job"):

@@ -67,7 +67,7 @@ function grpcAddressOf(url: URL, port: number | undefined): HostAndPort {
 
 interface LockState {
   readonly name: string;
-  readonly delays: readonly unknown[];
+  readonly delays: readonly { readonly token: number }[];
   readonly queue_length: number;
 }
 
@@ -79,23 +79,26 @@ const force = (url: URL, lock: string): Promise<{ tokens: readonly number[] }> =
 
 async function takeAway(url: URL, name: string): Promise<void> {
   const failure = `cannot take away lock ${JSON.stringify(name)}`;
-  if ((await force(url, name)).tokens.length === 0) throw new Error(`${failure}: it is not held`);
+  const { tokens } = await force(url, name);
+  if (tokens.length === 0) throw new Error(`${failure}: it is not held`);
   await repeat(failure, async () => {
     const { lock } = await call<{ lock: LockState }>(url, pathOf(name));
-    return lock.delays.length === 0 ? null : "its lock-delay lasts";
+    // A higher token is that of a waiter, which has had the lock in the meantime.
+    return lock.delays.some(({ token }) => token <= Math.max(...tokens)) ? "its lock-delay lasts" : null;
   });
 }
 
-/** Clears the first page of locks. Waits end before any lock is freed, because they would be granted. */
+/** Clears the first page of locks. Waits end before their lock is freed, because they would be granted. */
 async function clearSome(url: URL): Promise<string | null> {
-  const { queues } = await call<{ queues: readonly { lock: string }[] }>(url, "/v1/queues");
-  for (const { lock } of queues) {
-    const { waiters } = await call<{ waiters: readonly { request: string }[] }>(url, `${pathOf(lock)}/waiters`);
-    for (const { request } of waiters)
-      await call(url, `/v1/requests/${encodeURIComponent(request)}:cancel`, { listed: true });
-  }
   const { locks } = await call<{ locks: readonly LockState[] }>(url, "/v1/locks");
-  for (const { name, queue_length } of locks) if (queue_length === 0) await force(url, name);
+  for (const { name, queue_length } of locks) {
+    if (queue_length === 0) await force(url, name);
+    else {
+      const { waiters } = await call<{ waiters: readonly { request: string }[] }>(url, `${pathOf(name)}/waiters`);
+      for (const { request } of waiters)
+        await call(url, `/v1/requests/${encodeURIComponent(request)}:cancel`, { listed: true });
+    }
+  }
   return locks[0] === undefined ? null : `a program still uses lock ${JSON.stringify(locks[0].name)}`;
 }
 

@@ -3,7 +3,6 @@
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import type { HostAndPort } from "./server.cts";
 
@@ -14,39 +13,33 @@ export interface Relay {
 }
 
 export async function startRelay(target: HostAndPort): Promise<Relay> {
-  const cutOff = new Int32Array(new SharedArrayBuffer(4));
-  const worker = new Worker(__filename, { workerData: { lockmgrRelay: target, cutOff }, execArgv: [] });
+  // Counts each cut-off and each reconnection, so it is odd in between.
+  const changes = new Int32Array(new SharedArrayBuffer(4));
+  const worker = new Worker(__filename, { workerData: { lockmgrRelay: target, changes }, execArgv: [] });
   const [port] = await once(worker, "message");
   return {
     endpoint: `127.0.0.1:${port}`,
-    setCutOff: (isCutOff) => void Atomics.store(cutOff, 0, Number(isCutOff)),
+    setCutOff: (isCutOff) => void Atomics.add(changes, 0, Number(isCutOff !== isOdd(changes))),
     close: () => worker.terminate(),
   };
 }
 
-function serve(target: HostAndPort, cutOff: Int32Array): void {
-  async function untilConnected(): Promise<void> {
-    while (Atomics.load(cutOff, 0) === 1) await sleep(10);
+const isOdd = (changes: Int32Array): boolean => Atomics.load(changes, 0) % 2 === 1;
+
+function serve(target: HostAndPort, changes: Int32Array): void {
+  /** A connection does not outlast a cut-off. Otherwise old requests could arrive after a reset. */
+  function pass(from: Socket, to: Socket): void {
+    const begun = Atomics.load(changes, 0) & ~1;
+    const end = (): unknown => (isOdd(changes) ? setTimeout(end, 10) : to.destroySoon());
+    from.on("data", (chunk) => (Atomics.load(changes, 0) === begun ? to.write(chunk) : end()));
+    from.on("error", () => undefined).on("close", end);
   }
-  async function pass(from: Socket, to: Socket): Promise<void> {
-    try {
-      for await (const chunk of from.on("error", () => undefined)) {
-        await untilConnected();
-        to.write(chunk);
-      }
-    } catch {
-      // A broken connection is passed on like a closed one.
-    }
-    await untilConnected();
-    to.end();
-  }
-  const options = { allowHalfOpen: true, noDelay: true };
-  const server = createServer(options, (client) => {
-    const node = connect({ ...target, ...options });
-    void pass(client, node);
-    void pass(node, client);
+  const server = createServer({ noDelay: true }, (client) => {
+    const node = connect({ ...target, noDelay: true });
+    pass(client, node);
+    pass(node, client);
   });
   server.listen(0, "127.0.0.1", () => parentPort?.postMessage((server.address() as AddressInfo).port));
 }
 
-if (workerData?.lockmgrRelay !== undefined) serve(workerData.lockmgrRelay, workerData.cutOff);
+if (workerData?.lockmgrRelay !== undefined) serve(workerData.lockmgrRelay, workerData.changes);

@@ -52,10 +52,11 @@ class Node:
 
     def take_away(self, lock: str) -> None:
         """Force-releases a held lock. Returns when it is free, or a waiter has it. The holder learns it soon after."""
-        if not self._force(lock):
+        if not (tokens := self._force(lock)):
             raise RuntimeError(f"cannot take away lock {lock!r}: it is not held")
         for _ in _polls():
-            if not self._call(_path_of(lock))["lock"]["delays"]:
+            # A higher token is that of a waiter, which has had the lock in the meantime.
+            if all(delay["token"] > max(tokens) for delay in self._call(_path_of(lock))["lock"]["delays"]):
                 return
         raise RuntimeError(f"lock {lock!r} still has a lock-delay after {_WAIT_SECONDS} s: use a node with --dev")
 

@@ -48,7 +48,7 @@ record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
     }
   }
 
-  private static Path program(Map<String, String> environment, Path directory) {
+  private static String program(Map<String, String> environment, Path directory) {
     String named = environment.getOrDefault("LOCKMGR_SERVER", "");
     var projects = Stream.iterate(directory, Objects::nonNull, Path::getParent);
     // Windows spells it Path.
@@ -58,25 +58,20 @@ record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
                 projects.map(project -> project.resolve("node_modules/.bin").toFile()),
                 Stream.of(path.split(File.pathSeparator)).filter(s -> !s.isEmpty()).map(File::new))
             .map(folder -> new File(folder, File.separatorChar == '/' ? "lockmgr" : "lockmgr.cmd"));
+    String missing =
+        "cannot find the program lockmgr "
+            + (named.isEmpty() ? "in node_modules/.bin or on PATH" : "at " + named)
+            + ": install it with `npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER"
+            + " to its path";
     return (named.isEmpty() ? candidates : Stream.of(new File(named)))
         .filter(file -> file.isFile() && file.canExecute())
         .findFirst()
-        .orElseThrow(() -> missing(named))
-        .toPath()
-        .toAbsolutePath();
+        .orElseThrow(() -> new IllegalStateException(missing))
+        .getAbsolutePath();
   }
 
-  private static IllegalStateException missing(String named) {
-    return new IllegalStateException(
-        (named.isEmpty()
-                ? "the program lockmgr is neither in node_modules/.bin nor on PATH"
-                : "LOCKMGR_SERVER is not the path of a program: " + named)
-            + ". Install it with `npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER"
-            + " to its path, or LOCKMGR_TEST_NODE to the HTTP URL of a running node");
-  }
-
-  private static Node start(Path program) throws Exception {
-    var process = new ProcessBuilder(program.toString(), "serve", "--dev").start();
+  private static Node start(String program) throws Exception {
+    var process = new ProcessBuilder(program, "serve", "--dev").start();
     var log = Relay.inBackground(() -> new String(process.getErrorStream().readAllBytes(), UTF_8));
     String problem;
     try {

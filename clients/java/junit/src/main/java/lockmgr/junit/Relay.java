@@ -6,16 +6,17 @@ import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 
-/**
- * Passes TCP connections on to a node. While it is cut, it delays everything and refuses nothing.
- */
+/** Passes TCP connections on to a node. While it is cut, it passes and refuses nothing. */
 final class Relay implements AutoCloseable {
   private final ServerSocket server = new ServerSocket(0, 0, InetAddress.getByName("127.0.0.1"));
-  private boolean isCut;
+
+  /** Null while it is cut, and a new object afterwards. */
+  private volatile Object period = new Object();
 
   Relay(InetSocketAddress node) throws IOException {
     inBackground(
@@ -41,8 +42,7 @@ final class Relay implements AutoCloseable {
   }
 
   synchronized void setCut(boolean isCut) {
-    this.isCut = isCut;
-    notifyAll();
+    period = isCut ? null : Objects.requireNonNullElseGet(period, Object::new);
   }
 
   /** A connection ends when its client or the node closes it. */
@@ -61,22 +61,20 @@ final class Relay implements AutoCloseable {
     }
   }
 
+  /** A connection does not outlast a cut. Otherwise old requests could arrive after a reset. */
   private Void copy(Socket from, Socket to) throws Exception {
+    var begun = period;
     try (to) {
       to.setTcpNoDelay(true);
       var bytes = new byte[16_384];
-      for (int count; (count = from.getInputStream().read(bytes)) >= 0; ) {
-        awaitConnection();
+      int count;
+      while (begun != null && (count = from.getInputStream().read(bytes)) >= 0 && period == begun) {
         to.getOutputStream().write(bytes, 0, count);
       }
-      awaitConnection();
+      while (period == null) {
+        Thread.sleep(10);
+      }
       return null;
-    }
-  }
-
-  private synchronized void awaitConnection() throws InterruptedException {
-    while (isCut) {
-      wait();
     }
   }
 }

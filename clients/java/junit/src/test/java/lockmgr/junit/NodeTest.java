@@ -31,9 +31,9 @@ class NodeTest {
 
   @Test
   void errorWithoutServerTellsHowToInstallIt() {
-    assertFails("nor on PATH. Install it with `npm install ", Map.of(), folder);
+    assertFails("or on PATH: install it with `npm install ", Map.of(), folder);
     var wrong = Map.of("LOCKMGR_SERVER", folder.toString());
-    assertFails("LOCKMGR_SERVER is not the path of a program: " + folder, wrong, folder);
+    assertFails("cannot find the program lockmgr at " + folder, wrong, folder);
   }
 
   @Test
