@@ -66,7 +66,8 @@ export const goChecks = {
     service: Service,
   ) => {
     const cwd = temporaryDirectory();
-    writeFileSync(join(cwd, "page_test.go"), kitExample("go"));
+    writeFileSync(join(cwd, "page_test.go"), `${kitExample("go")}\n`);
+    assert.equal(stdoutOf(await run("gofmt", ["-d", cwd])), "");
     for (const args of [
       ["init", "example"],
       ["edit", "-require=lockmgr@v0.0.0", `-replace=lockmgr=${folder}`],
