@@ -25,7 +25,7 @@ test("a node runs its bundles, and loads no library that it does not need", asyn
   const node = await untilReady(launch(site, { nodeArgs, env: { THREADS: "shared" } }));
   node.signal("SIGTERM");
   await node.ended;
-  assert.equal(all(node.stderr(), /dist.server.(\w+)\.cjs$/gm), ["main", "shared"]);
+  assert.equal(all(node.stderr(), /dist.server.(\w+)\.cjs$/gm), ["serve", "shared"]);
   assert.match(node.stderr(), "lmdb");
   assert.equal(all(node.stderr(), /node_modules.(@grpc|@opentelemetry|@fastify|ajv|piscina|protobufjs|pino)/g), []);
 });
@@ -40,7 +40,7 @@ test("the bundle of a thread contains its own actors, and no others", () => {
 });
 
 test("the bundles have only characters of one byte, because one other would double the memory for their text", () => {
-  for (const name of ["main", "shared"]) {
+  for (const name of ["serve", "shared"]) {
     const text = readFileSync(new URL(`../../server/${name}.cjs`, import.meta.url), "utf8");
     assert.is(/.{0,40}[\u0100-\uffff]/.exec(text)?.[0], undefined, name);
   }

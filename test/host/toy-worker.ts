@@ -50,7 +50,6 @@ serveThread({
   clients: async () =>
     ioActor<"clients">(async ({ post, inspectNode }) => {
       if (toy === "port in use") throw new StartError("port 9090 is in use", exitCodes.unavailable);
-      while (toy === "early discovery" && !existsSync(discovered)) await sleep(10);
       post("gateway", { type: "count", call: 1 });
       return {
         ...idleActor<"clients">("clients"),
@@ -79,7 +78,7 @@ serveThread({
     ioActor<"peers">(async ({ post, inspectNode }) => {
       if (toy === "early discovery" && !existsSync(discovered)) {
         post("founding", { type: "secondCluster", uid: "", caller: nodeId("b") });
-        // With the second response, the supervisor has the discovery. Only then does `clients` finish its start.
+        // With the second response, the supervisor has the discovery. Only then does `storage` finish its start.
         void inspectNode()
           .then(inspectNode)
           .then(() => writeFileSync(discovered, ""));
@@ -113,6 +112,7 @@ serveThread({
     }),
   storage: async () =>
     ioActor<"storage">(async ({ fail, post }) => {
+      while (toy === "early discovery" && !existsSync(discovered)) await sleep(10);
       print("storage starts");
       post("raft", {
         type: "loaded",
