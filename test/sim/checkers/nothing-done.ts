@@ -9,8 +9,9 @@ import type {
   GatewayToClients,
   RaftToStorage,
 } from "../../../src/actors/core/messages.ts";
-import type { NodeId, RequestId } from "../../../src/actors/core/scalars.ts";
-import type { Operation, Refusal } from "../../../src/actors/formats/operations.ts";
+import { isGatewayRequestId, type NodeId, type RequestId } from "../../../src/actors/core/scalars.ts";
+import { firstLevel } from "../../../src/actors/formats/members.ts";
+import { forLevel, isWrite, type Operation, type Refusal } from "../../../src/actors/formats/operations.ts";
 import { check, type Witness } from "./observer.ts";
 
 const nothingDone: readonly Refusal[] = ["no-leader", "no-quorum"];
@@ -21,16 +22,33 @@ export function claimsOf(): Witness {
   const claimed = new Map<RequestId, NodeId>();
   /** The request id of a call, chosen by its client or by the gateway. */
   const requestOf = new Map<CallId, RequestId>();
-  const callOf = new WeakMap<Operation, CallId>();
+  /**
+   * The calls that wait for the gateway to choose their request id, by their contents, because operations are copied
+   * on their way. Null if equal calls cannot be told apart.
+   */
+  const unsent = new Map<string, CallId | null>();
+  const sentIds = new Set<RequestId>();
+  const keyOf = (node: NodeId, write: Operation): string => `${node} ${JSON.stringify(forLevel(write, firstLevel))}`;
 
-  function noteAsked({ call, requestId, operation }: Extract<ClientsToGateway, { type: "request" }>): void {
+  function noteAsked(
+    node: NodeId,
+    { call, requestId, operation }: Extract<ClientsToGateway, { type: "request" }>,
+  ): void {
     if (requestId !== null) requestOf.set(call, requestId);
-    else callOf.set(operation, call);
+    else if (isWrite(operation)) {
+      const key = keyOf(node, operation);
+      unsent.set(key, unsent.has(key) ? null : call);
+    }
   }
 
-  function noteSent(requestId: RequestId, operation: Operation): void {
-    const call = callOf.get(operation);
-    if (call !== undefined) requestOf.set(call, requestId);
+  function noteSent(node: NodeId, requestId: RequestId, operation: Operation): void {
+    if (!isGatewayRequestId(requestId) || !isWrite(operation) || sentIds.has(requestId)) return;
+    sentIds.add(requestId);
+    const key = keyOf(node, operation);
+    const call = unsent.get(key) ?? null;
+    if (call === null) return;
+    requestOf.set(call, requestId);
+    unsent.delete(key);
   }
 
   function noteAnswered(node: NodeId, { call, result }: Extract<GatewayToClients, { type: "responded" }>): void {
@@ -51,7 +69,7 @@ export function claimsOf(): Witness {
   const said = (node: NodeId, from: ActorName, to: ActorName, message: unknown): void => {
     if (from === "clients" && to === "gateway") {
       const asked = message as ClientsToGateway;
-      if (asked.type === "request") noteAsked(asked);
+      if (asked.type === "request") noteAsked(node, asked);
     } else if (from === "raft" && to === "storage") {
       const stored = message as RaftToStorage;
       if (stored.type !== "append") return;
@@ -59,8 +77,9 @@ export function claimsOf(): Witness {
     } else if (from === "gateway") {
       const sent = message as Sent;
       if (sent.type === "responded") noteAnswered(node, sent);
-      else if (sent.type === "propose") for (const { requestId, write } of sent.commands) noteSent(requestId, write);
-      else if (sent.type === "forward") for (const one of sent.requests) noteSent(one.requestId, one.operation);
+      else if (sent.type === "propose")
+        for (const { requestId, write } of sent.commands) noteSent(node, requestId, write);
+      else if (sent.type === "forward") for (const one of sent.requests) noteSent(node, one.requestId, one.operation);
     }
   };
 

@@ -154,7 +154,10 @@ export const lockMutants: Mutants = {
     file: "actors/gateway/responses.ts",
     search: "pending.attempts === 0 && (",
     replace: 'pending.progress.type === "held" && (',
-    hunts: [{ by: "seeds", at: 2, seeds: 60, says: /a request that is reported as not executed is not in the log/ }],
+    hunts: [
+      { by: "seeds", at: 2, seeds: 60, says: /a request that is reported as not executed is not in the log/ },
+      { by: "leaderLostAfterWrite", seeds: 1, says: /a request that is reported as not executed is not in the log/ },
+    ],
   },
   "repeat-taken-for-new": {
     bug: "a retry of an executed request is reported as not executed",

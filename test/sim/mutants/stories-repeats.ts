@@ -91,6 +91,20 @@ export function joinedLate(seed: number): void {
   pass(cluster, 3000);
 }
 
+/** A forwarded request is in the log of the leader, which crashes. No other leader is elected. */
+export function leaderLostAfterWrite(seed: number): void {
+  const cluster = begin(seed);
+  const leader = leaderOf(cluster);
+  const [at, other] = othersThan(cluster, leader) as [NodeId, NodeId];
+  setBudget(cluster, 3000);
+  crash(cluster, other);
+  const sent = send(cluster, alice, { operation: acquire("job", "alice", 10_000), isNamed: false, at });
+  const isWritten = (): boolean => diskOf(cluster, leader).entries.some(({ command }) => command.type === "write");
+  awaitThat(cluster, "it is written", 2000, isWritten);
+  crash(cluster, leader);
+  responseTo(cluster, sent);
+}
+
 /** A renewal arrives while the expiry of its lease is being written. If it is acknowledged, the lease must not end. */
 export function renewalMeetsExpiry(seed: number): void {
   let isProposed = false;
