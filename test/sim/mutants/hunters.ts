@@ -17,6 +17,7 @@ import * as queues from "./stories-queues.ts";
 import * as raft from "./stories-raft.ts";
 import * as regions from "./stories-regions.ts";
 import * as repeats from "./stories-repeats.ts";
+import * as sdk from "./stories-sdk.ts";
 import * as slowDisks from "./stories-slow-disks.ts";
 import * as snapshots from "./stories-snapshots.ts";
 
@@ -55,6 +56,7 @@ export const stories = {
   ...slowDisks,
   ...founding,
   ...counters,
+  ...sdk,
 } as const;
 
 /** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */

@@ -10,7 +10,9 @@ import type {
   LeaseView,
 } from "../../../src/client/threads/messages.ts";
 import { check } from "../checkers/observer.ts";
-import { KeeperHost, type World } from "./host.ts";
+import type { Cluster } from "../machines/cluster.ts";
+import { createRandom } from "../plans/random.ts";
+import { type Endpoints, KeeperHost, type World } from "./host.ts";
 
 /** What all programs of a run share. */
 export interface Programs extends World {
@@ -23,6 +25,20 @@ export interface Programs extends World {
   highestToken: number;
   started: number;
 }
+
+export const newPrograms = (cluster: Cluster, endpoints: Endpoints, count: Programs["count"]): Programs => ({
+  cluster,
+  endpoints,
+  random: createRandom(cluster.plan.seed, "programs"),
+  holdings: new Set(),
+  forced: new Set(),
+  revoked: new Set(),
+  count,
+  highestToken: 0,
+  started: 0,
+});
+
+export const exclusive = (lock: string): Demand => ({ lock, mode: "exclusive", permits: 1, limit: 0 });
 
 export interface Holding {
   readonly program: Program;

@@ -5,9 +5,8 @@ import type { Demand } from "../../../src/client/api/views.ts";
 import { check } from "../checkers/observer.ts";
 import type { Cluster } from "../machines/cluster.ts";
 import { type Moment, runUntil, scheduleIn } from "../machines/schedule.ts";
-import { createRandom } from "../plans/random.ts";
 import type { Endpoints } from "./host.ts";
-import { describe, type Holding, isBelieved, Program, type Programs } from "./program.ts";
+import { describe, exclusive, type Holding, isBelieved, newPrograms, Program, type Programs } from "./program.ts";
 
 interface Work extends Programs {
   readonly running: Set<Program>;
@@ -20,7 +19,6 @@ interface Work extends Programs {
 const longTtlMs = 120_000;
 const settleMs = 60_000;
 
-const exclusive = (lock: string): Demand => ({ lock, mode: "exclusive", permits: 1, limit: 0 });
 const [first, second] = [exclusive("sdk/a"), exclusive("sdk/b")];
 const semaphore: Demand = { lock: "sdk/pool", mode: "semaphore", permits: 1, limit: 2 };
 const contended = [
@@ -39,16 +37,9 @@ export function beginPrograms(
   endpoints: Endpoints,
   { until, results }: { readonly until: Moment; readonly results: Map<string, number> },
 ): () => void {
+  const count = (result: string) => results.set(`sdk: ${result}`, (results.get(`sdk: ${result}`) ?? 0) + 1);
   const work: Work = {
-    cluster,
-    endpoints,
-    random: createRandom(cluster.plan.seed, "programs"),
-    holdings: new Set(),
-    forced: new Set(),
-    revoked: new Set(),
-    count: (result) => results.set(`sdk: ${result}`, (results.get(`sdk: ${result}`) ?? 0) + 1),
-    highestToken: 0,
-    started: 0,
+    ...newPrograms(cluster, endpoints, count),
     running: new Set(),
     taken: new Set(),
     faultsUntil: until,
