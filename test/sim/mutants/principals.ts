@@ -24,4 +24,11 @@ export const principalMutants: Mutants = {
     replace: "+ more > limit + 1",
     hunts: [{ by: "queues", at: 8, seeds: 12, says: /the outcomes of an entry match the model/ }],
   },
+  "bytes-checked-late": {
+    bug: "a write is rejected only when its principal is already over its quota of bytes",
+    file: "actors/lock/table/accounts.ts",
+    search: "own + added > quota",
+    replace: "own > quota",
+    hunts: [{ test: "test/sim/leader-time.test.ts", says: /with principals/ }],
+  },
 };

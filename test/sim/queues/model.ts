@@ -1,13 +1,13 @@
 // The reference model of the lock table: the effect of every entry of the log, implemented separately on plain lists.
 // The real table is compared with it after each entry.
 
-import type { Entry } from "../../../src/actors/core/messages.ts";
+import type { Command, Entry } from "../../../src/actors/core/messages.ts";
 import { isImplicit, type LeaseId, leaseId, requestId } from "../../../src/actors/core/scalars.ts";
 import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
 import { acquire, acquireAll, busy, grantAllWhoMay, queued } from "./acquires.ts";
 import { endLease, granted, isLive, remember, type Turn, trimHistory, withoutLease } from "./apply-context.ts";
 import type { Effected, Model } from "./model-state.ts";
-import { refusalOfForeign, refusalOfQuota } from "./principals.ts";
+import { type Room, refusalOfBytes, refusalOfForeign, refusalOfQuota } from "./principals.ts";
 import {
   askYield,
   cancel,
@@ -25,7 +25,11 @@ type WriteOf<Type extends Write["type"]> = Extract<Write, { type: Type }>;
 const noName = requestId("");
 
 /** Applies the next entry. */
-export function applyEntry(model: Model, { index, term, command, membership }: Entry): Effected {
+export function applyEntry(
+  model: Model,
+  { index, term, command, membership }: Entry,
+  room: Room | null = null,
+): Effected {
   const did: Effected = { results: [], events: [], alarms: [], granted: [], ended: [], lifted: [], refusing: null };
   const turn: Turn = { model, index, did, requestId: command.type === "write" ? command.requestId : noName };
   switch (command.type) {
@@ -40,7 +44,7 @@ export function applyEntry(model: Model, { index, term, command, membership }: E
       if (command.span > 0) model.times.push({ index, time: (model.times.at(-1)?.time ?? 0) + command.span });
       break;
     case "write":
-      did.results.push({ requestId: turn.requestId, outcome: write(turn, command.write, command.committedAtArrival) });
+      did.results.push({ requestId: turn.requestId, outcome: write(turn, command, room) });
       break;
     case "expire": {
       const lease = model.leases.find(({ id }) => id === command.lease);
@@ -62,7 +66,8 @@ export function applyEntry(model: Model, { index, term, command, membership }: E
   return did;
 }
 
-function write(turn: Turn, asked: Write, committedAtArrival: number): Outcome {
+function write(turn: Turn, command: Extract<Command, { type: "write" }>, room: Room | null): Outcome {
+  const { write: asked, committedAtArrival, bytesMax } = command;
   const { model, requestId } = turn;
   const past = model.past.find((one) => one.requestId === requestId);
   if (past !== undefined) return repeat(turn, past.outcome);
@@ -73,8 +78,10 @@ function write(turn: Turn, asked: Write, committedAtArrival: number): Outcome {
   const held = model.holds.find((one) => one.requestId === requestId);
   if (held !== undefined) return repeat(turn, granted(model, held));
   if (committedAtArrival < model.forgottenThrough) return { type: "forgotten" };
-  const outcome = refusalOfForeign(model, asked) ?? done(turn, asked);
-  if (outcome.type !== "queued") remember(turn, requestId, outcome, asked);
+  const outcome = (room && refusalOfBytes(model, asked, room)) ?? refusalOfForeign(model, asked) ?? done(turn, asked);
+  // Where bytes are charged, a request that has found no grant leaves nothing lasting.
+  const isVoid = bytesMax !== undefined && "tokens" in outcome && outcome.tokens.length === 0;
+  if (outcome.type !== "queued") remember(turn, requestId, outcome, isVoid ? undefined : asked);
   return outcome;
 }
 

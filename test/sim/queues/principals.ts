@@ -1,8 +1,9 @@
 // The rules of the model for principals: whose leases a request may use, and how much a principal may have.
 
 import { isImplicit, type LeaseId } from "../../../src/actors/core/scalars.ts";
-import type { Outcome, Write } from "../../../src/actors/formats/operations.ts";
+import { addsState, type Outcome, type Write } from "../../../src/actors/formats/operations.ts";
 import type { Principal } from "../../../src/actors/formats/principals.ts";
+import { recordBytesMax } from "../../../src/actors/lock/table/accounts.ts";
 import type { Model } from "./model-state.ts";
 
 /** The outcome of a request for something that belongs to another principal; null if it may be executed. */
@@ -61,4 +62,24 @@ export function refusalOfQuota(
     if (more > 0 && has[quota] + more > limit) return { type: "quota", quota, limit };
   }
   return null;
+}
+
+/** The model does not know the sizes of records. So it learns what the principal of a write has in the real table. */
+export interface Room {
+  readonly usedBytes: number;
+  readonly isRefused: boolean;
+}
+
+/**
+ * The outcome of a write for which its principal has too few bytes left. A write needs `recordBytesMax` for each lock.
+ * How much its texts need in addition is left to the table, up to a bound.
+ */
+export function refusalOfBytes({ holds }: Model, asked: Write, { usedBytes, isRefused }: Room): Outcome | null {
+  const limit = asked.by?.quotas.bytes;
+  if (limit === undefined || !addsState(asked)) return null;
+  const records = "demands" in asked ? asked.demands.length : 1;
+  const holders = asked.type === "askYield" ? holds.filter(({ lock }) => lock === asked.lock).length : 0;
+  const least = records * recordBytesMax;
+  const most = (records + holders) * (recordBytesMax + 2 * JSON.stringify(asked).length);
+  return usedBytes + (isRefused ? most : least) > limit ? { type: "quota", quota: "bytes", limit } : null;
 }

@@ -4,7 +4,7 @@
 import type { Retention } from "../../../src/actors/core/config.ts";
 import type { Entry, LeaseChange } from "../../../src/actors/core/messages.ts";
 import type { RequestId } from "../../../src/actors/core/scalars.ts";
-import type { LockEvent, Outcome } from "../../../src/actors/formats/operations.ts";
+import type { LockEvent, Outcome, UsageView } from "../../../src/actors/formats/operations.ts";
 import { check } from "../checkers/observer.ts";
 import { applyEntry } from "./model.ts";
 import { createModel, type Effected, type Graph, type Model, nodeOf } from "./model-state.ts";
@@ -46,6 +46,7 @@ function readAll(receive: Receive, message: unknown): ReturnType<Receive> {
 }
 
 type Sent = { readonly type: "send"; readonly message: { readonly type: string } };
+type Usage = { readonly message: { readonly result: { readonly principals: readonly [UsageView] } } };
 type Answering = { readonly results: readonly TableResult[] };
 
 export function outputOf(effects: ReturnType<Receive>): TableOutput {
@@ -64,13 +65,23 @@ export function outputOf(effects: ReturnType<Receive>): TableOutput {
   return output;
 }
 
+/** What the principal of an entry has in the table; null if no quota of bytes applies to the entry. */
+function usedBytesOf(receive: Receive, { command }: Entry): number | null {
+  const by = command.type === "write" && command.bytesMax !== undefined ? command.write.by : undefined;
+  if (by?.quotas.bytes === undefined) return null;
+  const [sent] = receive({ type: "query", call: 1, query: { type: "usage", principal: by.name } });
+  return (sent as unknown as Usage).message.result.principals[0].bytes;
+}
+
 /** Applies the next entry to both. Throws if they differ or a rule is broken. */
 export function applyToBoth(
   { model, receive }: Twin,
   entry: Entry,
 ): { readonly expected: Effected; readonly output: TableOutput } {
+  const usedBytes = usedBytesOf(receive, entry);
   const output = outputOf(readAll(receive, { type: "apply", entries: [entry], audience: "proposer" }));
-  const expected = applyEntry(model, entry);
+  const isRefused = output.results.some(({ result }) => result.type === "quota" && result.quota === "bytes");
+  const expected = applyEntry(model, entry, usedBytes === null ? null : { usedBytes, isRefused });
   const seen = (): string =>
     `${entry.index}: ${JSON.stringify(entry.command)}: ${JSON.stringify({ output, expected })}`;
   same(
