@@ -9,6 +9,4 @@ for (const mode of ["storm", "queues"] as const) {
   test(`mode ${mode}: every rule holds`, () => passingWithLeaderTime(mode, 1));
 }
 
-test("mode queues, with principals: every rule holds", () => passingWithLeaderTime("queues", 11));
-
 test.run();

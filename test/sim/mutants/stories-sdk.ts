@@ -9,7 +9,7 @@ import { calmPlan } from "../plans/plan.ts";
 import { remembering } from "../plans/plan-shape.ts";
 import { awaitLeader, awaitThat, begin, pass } from "../script.ts";
 import { Endpoints } from "../sdk/host.ts";
-import { exclusive, type Holding, newPrograms, Program, type Programs } from "../sdk/program.ts";
+import { exclusive, type Holding, isBelieved, newPrograms, Program, type Programs } from "../sdk/program.ts";
 import { churn } from "./stories-raft.ts";
 
 /** A lease of this length outlives every story, and so does a lock that was left behind under it. */
@@ -18,7 +18,8 @@ const demands = [exclusive("job")];
 
 function beginSdk(seed: number, witness: Witness = {}): Programs {
   const endpoints = new Endpoints();
-  const plan = { cluster: { ...calmPlan(seed).cluster, retention: remembering(600, 60) } };
+  const { cluster, node } = calmPlan(seed);
+  const plan = { cluster: { ...cluster, retention: remembering(600, 60) }, node: { ...node, snapshotEntries: 16 } };
   return newPrograms(begin(seed, plan, { witnesses: [endpoints.witness, witness] }), endpoints, () => undefined);
 }
 
@@ -88,7 +89,7 @@ export function heldUnderOwnTtl(seed: number): void {
   const holding = hold(all, connected(all), { ttlMs: 3_000 });
   connected(all).acquire({ demands }, () => undefined);
   pass(all.cluster, 7_000);
-  check(all.holdings.has(holding), "without faults a lock is kept", () => holding.program.name);
+  check(isBelieved(all, holding), "without faults a lock is kept", () => holding.program.name);
 }
 
 /** A lock is force-released while its holder is cut off. Then all nodes restart from snapshots, without the event. */

@@ -68,6 +68,24 @@ test("the lock table matches the model for all commands", () => {
   }
 });
 
+test("the lock table matches the model under a quota of bytes", () => {
+  const by = { name: "tenant", holds: [""], manages: [""], quotas: { bytes: 8_000 } };
+  let refusals = 0;
+  for (const history of fc.sample(steps(120), 40)) {
+    const state = replica({ retention: remembering(8, 3) });
+    const twin = createTwin(remembering(8, 3), (message) => receive(state, message as LockMessage));
+    const apply = (given: Command): void => {
+      const command = given.type === "write" ? { ...given, write: { ...given.write, by }, bytesMax: 1e9 } : given;
+      const { results } = applyToBoth(twin, nextEntry(state, command)).output;
+      refusals += results.filter(({ result }) => result.type === "quota").length;
+    };
+    applyToBoth(twin, upgradeEntry(state));
+    for (const owner of owners.slice(0, 4)) apply(writeCommand(state, openLease(owner)));
+    for (const step of history) apply(entryOf(state, step));
+  }
+  assert.ok(refusals > 10, `${refusals} refusals`);
+});
+
 test("the random commands lead to all outcomes", () => {
   const counts = new Map<string, number>();
   const count = (what: string): void => void counts.set(what, (counts.get(what) ?? 0) + 1);
