@@ -246,7 +246,7 @@ function standIn(step: Step, to: ActorName, message: { type: string }): void {
 type ToPeers = Channels["raft" | "gateway"] extends { readonly peers: infer Message } ? Message : never;
 
 function transmit({ node, facts }: Step, message: ToPeers): void {
-  if (message.type === "members" || message.type === "dataLost") return;
+  if (message.type === "members" || message.type === "led" || message.type === "dataLost") return;
   const { disk } = node;
   const { to } = message;
   const cargo: Cargo =

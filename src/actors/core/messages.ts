@@ -406,6 +406,9 @@ const members = {
   },
 };
 
+/** Whether this node knows a leader, at every change. Without one, its cluster grants and renews nothing. */
+const led = { led: { hasLeader: flag } };
+
 /** The voters of each region, at every change. */
 const voters = { electorate: { regions: list(record({ region, voters: list(node) })) } };
 
@@ -592,6 +595,7 @@ const contact = record({
   toNode: nullable(node),
   /** Whether the node that it expects has never run in its cluster. */
   isTargetNew: flag,
+  hasLeader: flag,
   /** Whether it is known to be a node, or could do the same harm as a client. */
   isProven: flag,
 });
@@ -635,7 +639,7 @@ const foundingToPeers = {
   ...foundingAnswer,
   /** Whether to ask the members in JOIN to add this node. */
   joining: { isOn: flag },
-  /** Sends `secondCluster` to these nodes, and then accepts nothing more. */
+  /** Sends `secondCluster` to these nodes, and accepts nothing more. */
   giveWay: { uid: text, caller: node, tell: list(node) },
   /** For the log. */
   notice: { notice: foundingNotice, peer: text },
@@ -708,7 +712,7 @@ export const channelMessages = {
   },
   raft: {
     storage: raftToStorage,
-    peers: { ...envelope, ...members, ...dataLost },
+    peers: { ...envelope, ...members, ...led, ...dataLost },
     lock: raftToLock,
     lease: leadership,
     gateway: { ...raftToGateway, ...levelChanged, ...results, ...limitChanged },

@@ -5,7 +5,7 @@ import type { Config } from "../core/config.ts";
 import type { Contact } from "../core/messages.ts";
 import type { NodeId } from "../core/scalars.ts";
 import type { Membership } from "../formats/members.ts";
-import { isOlder } from "../rules/cluster-id.ts";
+import { comesBefore, isOlder, isRestoreId } from "../rules/cluster-id.ts";
 import { type FoundingState, hasPeers, restoreIdOf, startsAlone } from "./state.ts";
 
 function isOnlyVoter({ members, awaited }: Membership, self: NodeId): boolean {
@@ -23,29 +23,46 @@ export const namesThisNode = (theirs: Contact, config: Config): boolean =>
   theirs.clusterId === config.cluster.clusterId &&
   isAddressedTo(theirs, config);
 
+const hasRunIn = ({ members }: Membership, name: NodeId): boolean =>
+  members.some(({ node, directory }) => node === name && directory !== null);
+
+const isNamedIn = ({ members }: Membership, name: NodeId): boolean => members.some(({ node }) => node === name);
+
+/** Whether the settings of this node would create its cluster. Otherwise it may have come there later. */
+const mayHaveFounded = ({ node, cluster }: Config, membership: Membership): boolean =>
+  node.founding === "afterAsking" && cluster.voters.every((voter) => isNamedIn(membership, voter));
+
+/** Whether the cluster of this node is the second one. The caller's cluster, `uid`, names this node. */
+function isSecond(config: Config, membership: Membership, theirs: Contact, uid: string): boolean {
+  const hasCallerMoved = hasRunIn(membership, theirs.node);
+  const hasMoved = !theirs.isTargetNew;
+  // No node has been in both. Removed founders still know the address of this one, for example.
+  if (!hasMoved && !isNamedIn(membership, theirs.node)) return false;
+  // A caller without a leader grants nothing, and may be left from a cluster that was replaced on purpose.
+  if (!theirs.hasLeader || isRestoreId(membership.uid)) return !hasCallerMoved && isOlder(uid, membership.uid);
+  // A node that has run in one cluster and then founded another shows their order, whatever the clocks showed.
+  if (hasMoved === hasCallerMoved) return isRestoreId(uid) || comesBefore(uid, membership.uid);
+  return hasMoved && (mayHaveFounded(config, membership) || isOlder(uid, membership.uid));
+}
+
 /** Who must stop serving because of this contact: this node, all nodes of its cluster, or nobody. */
 export function whoGivesWay({ config, phase, membership }: FoundingState, theirs: Contact): "node" | "cluster" | null {
   if (membership === null || theirs.uid === null || theirs.uid === membership.uid) return null;
   // A restore replaces the former cluster on purpose.
   if (!namesThisNode(theirs, config) || restoreIdOf(config) !== null) return null;
-  const namesake = membership.members.find(({ node }) => node === theirs.node);
-  // A caller whose name has run in this cluster is left from that node's former cluster, or has lost its data since.
-  // Either way it is the one that is wrong, whatever the clocks showed.
-  const hasRunHere = namesake !== undefined && namesake.directory !== null;
-  // Nor can a cluster have lost this node if it has never had it. Removed founders still know its address, for example.
-  const isStranger = namesake === undefined && theirs.isTargetNew;
-  if (!hasRunHere && !isStranger && phase.type === "member" && isOlder(theirs.uid, membership.uid)) return "cluster";
-  return isOnlyVoter(membership, config.node.nodeId) || (startsAlone(config) && namesake === undefined) ? "node" : null;
+  if (phase.type === "member" && isSecond(config, membership, theirs, theirs.uid)) return "cluster";
+  const isAlone = startsAlone(config) && !isNamedIn(membership, theirs.node);
+  return isAlone || isOnlyVoter(membership, config.node.nodeId) ? "node" : null;
 }
 
-/** Whether the caller is named here, but serves a younger cluster. It stops when it sees the handshake of this node. */
+/** Whether the caller is a member or a founder here, and may serve a second cluster. It decides that itself. */
 export const isStray = ({ config, phase, membership }: FoundingState, theirs: Contact): boolean =>
   phase.type === "member" &&
   membership !== null &&
   theirs.uid !== null &&
   theirs.clusterId === config.cluster.clusterId &&
-  membership.members.some(({ node }) => node === theirs.node) &&
-  isOlder(membership.uid, theirs.uid);
+  (isNamedIn(membership, theirs.node) || config.cluster.voters.includes(theirs.node)) &&
+  (isOlder(membership.uid, theirs.uid) || (theirs.hasLeader && hasRunIn(membership, theirs.node)));
 
 const startEmpty = "start it with JOIN and an empty DATA_DIR";
 

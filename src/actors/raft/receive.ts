@@ -340,6 +340,8 @@ function reportStatus(state: RaftState, effects: RaftEffect[], now: Instant): vo
   state.reportedStatus = clusterStatus;
   state.reportedStatusAt = now;
   effects.push(send("gateway", clusterStatus));
+  const hasLeader = leader !== null;
+  if (hasLeader !== ((last?.leader ?? null) !== null)) effects.push(send("peers", { type: "led", hasLeader }));
 }
 
 function inspect(state: RaftState): Inspection {

@@ -8,3 +8,10 @@ export const withCreationTime = (uid: string, time: WallTime): string => `${uid}
 const creationTimeOf = (uid: string): number => Number(/@(\d+)$/.exec(uid)?.[1] ?? 0);
 
 export const isOlder = (uid: string, other: string): boolean => creationTimeOf(uid) < creationTimeOf(other);
+
+/** An order of all ids, for two clusters of which one has to stop. */
+export const comesBefore = (uid: string, other: string): boolean =>
+  isOlder(uid, other) || (!isOlder(other, uid) && uid < other);
+
+/** See storage/backup/restore.ts. The ids of all other clusters begin with 12 random characters. */
+export const isRestoreId = (uid: string): boolean => /^[0-9a-f]{16}(\+\d+)?$/.test(uid);

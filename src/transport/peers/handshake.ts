@@ -31,6 +31,7 @@ export interface Identity {
   readonly membership: Membership | null;
   readonly since: Hello["since"];
   readonly directory: string | null;
+  readonly hasLeader?: boolean;
 }
 
 /** The handshake of this node for `node`. `node` is null if only its region is known. */
@@ -47,7 +48,7 @@ export function helloTo(
     httpAddress,
     tls,
   }: HandshakeSettings,
-  { membership, since, directory }: Identity,
+  { membership, since, directory, hasLeader }: Identity,
 ): Hello {
   const { cluster, node } = config;
   const hasRunThere = ({ node: id, region, directory: recorded }: Member): boolean =>
@@ -78,6 +79,7 @@ export function helloTo(
     ...(node.leaderRegions.length > 0 && !node.leaderRegions.includes(cluster.regionId) && { avoidsLeading: true }),
     ...(httpAddress?.port ? { http: { port: httpAddress.port, isSecure: Boolean(tls) } } : {}),
     ...(membership !== null && !membership.members.some(hasRunThere) && { isTargetNew: true }),
+    ...(hasLeader && { hasLeader }),
   };
 }
 
@@ -133,6 +135,7 @@ export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
   toRegion: theirs.toRegionId,
   toNode: theirs.toNodeId,
   isTargetNew: theirs.isTargetNew === true,
+  hasLeader: theirs.hasLeader === true,
   isProven,
 });
 

@@ -2,6 +2,7 @@
 // the log. It connects to them when raft has loaded the log. See connections.ts for the streams.
 
 import { X509Certificate } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { AttemptResult, Contact, ForwardedRequest } from "../../actors/core/messages.ts";
 import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
@@ -93,6 +94,17 @@ function deliver({ post }: ActorContext<"peers">, from: NodeId, items: readonly 
   if (results.length > 0) post("gateway", { type: "replied", from, results });
 }
 
+/** A node can give way right after its start, before it has any stream. */
+async function tellSecondCluster(
+  connections: Connections,
+  node: NodeId,
+  { uid, caller }: Extract<IoMessage<"peers">, { type: "giveWay" }>,
+  waitMs: number,
+): Promise<void> {
+  for (let waitedMs = 0; waitedMs < waitMs && connections.to(node) === undefined; waitedMs += 50) await sleep(50);
+  connections.to(node)?.send({ type: "secondCluster", uid, caller });
+}
+
 /** Listens on REGION_PORT, even if no other node is configured. */
 export async function startPeers(
   context: ActorContext<"peers">,
@@ -103,6 +115,7 @@ export async function startPeers(
   const joining = settings.join.length > 0 ? await import("./join.ts") : null;
   /** Null until raft has loaded the log. */
   let identity: Identity | null = null;
+  let hasLeader = false;
   const membership = (): Identity["membership"] => identity?.membership ?? null;
 
   const admission = newAdmission(settings, () => identity as Identity, {
@@ -118,7 +131,7 @@ export async function startPeers(
   const hostsFor = (chain: Chain): HostCheck | null => (isTlsOptional && chain.length === 0 ? null : hosts);
   const hostProblem = (theirs: Hello, chain: Chain): string | null => hostsFor(chain)?.problemOf(theirs, chain) ?? null;
   const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => ({
-    ...helloTo(target, settings, identity as Identity),
+    ...helloTo(target, settings, { ...(identity as Identity), hasLeader }),
     address: ownAddress.get(),
   });
   const ownAddress: OwnAddress = newOwnAddress({
@@ -201,6 +214,7 @@ export async function startPeers(
 
   let stopJoining = (): void => undefined;
   let leaving: NodeJS.Timeout | undefined;
+  let told: Promise<unknown> = Promise.resolve();
 
   function onMembers(next: Identity): void {
     if (identity === null) warnAboutStrangers(next);
@@ -232,6 +246,9 @@ export async function startPeers(
       case "members":
         post("founding", message);
         return onMembers(message);
+      case "led":
+        hasLeader = message.hasLeader;
+        break;
       case "dataLost":
         return log.warn({ member: message.node }, lossMessages[message.problem]);
       case "answer":
@@ -246,8 +263,7 @@ export async function startPeers(
       case "giveWay":
         // The other cluster may already have a stream, and its entries must not mix with those of this one.
         onItems = () => undefined;
-        for (const node of message.tell)
-          connections.to(node)?.send({ type: "secondCluster", uid: message.uid, caller: message.caller });
+        told = Promise.all(message.tell.map((node) => tellSecondCluster(connections, node, message, timeouts.tellMs)));
         break;
       case "send":
         way?.send({ type: "raft", message: message.message });
@@ -285,6 +301,7 @@ export async function startPeers(
     }),
     stop: async () => {
       stopJoining();
+      await told;
       ownAddress.stop();
       clearTimeout(leaving);
       const links = connections.links();

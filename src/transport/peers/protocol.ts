@@ -79,6 +79,8 @@ export interface Hello {
   readonly http?: { readonly port: number; readonly isSecure: boolean };
   /** Its log records no data directory for the node that it expects. Absent if it has an earlier version. */
   readonly isTargetNew?: true;
+  /** It knows a leader of its cluster. Absent if it has an earlier version. */
+  readonly hasLeader?: true;
 }
 
 /**
@@ -115,6 +117,7 @@ const httpPort = record<NonNullable<Hello["http"]>>({ port: integer, isSecure: f
 /** These are neither a flag nor `addedMark`, so each of the optional fields can be absent. */
 const httpMark = 0xfe;
 const newTargetMark = 0xfd;
+const leaderMark = 0xfc;
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
@@ -125,6 +128,7 @@ export const helloCodec: Codec<Hello> = {
     neverFounds: added(flag),
     http: added(httpPort),
     isTargetNew: added(constant<true>(true)),
+    hasLeader: added(constant<true>(true)),
   }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
@@ -136,15 +140,20 @@ export const helloCodec: Codec<Hello> = {
       httpPort.write(writer, hello.http);
     }
     if (hello.isTargetNew) writer.byte(newTargetMark);
+    if (hello.hasLeader) writer.byte(leaderMark);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
     const isTracing = !reader.isAtEnd && flag.read(reader);
     const avoids = reader.skipIf(addedMark) && { avoidsLeading: true as const };
-    const readNewTarget = () => reader.skipIf(newTargetMark) && { isTargetNew: true as const };
-    const readMarked = () =>
-      reader.skipIf(httpMark) ? { http: httpPort.read(reader), ...readNewTarget() } : readNewTarget();
-    const later = reader.isAtEnd ? {} : readMarked() || { neverFounds: flag.read(reader), ...readMarked() };
+    const readMarked = () => ({
+      ...(reader.skipIf(httpMark) && { http: httpPort.read(reader) }),
+      ...(reader.skipIf(newTargetMark) && { isTargetNew: true as const }),
+      ...(reader.skipIf(leaderMark) && { hasLeader: true as const }),
+    });
+    const marked = readMarked();
+    const isComplete = reader.isAtEnd || Object.keys(marked).length > 0;
+    const later = isComplete ? marked : { neverFounds: flag.read(reader), ...readMarked() };
     reader.skipAll();
     return { ...hello, isTracing, ...avoids, ...later };
   },

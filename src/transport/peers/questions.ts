@@ -48,7 +48,10 @@ const notices = {
     "warn",
     "other nodes have joined this one: set CREATE_CLUSTER=false, so that it creates no second cluster if it loses its data",
   ],
-  stray: ["warn", "a member calls from a second cluster, which may have granted locks: it is told to stop"],
+  stray: [
+    "warn",
+    "a member calls from a second cluster, which may have granted locks: it is shown this cluster, so that it stops",
+  ],
   doubtfulCall: [
     "error",
     "a caller says that another cluster names this node, but it could be a client. If it is a node, stop this one: both clusters can grant the same lock",

@@ -315,6 +315,12 @@ const statusMessage = (role: RaftToGateway["role"], now: number, who: string | n
   committed: logIndex(0),
 });
 
+export const led = (hasLeader: boolean): RaftEffect => ({
+  type: "send",
+  to: "peers",
+  message: { type: "led", hasLeader },
+});
+
 export const clusterStatus = (
   role: RaftToGateway["role"],
   now: number,

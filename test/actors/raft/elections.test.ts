@@ -37,6 +37,7 @@ test("a follower without a leader starts a pre-vote, which does not change the t
     toPeer("b", preVote),
     toPeer("c", preVote),
     build.clusterStatus("candidate", 4, null),
+    build.led(false),
   ]);
   assert.is(state.term, 4);
 });
@@ -122,7 +123,7 @@ test("the gateway learns about a new leader only when that knows the commit inde
   raft.receive(state, { type: "timeout", timer: "heartbeat" }, at(0));
   assert.is(state.reportedStatus?.leader, null);
   const effects = raft.receive(state, received("b", build.appendResponse({ term: 5, matchIndex: 2 })), at(0));
-  assert.equal(effects[effects.length - 1], build.clusterStatus("leader", 5, "a", 2));
+  assert.equal(effects.slice(-2), [build.clusterStatus("leader", 5, "a", 2), build.led(true)]);
   const heartbeat = build.appendRequest(5, { after: [2, 5], commit: 2 });
   assert.equal(effects[1], toPeer("b", heartbeat), "followers are informed at once");
 });
@@ -163,6 +164,7 @@ test("a leader without responses from a majority for an election timeout steps d
     ...build.noLeaderTimers,
     ...build.leadership("following", 4),
     build.clusterStatus("follower", 4, null),
+    build.led(false),
   ]);
 });
 

@@ -110,6 +110,7 @@ test("a transfer stops proposals and confirmations at once, and is reported to a
     toPeer("b", { type: "timeoutNow", term: term(2), lastIndex: logIndex(1) }),
     ...build.leadership("following", 2),
     build.clusterStatus("leader", 2, null, 1),
+    build.led(false),
   ]);
   expect(state, 2, read("y"), []);
   expect(state, 2, { type: "propose", commands: [build.command("z")] }, []);
@@ -147,6 +148,7 @@ test("after a failed transfer the leader resumes everything that it had stopped"
   expect(state, 501, { type: "timeout", timer: "transfer" }, [
     ...build.leadership("leading", 2),
     build.clusterStatus("leader", 2, "a", 1),
+    build.led(true),
   ]);
 });
 

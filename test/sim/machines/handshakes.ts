@@ -24,6 +24,7 @@ export interface Handshakes {
   readonly stop: (node: NodeId) => void;
   /** What raft tells the `peers` actor. */
   readonly learn: (node: NodeId, members: Extract<Channels["raft"]["peers"], { type: "members" }>) => void;
+  readonly setLed: (node: NodeId, hasLeader: boolean) => void;
   /** Whether a node has the address of another, from its settings or its log. */
   readonly knows: (node: NodeId, other: NodeId) => boolean;
   readonly onAnswer: (answer: FoundingAnswer) => void;
@@ -43,6 +44,7 @@ interface Process {
   /** The processes that raft has been told of. */
   readonly introduced: Set<Process>;
   identity: Identity | null;
+  hasLeader: boolean;
   isRunning: boolean;
   /** The results of the handshakes with the current identities, by process. */
   readonly agreed: Map<Process, { readonly identity: Identity; readonly isAccepted: boolean }>;
@@ -57,8 +59,8 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
   const tell = <To extends "raft" | "founding">(node: NodeId, to: To, message: Channels["peers"][To]): void =>
     post(nodes.get(node) as SimNode, "peers", to, message);
 
-  const helloOf = ({ settings }: Process, identity: Identity, { cluster, node }: Config): Hello =>
-    helloTo({ regionId: cluster.regionId, nodeId: node.nodeId }, settings, identity);
+  const helloOf = ({ settings, hasLeader }: Process, identity: Identity, { cluster, node }: Config): Hello =>
+    helloTo({ regionId: cluster.regionId, nodeId: node.nodeId }, settings, { ...identity, hasLeader });
 
   function accepts(one: Process, other: Process): boolean {
     if (one.identity === null || other.identity === null) return false;
@@ -104,7 +106,7 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
         onReturned: (member, directory) => tell(node, "raft", { type: "returned", node: member, directory }),
       });
       const met = { agreed: new Map(), introduced: new Set<Process>() };
-      processes.set(node, { settings, check, identity: null, isRunning: true, ...met });
+      processes.set(node, { settings, check, identity: null, hasLeader: false, isRunning: true, ...met });
     },
     knows: (node, other) => {
       const { settings, identity } = processes.get(node) as Process;
@@ -124,6 +126,9 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
       tell(node, "founding", members);
       process.identity = members;
       process.agreed.clear();
+    },
+    setLed: (node, hasLeader) => {
+      (processes.get(node) as Process).hasLeader = hasLeader;
     },
     agree: (one, other) => {
       const [a, b] = [processes.get(one), processes.get(other)];

@@ -107,6 +107,8 @@ export function peersOf(network: Network, self: NodeId): IoActor {
         network.handshakes?.learn(self, message);
         if (network.handshakes !== null) checkLinks(network);
         return;
+      case "led":
+        return network.handshakes?.setLed(self, message.hasLeader);
       case "answer":
         return network.handshakes?.onAnswer(message);
       case "giveWay": {

@@ -86,8 +86,8 @@ function accept(node: SimNode, channel: Channel, message: unknown, mayHurry: boo
   const { from, to, mailbox } = channel;
   const copy = copying === "shared" ? message : copyMessage(message, { copying, from, to });
   witness.said?.(node.id, from, to, copy);
-  // Its messages race with nothing, so they use no random number.
-  if (to === "supervisor") return hand(node, from, mailbox, copy);
+  // These messages race with nothing, so they use no random number.
+  if (to === "supervisor" || (copy as { type: string }).type === "led") return hand(node, from, mailbox, copy);
   if (lookout !== null) lookout(from, to, copy);
   const luck = random.next();
   if (mayHurry && luck >= pace.stallChance + (pace.hopChance ?? 1) && channel.given === 0 && !mailbox.paused) {

@@ -37,9 +37,28 @@ export const foundingMutants: Mutants = {
   "founders-never-give-way": {
     bug: "only a node that was started alone gives way",
     file: rules,
-    search: 'isOlder(theirs.uid, membership.uid)) return "cluster";',
-    replace: 'false) return "cluster";',
+    search: "isSecond(config, membership, theirs, theirs.uid)",
+    replace: "false",
     hunts: [{ by: "foundersLoseDisks", ...goesOn }],
+  },
+  "early-clocks-believed": {
+    bug: "a second cluster gives way only if its clocks were right",
+    file: rules,
+    search: "mayHaveFounded(config, membership) || ",
+    hunts: [{ by: "foundersWithEarlyClocks", ...goesOn }],
+  },
+  "healed-node-gives-way": {
+    bug: "a cluster gives way to the second one, from which one of its nodes has returned",
+    file: rules,
+    search: "mayHaveFounded(config, membership) || ",
+    replace: "true || ",
+    hunts: [{ by: "healedFounderIsCalled", ...wrongOneStops }],
+  },
+  "removed-founders-not-told": {
+    bug: "a second cluster stays if the first one has removed all its nodes",
+    file: rules,
+    search: " || config.cluster.voters.includes(theirs.node)",
+    hunts: [{ by: "onlyRemovedFoundersReturn", ...goesOn }],
   },
   "lone-founder-stays": {
     bug: "a node that has created a cluster alone gives way only if its clock was right",
@@ -65,13 +84,14 @@ export const foundingMutants: Mutants = {
   "older-cluster-gives-way": {
     bug: "a cluster gives way to a younger one that names one of its nodes",
     file: rules,
-    search: " && isOlder(theirs.uid, membership.uid)",
+    search: "isRestoreId(uid) || comesBefore(uid, membership.uid)",
+    replace: "true",
     hunts: [{ by: "lateFounderStrays", at: 2, seeds: 10, says: /the first cluster stays/ }],
   },
   "stranger-stops-cluster": {
     bug: "a cluster gives way to removed founders whose clocks were behind",
     file: rules,
-    search: " && !isStranger",
+    search: "if (!hasMoved && !isNamedIn(membership, theirs.node)) return false;",
     hunts: [{ by: "removedFounderWithEarlyClock", ...wrongOneStops }],
   },
   "restored-node-gives-way": {

@@ -62,6 +62,14 @@ function meet(cluster: Cluster, survivors: readonly NodeId[]): void {
   check(answer?.type === "held", "the first cluster keeps its locks", () => JSON.stringify(answer));
 }
 
+/** The same, but the second cluster may stay. */
+function outlast(cluster: Cluster, strays: readonly NodeId[]): void {
+  unblockAll(cluster.network);
+  pass(cluster, 10_000);
+  const stopped = othersThan(cluster, strays).filter((id) => phaseOf(cluster, id) !== "member");
+  check(stopped.length === 0, "the first cluster serves", () => `not ${stopped}`);
+}
+
 /** One, two or three founders. Those that have written get an empty disk, as their message says, and all heal. */
 export function foundersLoseDisks(seed: number): void {
   const { cluster, founders, joined } = grow(seed, 1 + (seed % 3));
@@ -86,12 +94,48 @@ export function foundersCalledInTime(seed: number): void {
   check(clusters.size === 1, "founders that are called create no cluster", () => [...clusters].join(" and "));
 }
 
+function setClocksBack(cluster: Cluster, ids: readonly NodeId[]): void {
+  for (const id of ids) Object.assign(diskOf(cluster, id), { wallClock: () => wallTime(1_000_000) });
+}
+
 /** The second cluster seems to be the older one. */
-export function loneFounderWithEarlyClock(seed: number): void {
-  const { cluster, founders, joined } = grow(seed, 1);
-  Object.assign(diskOf(cluster, founders[0] as NodeId), { wallClock: () => wallTime(1_000_000) });
+export function foundersWithEarlyClocks(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 1 + (seed % 3));
+  setClocksBack(cluster, founders);
   createAgain(cluster, founders, false);
   meet(cluster, joined);
+}
+
+/** The other two nodes cannot reach each other, so the first cluster has no leader. */
+export function loneFounderWithEarlyClock(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 1);
+  setClocksBack(cluster, founders);
+  createAgain(cluster, founders, false);
+  const [one, other] = joined as [NodeId, NodeId];
+  partition(cluster.network, [one], [other]);
+  pass(cluster, 3000);
+  unblockAll(cluster.network);
+  partition(cluster.network, [one], [other]);
+  awaitOneCluster(cluster, 6000);
+  meet(cluster, joined);
+}
+
+/**
+ * Three founders create a second cluster. One of them gets an empty disk and is healed in the first, which removes the
+ * other two. They still have a leader, and call it.
+ */
+export function healedFounderIsCalled(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 3);
+  const [healed, ...strays] = founders as [NodeId, ...NodeId[]];
+  createAgain(cluster, founders);
+  wipe(cluster, healed);
+  unblockAll(cluster.network);
+  partition(cluster.network, strays, othersThan(cluster, strays));
+  for (const node of strays) request(cluster, alice, { type: "removeMember", node }, joined[0]);
+  start(cluster, healed);
+  awaitThat(cluster, "it is healed", 30_000, () => phaseOf(cluster, healed) === "member");
+  pass(cluster, 5000);
+  outlast(cluster, strays);
 }
 
 /** Two of three founders return at new addresses. They can call the third, but no member can call them. */
@@ -103,15 +147,21 @@ export function foundersMove(seed: number): void {
   meet(cluster, [...founders.slice(2), ...joined]);
 }
 
-/**
- * Four of five founders create a second cluster, three of them after their removal. The first cluster names only the
- * fourth, and without it the three are still a quorum.
- */
+/** Five founders create a second cluster, four of them after their removal. The first cluster names only the fifth. */
 export function removedFoundersReturn(seed: number): void {
   const { cluster, founders, joined } = grow(seed, 5);
-  for (const node of founders.slice(0, 3)) request(cluster, alice, { type: "removeMember", node }, joined[0]);
-  createAgain(cluster, founders.slice(0, 4));
-  meet(cluster, [...founders.slice(4), ...joined]);
+  for (const node of founders.slice(0, 4)) request(cluster, alice, { type: "removeMember", node }, joined[0]);
+  createAgain(cluster, founders);
+  meet(cluster, joined);
+}
+
+/** Two of three founders create a second cluster after their removal. They call the third. */
+export function onlyRemovedFoundersReturn(seed: number): void {
+  const { cluster, founders, joined } = grow(seed, 3);
+  const strays = founders.slice(0, 2);
+  for (const node of strays) request(cluster, alice, { type: "removeMember", node }, joined[0]);
+  createAgain(cluster, strays);
+  meet(cluster, othersThan(cluster, strays));
 }
 
 /** Two of three founders create a second cluster that seems to be the older one. One of them was removed before. */
@@ -119,12 +169,10 @@ export function removedFounderWithEarlyClock(seed: number): void {
   const { cluster, founders, joined } = grow(seed, 3);
   const strays = founders.slice(0, 2);
   request(cluster, alice, { type: "removeMember", node: strays[0] as NodeId }, joined[0]);
-  for (const id of strays) Object.assign(diskOf(cluster, id), { wallClock: () => wallTime(1_000_000) });
+  setClocksBack(cluster, strays);
   createAgain(cluster, strays);
-  unblockAll(cluster.network);
-  pass(cluster, 10_000);
-  const stopped = othersThan(cluster, strays).filter((id) => phaseOf(cluster, id) !== "member");
-  check(stopped.length === 0, "the first cluster serves", () => `not ${stopped}`);
+  outlast(cluster, strays);
+  awaitOneCluster(cluster, 0);
 }
 
 /** A founder that has never started creates a second cluster with one that has lost its disk. Each names the other. */

@@ -45,18 +45,23 @@ interface Scene {
   readonly settings?: Parameters<typeof settingsOf>[0];
   readonly node?: Partial<NodeConfig>;
   readonly isBlank?: boolean;
+  readonly tellMs?: number;
 }
 
 /** The node a, by default as the only member of its cluster. */
 async function startA(scene: Scene) {
-  const { membership, settings = {}, node, isBlank = true } = { membership: clusterOf("a"), ...scene };
+  const { membership, settings = {}, node, isBlank = true, tellMs = 0 } = { membership: clusterOf("a"), ...scene };
   const own = settingsOf(settings);
   const peerAddresses = own.peers.map(({ port }) => `${host}:${port}`);
   const config = {
     ...own.config,
     node: { ...own.config.node, founding: "afterAsking" as const, peerAddresses, ...node },
   };
-  const { room, peers, port } = await start({ ...own, config }, longTimeouts, { isLoaded: false, isBlank });
+  const { room, peers, port } = await start(
+    { ...own, config },
+    { ...longTimeouts, tellMs },
+    { isLoaded: false, isBlank },
+  );
   const load = (list: Membership | null) =>
     peers.receive({ type: "members", membership: list, since: list ? since : noEntry, directory: "of a" });
   if (membership !== undefined) load(membership);
@@ -103,6 +108,20 @@ test("a second cluster gives way when it calls the first, and tells the nodes th
   assert.ok(b.room.logged.some(({ msg, peer }) => peer === "a" && /from a second cluster/.test(String(msg))));
 });
 
+test("a node that gives way before it has reached the other members still tells them", async () => {
+  const second = { ...clusterOf("a", "c"), uid: "second@2" };
+  const c = await startA({ settings: { node: "c" }, membership: second });
+  const ofC = await freePort();
+  const a = await startA({ settings: founderWith(peer("c", ofC)), membership: second, tellMs: patienceMs });
+  await foreignClient(a.port, callOfB()).ended;
+  const stopped = a.peers.stop();
+  const tunnel = await openTunnel(c.port, ofC);
+  await Promise.all([stopped, until(() => c.discoveries().length > 0)]);
+  await c.peers.stop();
+  tunnel.close();
+  assert.equal(c.discoveries(), gaveWay);
+});
+
 const callOfB = (changes: Partial<Hello> = {}) =>
   encodedHello(settingsOf({ node: "b" }), "a", { uid: "other", since, ...changes });
 const gaveWay = [{ type: "otherCluster", caller: "b" }];
@@ -118,6 +137,12 @@ const withoutB: Scene = {
     members: clusterOf("a", "b", "c").members.map((each) => (each.node === "b" ? { ...each, directory: null } : each)),
   },
 };
+
+/** Its settings list exactly its members. */
+const asFounded: Scene = { ...founders, settings: { voters: ["a", "c"] }, node: { peerAddresses: ["c:1"] } };
+const withUid = (uid: string): Scene => ({ ...asFounded, membership: { ...clusterOf("a", "c"), uid } });
+const serving = { hasLeader: true } as const;
+const namesake = { ...serving, nodeId: nodeId("c") } as const;
 
 const calls: [string, Scene, Partial<Hello>, boolean][] = [
   ["a cluster that names its id", {}, {}, true],
@@ -144,13 +169,28 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
     true,
   ],
   ["a namesake of a member that seems older", founders, { uid: "other@1", nodeId: nodeId("c") }, false],
+  ["a serving cluster that it has left, whatever the clocks showed", asFounded, { uid: "other@3", ...serving }, true],
+  ["the same, if neither id has a time", withUid("own"), { uid: "zzz", ...serving }, true],
+  ["a cluster without a leader that seems younger", asFounded, { uid: "other@3" }, false],
+  ["a younger serving cluster, if it cannot have founded its own", founders, { uid: "other@3", ...serving }, false],
+  ["a serving cluster, if its own was restored", withUid("0123456789abcdef+7"), { uid: "0", ...serving }, false],
+  ["an older serving cluster, although each node has run in both", founders, { uid: "other@1", ...namesake }, true],
+  ["a younger one of those", asFounded, { uid: "other@3", ...namesake }, false],
+  ["the first of those, if neither id has a time", withUid("own"), { uid: "other", ...namesake }, true],
+  ["the second of those", withUid("own"), { uid: "zzz", ...namesake }, false],
+  [
+    "a serving cluster that its member has founded",
+    asFounded,
+    { uid: "other@1", ...namesake, isTargetNew: true },
+    false,
+  ],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {
   test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
     const a = await startA(scene);
     await foreignClient(a.port, callOfB(changes)).ended;
     await a.peers.stop();
-    assert.equal(a.discoveries(), givesWay ? gaveWay : []);
+    assert.equal(a.discoveries(), givesWay ? [{ type: "otherCluster", caller: changes.nodeId ?? "b" }] : []);
   });
 }
 
