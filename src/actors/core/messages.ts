@@ -596,6 +596,8 @@ const contact = record({
   /** Whether the node that it expects has never run in its cluster. */
   isTargetNew: flag,
   hasLeader: flag,
+  /** Whether its settings would create its cluster. */
+  mayHaveFounded: flag,
   /** Whether it is known to be a node, or could do the same harm as a client. */
   isProven: flag,
 });

@@ -29,7 +29,7 @@ const hasRunIn = ({ members }: Membership, name: NodeId): boolean =>
 const isNamedIn = ({ members }: Membership, name: NodeId): boolean => members.some(({ node }) => node === name);
 
 /** Whether the settings of this node would create its cluster. Otherwise it may have come there later. */
-const mayHaveFounded = ({ node, cluster }: Config, membership: Membership): boolean =>
+export const mayHaveFounded = ({ node, cluster }: Config, membership: Membership): boolean =>
   node.founding === "afterAsking" && cluster.voters.every((voter) => isNamedIn(membership, voter));
 
 /** Whether the cluster of this node is the second one. The caller's cluster, `uid`, names this node. */
@@ -41,8 +41,9 @@ function isSecond(config: Config, membership: Membership, theirs: Contact, uid: 
   // A caller without a leader grants nothing, and may be left from a cluster that was replaced on purpose.
   if (!theirs.hasLeader || isRestoreId(membership.uid)) return !hasCallerMoved && isOlder(uid, membership.uid);
   // A node that has run in one cluster and then founded another shows their order, whatever the clocks showed.
-  if (hasMoved === hasCallerMoved) return isRestoreId(uid) || comesBefore(uid, membership.uid);
-  return hasMoved && (mayHaveFounded(config, membership) || isOlder(uid, membership.uid));
+  if (hasMoved && !hasCallerMoved && mayHaveFounded(config, membership)) return true;
+  if (hasCallerMoved && !hasMoved && theirs.mayHaveFounded) return false;
+  return isRestoreId(uid) || comesBefore(uid, membership.uid);
 }
 
 /** Who must stop serving because of this contact: this node, all nodes of its cluster, or nobody. */
@@ -55,14 +56,15 @@ export function whoGivesWay({ config, phase, membership }: FoundingState, theirs
   return isAlone || isOnlyVoter(membership, config.node.nodeId) ? "node" : null;
 }
 
-/** Whether the caller is a member or a founder here, and may serve a second cluster. It decides that itself. */
-export const isStray = ({ config, phase, membership }: FoundingState, theirs: Contact): boolean =>
-  phase.type === "member" &&
-  membership !== null &&
-  theirs.uid !== null &&
-  theirs.clusterId === config.cluster.clusterId &&
-  (isNamedIn(membership, theirs.node) || config.cluster.voters.includes(theirs.node)) &&
-  (isOlder(membership.uid, theirs.uid) || (theirs.hasLeader && hasRunIn(membership, theirs.node)));
+/** Whether the caller may serve a second cluster. It decides that when it sees the handshake of this node. */
+export function isStray({ config, phase, membership }: FoundingState, theirs: Contact): boolean {
+  if (phase.type !== "member" || membership === null || theirs.uid === null) return false;
+  if (theirs.clusterId !== config.cluster.clusterId) return false;
+  const hasMoved = namesThisNode(theirs, config) && !theirs.isTargetNew;
+  if (theirs.hasLeader && (hasMoved || hasRunIn(membership, theirs.node))) return true;
+  const isKnown = isNamedIn(membership, theirs.node) || config.cluster.voters.includes(theirs.node);
+  return isKnown && isOlder(membership.uid, theirs.uid);
+}
 
 const startEmpty = "start it with JOIN and an empty DATA_DIR";
 

@@ -6,6 +6,7 @@ import type { Config } from "../../actors/core/config.ts";
 import type { Contact } from "../../actors/core/messages.ts";
 import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import type { Introduction, Member, Membership } from "../../actors/formats/members.ts";
+import { mayHaveFounded } from "../../actors/founding/other-cluster.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { Hello, KnownHost } from "./protocol.ts";
@@ -80,6 +81,7 @@ export function helloTo(
     ...(httpAddress?.port ? { http: { port: httpAddress.port, isSecure: Boolean(tls) } } : {}),
     ...(membership !== null && !membership.members.some(hasRunThere) && { isTargetNew: true }),
     ...(hasLeader && { hasLeader }),
+    ...(membership !== null && mayHaveFounded(config, membership) && { mayHaveFounded: true }),
   };
 }
 
@@ -136,6 +138,7 @@ export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
   toNode: theirs.toNodeId,
   isTargetNew: theirs.isTargetNew === true,
   hasLeader: theirs.hasLeader === true,
+  mayHaveFounded: theirs.mayHaveFounded === true,
   isProven,
 });
 

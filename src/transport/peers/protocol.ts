@@ -81,6 +81,8 @@ export interface Hello {
   readonly isTargetNew?: true;
   /** It knows a leader of its cluster. Absent if it has an earlier version. */
   readonly hasLeader?: true;
+  /** Its settings would create its cluster. Absent if it has an earlier version. */
+  readonly mayHaveFounded?: true;
 }
 
 /**
@@ -118,6 +120,7 @@ const httpPort = record<NonNullable<Hello["http"]>>({ port: integer, isSecure: f
 const httpMark = 0xfe;
 const newTargetMark = 0xfd;
 const leaderMark = 0xfc;
+const founderMark = 0xfb;
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
@@ -129,6 +132,7 @@ export const helloCodec: Codec<Hello> = {
     http: added(httpPort),
     isTargetNew: added(constant<true>(true)),
     hasLeader: added(constant<true>(true)),
+    mayHaveFounded: added(constant<true>(true)),
   }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
@@ -141,6 +145,7 @@ export const helloCodec: Codec<Hello> = {
     }
     if (hello.isTargetNew) writer.byte(newTargetMark);
     if (hello.hasLeader) writer.byte(leaderMark);
+    if (hello.mayHaveFounded) writer.byte(founderMark);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
@@ -150,6 +155,7 @@ export const helloCodec: Codec<Hello> = {
       ...(reader.skipIf(httpMark) && { http: httpPort.read(reader) }),
       ...(reader.skipIf(newTargetMark) && { isTargetNew: true as const }),
       ...(reader.skipIf(leaderMark) && { hasLeader: true as const }),
+      ...(reader.skipIf(founderMark) && { mayHaveFounded: true as const }),
     });
     const marked = readMarked();
     const isComplete = reader.isAtEnd || Object.keys(marked).length > 0;

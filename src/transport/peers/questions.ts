@@ -50,7 +50,7 @@ const notices = {
   ],
   stray: [
     "warn",
-    "a member calls from a second cluster, which may have granted locks: it is shown this cluster, so that it stops",
+    "a node calls from a second cluster, which may have granted locks: it is shown this one, so that it can give way",
   ],
   doubtfulCall: [
     "error",

@@ -44,15 +44,20 @@ export const foundingMutants: Mutants = {
   "early-clocks-believed": {
     bug: "a second cluster gives way only if its clocks were right",
     file: rules,
-    search: "mayHaveFounded(config, membership) || ",
+    search: "if (hasMoved && !hasCallerMoved && mayHaveFounded(config, membership)) return true;",
     hunts: [{ by: "foundersWithEarlyClocks", ...goesOn }],
   },
   "healed-node-gives-way": {
     bug: "a cluster gives way to the second one, from which one of its nodes has returned",
     file: rules,
-    search: "mayHaveFounded(config, membership) || ",
-    replace: "true || ",
+    search: " && mayHaveFounded(config, membership)",
     hunts: [{ by: "healedFounderIsCalled", ...wrongOneStops }],
+  },
+  "stray-founder-obeyed": {
+    bug: "a cluster gives way to its own founders, whose clocks were behind when they created a second one",
+    file: rules,
+    search: "if (hasCallerMoved && !hasMoved && theirs.mayHaveFounded) return false;",
+    hunts: [{ by: "removedFounderWithEarlyClock", ...wrongOneStops }],
   },
   "removed-founders-not-told": {
     bug: "a second cluster stays if the first one has removed all its nodes",
@@ -92,7 +97,7 @@ export const foundingMutants: Mutants = {
     bug: "a cluster gives way to removed founders whose clocks were behind",
     file: rules,
     search: "if (!hasMoved && !isNamedIn(membership, theirs.node)) return false;",
-    hunts: [{ by: "removedFounderWithEarlyClock", ...wrongOneStops }],
+    hunts: [{ by: "removedFounderWithEarlyClock", at: 2, ...wrongOneStops }],
   },
   "restored-node-gives-way": {
     bug: "a restored node gives way to the cluster that it replaces",

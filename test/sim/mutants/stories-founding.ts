@@ -62,12 +62,13 @@ function meet(cluster: Cluster, survivors: readonly NodeId[]): void {
   check(answer?.type === "held", "the first cluster keeps its locks", () => JSON.stringify(answer));
 }
 
-/** The same, but the second cluster may stay. */
+/** The same, but it first checks which cluster has stopped. */
 function outlast(cluster: Cluster, strays: readonly NodeId[]): void {
   unblockAll(cluster.network);
   pass(cluster, 10_000);
   const stopped = othersThan(cluster, strays).filter((id) => phaseOf(cluster, id) !== "member");
   check(stopped.length === 0, "the first cluster serves", () => `not ${stopped}`);
+  awaitOneCluster(cluster, 0);
 }
 
 /** One, two or three founders. Those that have written get an empty disk, as their message says, and all heal. */
@@ -172,7 +173,6 @@ export function removedFounderWithEarlyClock(seed: number): void {
   setClocksBack(cluster, strays);
   createAgain(cluster, strays);
   outlast(cluster, strays);
-  awaitOneCluster(cluster, 0);
 }
 
 /** A founder that has never started creates a second cluster with one that has lost its disk. Each names the other. */

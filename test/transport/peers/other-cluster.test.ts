@@ -181,9 +181,10 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
   [
     "a serving cluster that its member has founded",
     asFounded,
-    { uid: "other@1", ...namesake, isTargetNew: true },
+    { uid: "other@1", ...namesake, isTargetNew: true, mayHaveFounded: true },
     false,
   ],
+  ["an older one that its member has joined", asFounded, { uid: "other@1", ...namesake, isTargetNew: true }, true],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {
   test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
