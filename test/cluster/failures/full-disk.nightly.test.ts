@@ -2,6 +2,7 @@
 // releases existing ones. A node that cannot write stops with an error and loses nothing that it acknowledged. It
 // starts again when there is space.
 
+import { randomUUID } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
@@ -83,9 +84,24 @@ const fatalLines = (node: NodeProcess): string[] =>
     .split("\n")
     .filter((line) => line.startsWith("{") && (JSON.parse(line) as { level: number }).level === 60);
 
-/** Waits until a node with a full disk has stopped, and checks its exit code and log. */
-async function assertStoppedOnFullDisk(node: NodeProcess): Promise<void> {
-  await until(`${node.site.nodeId} ends`, () => !node.isRunning());
+/** Adds about 32 kB to the log. Without a quorum the request gets no response, or is refused. */
+async function writeLargeEntry({ http }: Site): Promise<void> {
+  const demands = Array.from({ length: 64 }, () => ({ lock: randomUUID().padEnd(500, "x") }));
+  const body = JSON.stringify({ owner: "filler", ttl_ms: 1_000, demands });
+  const request = { method: "POST", body, signal: AbortSignal.timeout(2_000) };
+  const response = await fetch(`${http}/v1/locks:acquire`, request).catch(() => null);
+  assert.is.not(response?.status, 400, "the request is valid");
+}
+
+/**
+ * Waits until a node with a full disk has stopped, and checks its exit code and log. It first uses the log files that it
+ * has created in advance, and the load alone would need thousands of requests for these.
+ */
+async function assertStoppedOnFullDisk(node: NodeProcess, leader: Site): Promise<void> {
+  await until(`${node.site.nodeId} ends`, async () => {
+    await writeLargeEntry(leader);
+    return !node.isRunning();
+  });
   assert.equal(await node.ended, { code: diskFailed, signal: null });
   const lines = fatalLines(node);
   assert.is(lines.length, 1, `one fatal line, not ${JSON.stringify(lines)}`);
@@ -160,7 +176,7 @@ test("a follower with a full disk stops with exit code 74, and starts again when
     await withLoad({ history, locks, sites, clients: 6, withinMs: patienceMs, attemptsMax: 1 }, async (patient) => {
       recordFault(history, "full", site.nodeId);
       at(disks, full).fill(0);
-      await assertStoppedOnFullDisk(at(cluster.nodes, full));
+      await assertStoppedOnFullDisk(at(cluster.nodes, full), at(cluster.sites, leader));
       recordFault(history, "ended", site.nodeId);
       await until("the others are served", () => successesAfter(history, "ended") >= 100);
       await assertNoStart(site);
@@ -199,7 +215,7 @@ test("full disks of a quorum stop the service, and lose nothing that was acknowl
     await withLoad({ history, locks, sites, clients: 6, withinMs: 1_500, attemptsMax: 400 }, async (workload) => {
       recordFault(history, "full", "followers");
       for (const node of full) at(disks, node).fill(0);
-      await Promise.all(full.map((node) => assertStoppedOnFullDisk(at(cluster.nodes, node))));
+      await Promise.all(full.map((node) => assertStoppedOnFullDisk(at(cluster.nodes, node), at(sites, leader))));
       await until("the last node steps down", async () => {
         const state = await statusOf(at(sites, leader));
         return state !== null && !state.isLeader && state.leaderAddress === "";
