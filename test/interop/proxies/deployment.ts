@@ -101,10 +101,10 @@ function settingsOf(name: string, proxy: ReverseProxy, { sites }: Cluster, secre
   return text;
 }
 
-export const addressOf = ({ grpcPort }: ReverseProxy): string => `127.0.0.1:${grpcPort}`;
+export const addressOf = ({ grpcPort }: Pick<ReverseProxy, "grpcPort">): string => `127.0.0.1:${grpcPort}`;
 
 /** The arguments for the constructor of a stub. */
-export function channelTo(proxy: ReverseProxy, { proof }: Deployment) {
+export function channelTo(proxy: Pick<ReverseProxy, "grpcPort">, { proof }: Deployment) {
   const metadata = new Metadata();
   metadata.set("authorization", `Bearer ${proof.token}`);
   const bearer = credentials.createFromMetadataGenerator((_, done) => done(null, metadata));

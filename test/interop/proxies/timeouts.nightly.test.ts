@@ -16,6 +16,7 @@ import {
   release,
   under,
 } from "../../cluster/clients/native-calls.ts";
+import { at } from "../../cluster/nodes/cluster.ts";
 import { suite } from "../../suite.ts";
 import { openSession } from "../../transport/api/v1/session-client.ts";
 import { channelTo, type Deployment, type ReverseProxy, sendHttp, untilEvent, withDeployment } from "./deployment.ts";
@@ -33,7 +34,7 @@ test("long waits, silent streams and a slow backup outlast the default timeouts 
       deployment.proxies.map(async (proxy) => {
         const stub = new LockServiceClient(...channelTo(proxy, deployment));
         const leased = new LeasedClient(...channelTo(proxy, deployment));
-        backups = backups.then(() => backUpSlowly(stub));
+        backups = backups.then(() => backUpSlowly(stub, deployment));
         try {
           await Promise.all([waitLong(stub, proxy, deployment), beatRarely(stub, leased), backups]);
         } catch (error) {
@@ -80,14 +81,24 @@ async function beatRarely(stub: LockServiceClient, leased: LeasedClient): Promis
   stream.end();
 }
 
+/** Goes directly to a node: nginx opens a connection for each call, and so many TLS handshakes at once can time out. */
+async function addLargeLocks(deployment: Deployment): Promise<void> {
+  const node = new LockServiceClient(...channelTo(at(deployment.cluster.sites, 0), deployment));
+  try {
+    const lease = under(await openLease(node));
+    const fill = () => {
+      const metadata = randomBytes(3_000).toString("base64");
+      return acquire(node, acquireRequest([metadata.slice(0, 24)], { under: lease, metadata }));
+    };
+    for (let round = 0; round < 10; round += 1) await Promise.all(Array.from({ length: 100 }, fill));
+  } finally {
+    node.close();
+  }
+}
+
 /** The stream throws unless it ends with OK. */
-async function backUpSlowly(stub: LockServiceClient): Promise<void> {
-  const lease = under(await openLease(stub));
-  const fill = () => {
-    const metadata = randomBytes(3_000).toString("base64");
-    return acquire(stub, acquireRequest([metadata.slice(0, 24)], { under: lease, metadata }));
-  };
-  for (let round = 0; round < 10; round += 1) await Promise.all(Array.from({ length: 100 }, fill));
+async function backUpSlowly(stub: LockServiceClient, deployment: Deployment): Promise<void> {
+  await addLargeLocks(deployment);
   let bytes = 0;
   for await (const { content } of stub.backUp({}) as AsyncIterable<BackUpResponse>) {
     bytes += content.length;
