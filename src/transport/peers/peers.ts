@@ -159,7 +159,12 @@ export async function startPeers(
       : ({ type: "met" } as const);
     return questions
       .ask((ticket) => ({ ...question, ticket, contact: contact(theirs, chain) }))
-      .then((answer) => lastAnswer(answer, ours));
+      .then((answer) => {
+        // The caller may also be left from the cluster before a restore. It then keeps running, and only this says why.
+        if (answer.code === "showCluster")
+          log.warn({ peer: theirs.nodeId, reason: admission.check(theirs, ours) }, "peer connection rejected");
+        return lastAnswer(answer, ours);
+      });
   }
 
   let onItems = (from: NodeId, items: readonly PeerItem[]): void => deliver(context, from, items);
