@@ -12,4 +12,6 @@ for (const mode of modes) {
   });
 }
 
+test("mode queues: every rule holds with principals", () => void passingWithLeaderTime("queues", 10));
+
 test.run();
