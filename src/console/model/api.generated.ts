@@ -1415,6 +1415,8 @@ export interface components {
        * @description Only on a session: the term of Raft, as in Welcome.
        */
       readonly term?: number;
+      /** @description Only on a session: the leader, as in Welcome. */
+      readonly leader_id?: string;
     };
     /** @description Ends the leadership. */
     readonly ResignRequest: {

@@ -18,6 +18,7 @@ export interface ConnectFields {
   readonly keyFile?: string;
   readonly token?: string;
   readonly tokenFile?: string;
+  readonly followLeader?: boolean;
 }
 
 /** Exclusive by default, and a semaphore with `limit`. */
@@ -49,6 +50,8 @@ export interface LockFields extends ModeFields, Workers {
   readonly nested?: string;
   /** Every kind of callback that the client offers is first given one that throws the worst that the language has. */
   readonly hasBrokenCallbacks?: boolean;
+  /** False: `unlock` responds when the release is sent. `lost` may follow it. */
+  readonly waitForRelease?: boolean;
 }
 
 export interface CampaignFields extends Workers {
@@ -118,6 +121,8 @@ type Operation =
   | { readonly op: "check"; readonly name: string }
   /** Responds with `current`, and if it is true with `holder`. */
   | { readonly op: "verify"; readonly name: string; readonly token: number }
+  /** Responds with `disconnections`: how many the client has reported to the program since `connect`. */
+  | { readonly op: "disconnections" }
   /** Keeps the program busy. */
   | { readonly op: "block"; readonly ms: number }
   | { readonly op: "close" };
@@ -141,6 +146,7 @@ export interface Response {
   readonly delays?: readonly Pick<Delay, "owner" | "token">[];
   readonly queueLength?: number;
   readonly limit?: number;
+  readonly disconnections?: number;
 }
 
 /** `kind` is spelled as in the TypeScript SDK, for example `yield-asked`. */

@@ -37,6 +37,7 @@ interface Reader {
 }
 
 let client: Client;
+let disconnections = 0;
 let tracing: Promise<void> | undefined;
 const waits = new Map<number, AbortController>();
 const blocks = new Map<number, Block>();
@@ -72,6 +73,8 @@ async function execute(id: number, command: Command): Promise<Response> {
   switch (command.op) {
     case "connect":
       client = await open(fields as ConnectFields);
+      disconnections = 0;
+      client.on("disconnected", () => void disconnections++);
       return {};
     case "lock":
       return enter(id, fields as LockFields);
@@ -113,6 +116,8 @@ async function execute(id: number, command: Command): Promise<Response> {
       const { current, holder } = await client.verify(command.name, command.token);
       return { current, holder: holder?.owner };
     }
+    case "disconnections":
+      return { disconnections };
     case "block":
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.ms);
       return {};

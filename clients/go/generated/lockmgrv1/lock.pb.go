@@ -384,7 +384,9 @@ type RenewLeaseResponse struct {
 	// As Grant.usable_ms, counted from before this renewal was sent.
 	UsableMs int64 `protobuf:"varint,2,opt,name=usable_ms,json=usableMs,proto3" json:"usable_ms,omitempty"`
 	// Only on a session: the term of Raft, as in Welcome.
-	Term          *uint64 `protobuf:"varint,3,opt,name=term,proto3,oneof" json:"term,omitempty"`
+	Term *uint64 `protobuf:"varint,3,opt,name=term,proto3,oneof" json:"term,omitempty"`
+	// Only on a session: the leader, as in Welcome.
+	LeaderId      *string `protobuf:"bytes,4,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -438,6 +440,13 @@ func (x *RenewLeaseResponse) GetTerm() uint64 {
 		return *x.Term
 	}
 	return 0
+}
+
+func (x *RenewLeaseResponse) GetLeaderId() string {
+	if x != nil && x.LeaderId != nil {
+		return *x.LeaderId
+	}
+	return ""
 }
 
 // Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent
@@ -4398,7 +4407,10 @@ type Welcome struct {
 	// The term of Raft at this node. A new leader may have returned from an old copy of its data, so a live lease does not
 	// prove its grants. After a welcome, and when a renewal names another term, compare the grants and waiting requests of
 	// the lease with your own. Absent before 0.2.0.
-	Term          *uint64 `protobuf:"varint,5,opt,name=term,proto3,oneof" json:"term,omitempty"`
+	Term *uint64 `protobuf:"varint,5,opt,name=term,proto3,oneof" json:"term,omitempty"`
+	// The leader, if it is another node in the region of this one, and reachable. It has this `node_id` in its welcome.
+	// A session at the leader has shorter waits.
+	LeaderId      *string `protobuf:"bytes,6,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4466,6 +4478,13 @@ func (x *Welcome) GetTerm() uint64 {
 		return *x.Term
 	}
 	return 0
+}
+
+func (x *Welcome) GetLeaderId() string {
+	if x != nil && x.LeaderId != nil {
+		return *x.LeaderId
+	}
+	return ""
 }
 
 // The state of a waiting request.
@@ -4678,12 +4697,15 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x03 \x01(\x03R\busableMs\".\n" +
 	"\x11RenewLeaseRequest\x12\x19\n" +
-	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"j\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"\x9a\x01\n" +
 	"\x12RenewLeaseResponse\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\x12\x17\n" +
-	"\x04term\x18\x03 \x01(\x04H\x00R\x04term\x88\x01\x01B\a\n" +
-	"\x05_term\"e\n" +
+	"\x04term\x18\x03 \x01(\x04H\x00R\x04term\x88\x01\x01\x12 \n" +
+	"\tleader_id\x18\x04 \x01(\tH\x01R\bleaderId\x88\x01\x01B\a\n" +
+	"\x05_termB\f\n" +
+	"\n" +
+	"_leader_id\"e\n" +
 	"\x12SetLeaseTtlRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1d\n" +
@@ -4960,16 +4982,19 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpened\x12K\n" +
 	"\rlease_waiters\x18\x17 \x01(\v2$.lockmgr.v1.ListLeaseWaitersResponseH\x00R\fleaseWaiters\x12E\n" +
 	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSetB\t\n" +
-	"\amessage\"\xcb\x01\n" +
+	"\amessage\"\xfb\x01\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12$\n" +
 	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
 	"clusterUid\x88\x01\x01\x12\x17\n" +
-	"\x04term\x18\x05 \x01(\x04H\x01R\x04term\x88\x01\x01B\x0e\n" +
+	"\x04term\x18\x05 \x01(\x04H\x01R\x04term\x88\x01\x01\x12 \n" +
+	"\tleader_id\x18\x06 \x01(\tH\x02R\bleaderId\x88\x01\x01B\x0e\n" +
 	"\f_cluster_uidB\a\n" +
-	"\x05_term\"V\n" +
+	"\x05_termB\f\n" +
+	"\n" +
+	"_leader_id\"V\n" +
 	"\x06Queued\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x120\n" +
 	"\bobstacle\x18\x02 \x01(\v2\x14.lockmgr.v1.ObstacleR\bobstacle\"Q\n" +

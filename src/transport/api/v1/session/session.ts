@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { status } from "@grpc/grpc-js";
 import { LargeMap } from "../../../../actors/collections/large-map.ts";
 import type { CallId } from "../../../../actors/core/messages.ts";
-import { type Instant, type LogIndex, millis } from "../../../../actors/core/scalars.ts";
+import { type Instant, type LogIndex, memberId, memberName, millis } from "../../../../actors/core/scalars.ts";
 import type { WatchOptions } from "../../../../actors/formats/operations.ts";
 import { escapeControls } from "../../../../host/logger.ts";
 import type { ClientMessage, Hello, SessionRequest, WatchRequest } from "../../../generated/lockmgr/v1/lock.ts";
@@ -268,7 +268,7 @@ export class Session {
       if (this.#state.type !== "opening") return this.#sendEvents(id, page);
       const nodeId = this.#shared.context.settings.nodeName;
       const revision = BigInt(after ?? page.response.revision);
-      this.#send(id, { $case: "welcome", value: { lease, nodeId, clusterUid, revision, term: this.#term() } });
+      this.#send(id, { $case: "welcome", value: { lease, nodeId, clusterUid, revision, ...this.#leadership() } });
       // A page without events has the current revision, which the client needs to resume its lease later.
       if (after === null) page.next();
       else this.#sendEvents(id, page);
@@ -309,12 +309,18 @@ export class Session {
   readonly #respond: Done = (id, result) => {
     if (isFailure(result)) this.#sendFailure(id, result);
     else if (result.$case !== "renewed") this.#send(id, result);
-    else this.#send(id, { $case: "renewed", value: { ...result.value, term: this.#term() } });
+    else this.#send(id, { $case: "renewed", value: { ...result.value, ...this.#leadership() } });
     if (this.#state.type === "closing") this.#closeIfDone();
   };
 
-  #term(): bigint {
-    return BigInt(this.#shared.context.clusterStatus()?.term ?? 0);
+  /** A client must not leave its region for the leader, so a leader of another region is not named. */
+  #leadership(): { readonly term: bigint; readonly leaderId: string | undefined } {
+    const { clusterStatus, settings } = this.#shared.context;
+    const { cluster, node } = settings.config;
+    const { term = 0, leader = null, leaderReachable = false } = clusterStatus() ?? {};
+    const name = leader !== null && leaderReachable && leader !== node.nodeId ? memberName(leader) : undefined;
+    const isNear = name !== undefined && memberId(cluster.regionId, name) === leader;
+    return { term: BigInt(term), leaderId: isNear ? name : undefined };
   }
 
   #watch(id: bigint, request: WatchRequest, lease: bigint): void {

@@ -130,6 +130,8 @@ export interface RenewLeaseResponse {
   usableMs: bigint;
   /** Only on a session: the term of Raft, as in Welcome. */
   term?: bigint | undefined;
+  /** Only on a session: the leader, as in Welcome. */
+  leaderId?: string | undefined;
 }
 
 /**
@@ -790,6 +792,11 @@ export interface Welcome {
    * the lease with your own. Absent before 0.2.0.
    */
   term?: bigint | undefined;
+  /**
+   * The leader, if it is another node in the region of this one, and reachable. It has this `node_id` in its welcome.
+   * A session at the leader has shorter waits.
+   */
+  leaderId?: string | undefined;
 }
 
 /** The state of a waiting request. */
@@ -1025,7 +1032,7 @@ export const RenewLeaseRequest: MessageFns<RenewLeaseRequest> = {
 };
 
 function createBaseRenewLeaseResponse(): RenewLeaseResponse {
-  return { ttlMs: 0n, usableMs: 0n, term: undefined };
+  return { ttlMs: 0n, usableMs: 0n, term: undefined, leaderId: undefined };
 }
 
 export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
@@ -1047,6 +1054,9 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
         throw new globalThis.Error("value provided for field message.term of type uint64 too large");
       }
       writer.uint32(24).uint64(message.term);
+    }
+    if (message.leaderId !== undefined) {
+      writer.uint32(34).string(message.leaderId);
     }
     return writer;
   },
@@ -1086,6 +1096,14 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
             }
 
             message.term = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.leaderId = reader.string();
             continue;
           }
         }
@@ -4879,7 +4897,7 @@ export const ServerMessage: MessageFns<ServerMessage> = {
 };
 
 function createBaseWelcome(): Welcome {
-  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined, term: undefined };
+  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined, term: undefined, leaderId: undefined };
 }
 
 export const Welcome: MessageFns<Welcome> = {
@@ -4904,6 +4922,9 @@ export const Welcome: MessageFns<Welcome> = {
         throw new globalThis.Error("value provided for field message.term of type uint64 too large");
       }
       writer.uint32(40).uint64(message.term);
+    }
+    if (message.leaderId !== undefined) {
+      writer.uint32(50).string(message.leaderId);
     }
     return writer;
   },
@@ -4959,6 +4980,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.term = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.leaderId = reader.string();
             continue;
           }
         }
