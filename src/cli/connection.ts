@@ -53,7 +53,7 @@ function defaultOwner(): string {
 /** The arguments for `connect` of the SDK. */
 export const connectArguments = (shared: GlobalOptions, options: ConnectOptions): [string[], ConnectOptions] => [
   endpointsOf(shared),
-  { owner: defaultOwner(), ...securityOptions(shared), ...options },
+  { owner: defaultOwner(), followLeader: false, ...securityOptions(shared), ...options },
 ];
 
 export async function connectTo(shared: GlobalOptions, options: ConnectOptions = {}): Promise<Client> {

@@ -20,7 +20,7 @@ import { acquireToWire } from "./keeper/requests.ts";
 import { acquire } from "./locks/acquire.ts";
 import { gettersFor } from "./locks/getters.ts";
 import type { Listeners } from "./locks/listeners.ts";
-import { type LockParts, lostError } from "./locks/lock.ts";
+import { type LockParts, lostError, releaseUnawaited } from "./locks/lock.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { finishWork } from "./locks/returned-work.ts";
 import type { Tasks } from "./locks/tasks.ts";
@@ -38,7 +38,7 @@ export interface Parts extends LockParts {
   readonly trace: Trace;
   readonly tasks: Tasks;
   readonly coverReturnedWork: boolean;
-  readonly warn: (message: string) => void;
+  readonly waitForRelease: boolean;
   readonly leaseId: () => number;
   readonly connectionError: () => LockError | null;
   /** Aborted when the client is closed. */
@@ -125,17 +125,18 @@ function lockMethods(parts: Parts): LockMethods {
     },
     withLock: async <Result>(names: Names, ...rest: readonly unknown[]): Promise<Result> => {
       const [given, use] = (rest.length > 1 ? rest : [{}, rest[0]]) as [
-        GivenOptions & Pick<WithLockOptions, "coverReturnedWork">,
+        GivenOptions & Pick<WithLockOptions, "coverReturnedWork" | "waitForRelease">,
         Use<Result>,
       ];
       if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
       const options = optionsIn(given);
       const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
+      const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
       const spec = specFor(parts, names, options);
       const lock = await acquireLock(parts, spec, options);
       return trace("lockmgr.hold", lock.names, (span) => {
         span?.setAttribute("lockmgr.token", lock.token);
-        return hold(lock, (held) =>
+        return hold(lock, waits, (held) =>
           tasks.inside(lock, spec, isNamed(options), async () => {
             const result = await use(held);
             if (covers) await finishWork(result, { lock, warn: parts.warn });
@@ -176,17 +177,18 @@ type Use<Result> = (held: Held) => Promise<Result> | Result;
  * Calls `use` while the lock is held, and releases the lock. Throws the error of `use`, or `LOST` if the lock was lost
  * before `use` ended. A lease that only expires during the release does no harm, because `use` has already ended.
  */
-async function hold<Result>(lock: Lock, use: Use<Result>): Promise<Result> {
+async function hold<Result>(lock: Lock, waits: boolean, use: Use<Result>): Promise<Result> {
+  const release = () => (waits ? lock.release() : releaseUnawaited(lock));
   let result: Result;
   try {
     lock.throwIfLost();
     result = await use(withSignal({ token: lock.token, lock }, { signal: () => lock.signal }));
   } catch (error) {
-    await lock.release();
+    await release();
     throw error;
   }
   const wasHeld = lock.state !== "lost";
-  const ending = await lock.release();
+  const ending = await release();
   const wasTaken = ending === "forced" || ending === "revoked";
   if (ending !== "released" && (wasTaken || !wasHeld)) {
     throw lock.signal.aborted ? lock.signal.reason : lostError(lock.name, ending);

@@ -35,6 +35,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
   const setting = settingOf(endpoints, options);
   const timeoutMs = wholeIn("connectTimeoutMs", options.connectTimeoutMs ?? 10_000, 1, 2 ** 31 - 1);
   const coverReturnedWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? true);
+  const waitForRelease = booleanIn("waitForRelease", options.waitForRelease ?? true);
   const { signal } = options;
   if (signal?.aborted === true) throw abortedError(signal);
 
@@ -58,7 +59,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
           () =>
             `connected to ${message.endpoint} ${message.leaseId === 0 ? "without a lease" : `with lease ${message.leaseId}`}`,
         );
-        listeners.emit("reconnected", message.endpoint);
+        if (outage !== null) listeners.emit("reconnected", message.endpoint);
         leaseId = message.leaseId;
         outage = null;
         return outcome.resolve();
@@ -106,6 +107,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
     closed,
     tasks: new Tasks(),
     coverReturnedWork,
+    waitForRelease,
     warn,
     leaseId: () => leaseId,
     connectionError: () => (outage === null ? null : toError(outage)),

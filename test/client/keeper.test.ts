@@ -477,4 +477,119 @@ test("the words of the SDK have the numbers of the wire format", () => {
   }
 });
 
+// Moves to the leader.
+
+const welcomeAt = (nodeId: string, leaderId?: string, clusterUid = "ours"): ServerPayload => ({
+  $case: "welcome",
+  value: { lease, nodeId, leaderId, revision: 1n, clusterUid },
+});
+
+/** A holder at node "a", whose renewal has named "c" as the leader, and which has sent a probe to "b". */
+function probing() {
+  const client = acquiring();
+  const { keeper, step, respond, last } = client;
+  keeper.routes = [...keeper.routes, { endpoint: "b:1" }, { endpoint: "c:1" }];
+  respond("acquire", granted);
+  const renew = (now = keeper.now, leaderId = "c") => {
+    step({ type: "timeout", timer: "renewal", id: 60_000 }, now);
+    const stream = keeper.session.type === "up" ? keeper.session.stream : 0;
+    const message = { $case: "renewed", value: { ...lease, leaderId } } as const;
+    step({ type: "received", stream, message: { id: last("renew").id, message } });
+    return step({ type: "timeout", timer: "move", id: 0 });
+  };
+  const onNewest = (input: FromStream) => step({ ...input, stream: Number(last("hello").id) });
+  const greet = (message: ServerPayload) => onNewest({ type: "received", message: { id: last("hello").id, message } });
+  assert.equal(renew(), ["open", "hello"]);
+  return { ...client, renew, onNewest, greet };
+}
+
+const failedProbes: Readonly<Record<string, (client: ReturnType<typeof probing>) => string[]>> = {
+  breaks: ({ onNewest }) => onNewest(broken),
+  "times out": ({ step }) => step({ type: "timeout", timer: "move", id: 0 }),
+  "finds no lease": ({ greet }) => greet(error(5, "lease-ended")),
+  "reaches another node": ({ greet }) => greet(welcomeAt("b", "c")),
+  "reaches another cluster": ({ greet }) => greet(welcomeAt("c", undefined, "theirs")),
+};
+for (const [name, fail] of Object.entries(failedProbes)) {
+  test(`a probe that ${name} has no effect, and the search pauses for a minute after the last route`, () => {
+    const client = probing();
+    assert.equal([fail(client), client.onNewest(broken)], [["close", "open", "hello"], ["close"]]);
+    assert.equal([client.renew(30_000), client.renew(60_099), client.renew(60_100)], [[], [], ["open", "hello"]]);
+  });
+}
+
+test("the welcome of the leader replaces the session without a disconnection, and calls are sent again", () => {
+  const { step, greet } = probing();
+  assert.equal(step({ type: "release", call: 1 }), ["release"]);
+  assert.equal(greet(welcomeAt("c")), ["close", "release", "connected", "listLeaseWaiters"]);
+});
+
+test("a request to yield that arrives on the session and on the probe is reported once", () => {
+  const { keeper, step, greet } = probing();
+  const asked = (revision: bigint): ServerPayload => {
+    const event = { ...Event.decode(Buffer.of()), kind: EventKind.EVENT_KIND_YIELD_ASKED, token: 3n, revision };
+    return { $case: "events", value: { revision, events: [event] } };
+  };
+  assert.equal(step({ type: "received", message: { id: BigInt(keeper.lastStream), message: asked(2n) } }), [
+    "yieldAsked",
+  ]);
+  greet(welcomeAt("c"));
+  assert.equal([greet(asked(2n)), greet(asked(3n))], [[], ["yieldAsked"]]);
+});
+
+test("a probe ends with the session", () => {
+  const { step, greet } = probing();
+  assert.equal([step(broken), greet(welcomeAt("c"))], [["close", "close", "disconnected"], []]);
+});
+
+test("a client does not return at once to a leader at which its session has failed", () => {
+  const { step, greet, onNewest, renew } = probing();
+  greet(welcomeAt("c"));
+  onNewest(broken);
+  step({ type: "timeout", timer: "session", id: 0 });
+  greet(welcomeAt("a", "c"));
+  assert.equal([renew(30_000), renew(60_100)], [[], ["open", "hello"]]);
+});
+
+// Releases that the program does not wait for.
+
+const releasedNow: ServerPayload = {
+  $case: "released",
+  value: { how: Ending.ENDING_RELEASED, alreadyReleased: false },
+};
+
+function releasing(): Client {
+  const client = acquiring();
+  client.respond("acquire", granted);
+  client.step({ type: "release", call: 1, isUnawaited: true });
+  return client;
+}
+
+test("a query waits for the unawaited releases before it, and not for later ones", () => {
+  const { step, respond, last } = releasing();
+  const { id } = last("release");
+  const payload = { $case: "check", value: { lock: "a" } } as const;
+  assert.equal(step({ type: "query", call: 2, payload, timeoutMs: 1_000 }), []);
+  step({ type: "acquire", call: 3, spec: specOf(demandsOf("b"), {}, "") });
+  respond("acquire", { $case: "acquired", value: { result: { $case: "granted", value: { ...lease, token: 4n } } } });
+  step({ type: "release", call: 3, isUnawaited: true });
+  assert.equal(step({ type: "received", message: { id, message: releasedNow } }), ["ended", "check"]);
+});
+
+const denials: readonly (readonly [name: string, ServerPayload, outcome: string])[] = [
+  ["a deadlock", { $case: "acquired", value: { result: { $case: "deadlock", value: { cycle: [] } } } }, "refused"],
+  ["a quota", error(8, "quota"), "QUOTA_EXCEEDED"],
+];
+for (const [name, denial, outcome] of denials) {
+  test(`a request behind an unawaited release is asked once more after ${name}, in either order of responses`, () => {
+    const [early, late] = [releasing(), releasing()];
+    for (const { step } of [early, late]) {
+      assert.equal(step({ type: "acquire", call: 2, spec: specOf(demandsOf("a"), {}, "") }), ["acquire"]);
+    }
+    assert.equal([early.respond("acquire", denial), early.respond("release", releasedNow)], [[], ["ended", "acquire"]]);
+    assert.equal([late.respond("release", releasedNow), late.respond("acquire", denial)], [["ended"], ["acquire"]]);
+    for (const { respond } of [early, late]) assert.equal(respond("acquire", denial), [outcome]);
+  });
+}
+
 test.run();

@@ -2,9 +2,10 @@
 
 import * as assert from "uvu/assert";
 import type { Lock, LockError } from "../../src/client/index.ts";
-import { EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { Ending, EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { suite } from "../suite.ts";
 import { aborted, type ClientPayload, rejection, type ServerPayload } from "./fake-service.ts";
+import { patient } from "./time.ts";
 import { withClient } from "./with-client.ts";
 
 const test = suite("losing locks");
@@ -34,6 +35,24 @@ test("releases and cancellations are retried while the service is overloaded", (
     assert.is(new Set(fake.requestsOf("release").map(({ requestId }) => requestId)).size, 1);
     assert.is(fake.holders.size, 0, "the cancelled wait did not get the lock");
   }));
+
+test("a loss that an unawaited release reveals aborts the signal, and causes a warning", async () => {
+  const warnings: string[] = [];
+  await withClient(
+    async (client, fake) => {
+      fake.rule = ({ $case }, reply) => {
+        if ($case === "release") reply({ $case: "released", value: { how: Ending.ENDING_EXPIRED } });
+        return $case === "release";
+      };
+      const lock = await client.withLock("a", (held) => held.lock);
+      await aborted(lock.signal);
+      assert.equal([lock.state, lock.lossReason], ["lost", "expired"]);
+      await client.close();
+      assert.match(warnings.join(), /"a" was lost: .*; withLock has already returned/);
+    },
+    { ...patient, waitForRelease: false, logger: { warn: (message) => warnings.push(message) } },
+  );
+});
 
 test("withLock rejects if the lock was lost while its function ran, unless the function throws", () =>
   withClient(async (client, fake) => {

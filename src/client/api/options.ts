@@ -42,6 +42,10 @@ export interface ConnectOptions {
   readonly logger?: Logger;
   /** The default of this option of `withLock`. Default: true. */
   readonly coverReturnedWork?: boolean;
+  /** The default of this option of `withLock`. Default: true. */
+  readonly waitForRelease?: boolean;
+  /** Whether the session moves to the leader, if that is an endpoint in the region of its node. Default: true. */
+  readonly followLeader?: boolean;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
   readonly connectTimeoutMs?: number;
   /** The timeout of calls that do not wait for a lock, including retries on other endpoints. Default: 10000. */
@@ -147,6 +151,11 @@ export type WithLockOptions = LockOptions & {
    * released when the function has ended, and the result is not searched. Default: the option of `connect`.
    */
   readonly coverReturnedWork?: boolean;
+  /**
+   * False: `withLock` returns while the release is on its way. Later calls of this client come after it. A loss that it
+   * reveals aborts the signal of the lock, and causes a warning. Default: the option of `connect`.
+   */
+  readonly waitForRelease?: boolean;
 };
 
 /** The state of a request that waits. */

@@ -41,6 +41,7 @@ export function settingOf(endpoints: string | readonly string[], options: Connec
     metadata: metadataIn(options.metadata ?? { host: hostname(), pid: process.pid, version }),
     requestTimeoutMs: wholeIn("requestTimeoutMs", options.requestTimeoutMs ?? 10_000, 1, spanMsMax),
     ...(!booleanIn("lease", options.lease ?? true) && { withoutLease: true }),
+    ...(!booleanIn("followLeader", options.followLeader ?? true) && { staysAtNode: true }),
     security: securityOf(list, options),
   };
 }

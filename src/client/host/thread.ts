@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { type MessagePort, workerData } from "node:worker_threads";
 import { receive } from "../keeper/receive.ts";
-import { type Effect, type Inbox, type Route, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
+import { type Effect, type Inbox, startKeeper, type Timer, type ToStream } from "../keeper/state.ts";
 import type { FromKeeper, Setting, ToKeeper } from "../threads/messages.ts";
 import { nowMs, onResume, timerMs } from "../threads/monotonic.ts";
 import { newOutbox } from "../threads/outbox.ts";
@@ -84,7 +84,7 @@ function arm(key: string, { timer, id }: Timer, dueAt: number): void {
 }
 
 function toStream(message: ToStream): void {
-  if (message.type === "open") return open(message.stream, message.route);
+  if (message.type === "open") return open(message);
   const opened = streams.get(message.stream);
   if (message.type === "write") return opened?.stream.write(message.message);
   streams.delete(message.stream);
@@ -93,13 +93,14 @@ function toStream(message: ToStream): void {
   if (opened !== undefined && message.hasTimedOut) queueMicrotask(opened.attempt.onTimeout);
 }
 
-function open(id: number, route: Route): void {
+function open({ stream: id, route, isProbe }: ToStream & { type: "open" }): void {
   const attempt = routes.begin(route);
   if (attempt === undefined) return;
   const stream = openStream(route, attempt.proxy, security, (message) => {
     // The keeper must know the next way before the failure, or it would report that all routes refuse.
-    if (message.type === "accepted") attempt.onAccepted();
-    else if (message.type === "broken") attempt.onBroken(message.error);
+    // A probe changes no way.
+    if (message.type === "accepted" && !isProbe) attempt.onAccepted();
+    else if (message.type === "broken" && !isProbe) attempt.onBroken(message.error);
     deliver(Object.assign(message, { stream: id }));
   });
   streams.set(id, { stream, attempt });

@@ -4,7 +4,16 @@
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { ClientPayload, ServerPayload } from "../threads/messages.ts";
 import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from "./errors.ts";
-import { backOffMs, type Call, cancelTimer, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
+import {
+  backOffMs,
+  type Call,
+  cancelTimer,
+  firstUnawaited,
+  type Keeper,
+  type Purpose,
+  setTimer,
+  toStream,
+} from "./state.ts";
 
 export const write = (
   keeper: Keeper,
@@ -52,6 +61,7 @@ export function setCallTimeout(keeper: Keeper, call: Call, timeoutMs: number): v
 /** A call has at most one attempt in progress, so a response always belongs to the attempt of `sentAt`. */
 export function sendCall(keeper: Keeper, call: Call): void {
   if (keeper.session.type !== "up" || call.sentAt !== null) return;
+  if (call.purpose.type === "query" && call.id > firstUnawaited(keeper)) return void keeper.heldBack.add(call);
   call.sentAt = keeper.now;
   call.attempts += 1;
   write(keeper, keeper.session.stream, call.id, call.payload, call.traceparent);
@@ -67,6 +77,7 @@ export function dropCall(keeper: Keeper, call: Call): void {
 
 function removeCall(keeper: Keeper, call: Call): void {
   keeper.calls.delete(call.id);
+  keeper.heldBack.delete(call);
   if ("lease" in call.purpose) call.purpose.lease.calls.delete(call.id);
   if (!call.hasTimers) return;
   cancelTimer(keeper, "call", call.id);

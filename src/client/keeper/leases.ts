@@ -58,6 +58,7 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt }: Opening, opened
     expectedLoss: "expired",
     renewal: null,
     revision: 0n,
+    movedAt: 0n,
     term: keeper.term,
     comparison: null,
     nextComparison: null,

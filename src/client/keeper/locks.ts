@@ -144,6 +144,7 @@ function endRelease(keeper: Keeper, lock: HeldLock, ending: Ended): void {
 
 function forgetLock(keeper: Keeper, { number, token, lease }: HeldLock): void {
   keeper.locks.delete(number);
+  keeper.unawaited.delete(number);
   lease.locks.delete(token);
   if (lease.phase === "lost" && lease.locks.size === 0) revokeLease(keeper, lease);
 }

@@ -36,7 +36,8 @@ export function onLeaseEvents(keeper: Keeper, lease: Lease, { events, revision }
     const kind = eventKinds[event.kind];
     // A lock only expires or is revoked together with its lease.
     if (kind === "expired" || kind === "revoked") return loseLease(keeper, lease, kind, "ended");
-    if (kind === "forced" || kind === "released" || kind === "yield-asked") onLockEvent(keeper, lease, event);
+    const isNewRequest = kind === "yield-asked" && (lease.movedAt === 0n || event.revision > lease.movedAt);
+    if (kind === "forced" || kind === "released" || isNewRequest) onLockEvent(keeper, lease, event);
   }
   // It goes back if the log has returned from an old copy.
   if (revision > 0n) lease.revision = revision;

@@ -13,17 +13,20 @@ import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
 import { onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
 import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
+import { onLeaderNamed, onProbed, probeNext } from "./moves.ts";
 import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
 import * as session from "./session.ts";
 import {
-  type Attempt,
   type Call,
   type Effect,
+  firstUnawaited,
   type Inbox,
   type Keeper,
+  type Move,
   notify,
   type Opening,
+  type Probe,
   setTimer,
   type Timer,
 } from "./state.ts";
@@ -36,10 +39,21 @@ export function receive(keeper: Keeper, message: Inbox, now: number): Effect[] {
   keeper.effects = [];
   if (keeper.phase === "closed") return keeper.effects;
   keeper.now = now;
+  const unawaited = firstUnawaited(keeper);
   expireLeases(keeper);
   handle(keeper, message);
+  if (firstUnawaited(keeper) > unawaited) sendHeldBack(keeper);
   if (keeper.phase === "closing") continueClosing(keeper);
   return keeper.effects;
+}
+
+function sendHeldBack(keeper: Keeper): void {
+  for (const each of keeper.heldBack) {
+    if (each.id > firstUnawaited(keeper)) continue;
+    keeper.heldBack.delete(each);
+    if ("purpose" in each) sendCall(keeper, each);
+    else requests.sendRequest(keeper, each);
+  }
 }
 
 function handle(keeper: Keeper, message: Inbox): void {
@@ -54,9 +68,10 @@ function handle(keeper: Keeper, message: Inbox): void {
       ifPresent(keeper, keeper.locks.get(message.call), undoGrant);
       return ifPresent(keeper, keeper.requests.get(message.call), requests.abandonRequest);
     case "release":
-      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) =>
-        releaseLock(keeper, lock, message.traceparent),
-      );
+      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) => {
+        if (message.isUnawaited) keeper.unawaited.set(lock.number, keeper.lastId);
+        releaseLock(keeper, lock, message.traceparent);
+      });
     case "expired": {
       const lease = [...keeper.leases.values()].find(({ key }) => key === message.lease);
       if (lease !== undefined) loseLease(keeper, lease, "expired", "lost");
@@ -74,8 +89,10 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "accepted":
       return ifPresent(keeper, keeper.attempts.get(message.stream), session.onAccepted);
     case "received":
-      return onMessage(keeper, message.stream, message.message);
+      if (keeper.move?.probe?.stream !== message.stream) return onMessage(keeper, message.stream, message.message);
+      return onProbeMessage(keeper, keeper.move, message.message);
     case "broken":
+      if (keeper.move?.probe?.stream === message.stream) return probeNext(keeper, keeper.move);
       return onBroken(keeper, message.stream, message.error);
     case "timeout":
       return onTimeout(keeper, message);
@@ -94,6 +111,8 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
       return session.checkSession(keeper, keeper.session);
     case "attempt":
       return ifPresent(keeper, keeper.attempts.get(id), session.onAttemptTimeout);
+    case "move":
+      return ifPresent(keeper, keeper.move ?? undefined, probeNext);
     case "retry":
       return ifPresent(keeper, keeper.calls.get(id), sendCall);
     case "call":
@@ -125,7 +144,8 @@ function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessag
   if (Number(id) === stream) {
     const lease = leases.sessionLease(keeper);
     const attempt = keeper.attempts.get(stream);
-    if (message.$case === "welcome" && attempt !== undefined) onWelcome(keeper, attempt, message.value);
+    if (message.$case === "welcome" && attempt !== undefined)
+      onWelcome(keeper, attempt, attempt.opening, message.value);
     else if (message.$case === "error") onBroken(keeper, stream, message.value);
     else if (message.$case === "events" && lease !== undefined) onLeaseEvents(keeper, lease, message.value);
     return;
@@ -136,15 +156,23 @@ function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessag
   if (call.purpose.type !== "compare") session.checkResponse(keeper, message);
 }
 
-/** The loss of its lease ends all attempts, so a welcome that resumes a lease is about the current one. */
-function onWelcome(keeper: Keeper, attempt: Attempt, { lease: opened, revision, clusterUid, term }: Welcome): void {
+function onProbeMessage(keeper: Keeper, move: Move, message: ServerMessage): void {
+  const welcome = onProbed(keeper, move, message);
+  if (welcome !== null) onWelcome(keeper, move.probe as Probe, null, welcome);
+}
+
+/** The loss of its lease ends all attempts and probes, so a welcome that resumes a lease is about the current one. */
+function onWelcome(keeper: Keeper, attempt: Probe, opening: Opening | null, welcome: Welcome): void {
+  const { lease: opened, revision, clusterUid, term } = welcome;
+  const isMove = keeper.session.type === "up";
   // A node of release 9e4d005c does not name its cluster.
   if (clusterUid && keeper.clusterUid && clusterUid !== keeper.clusterUid) leaveCluster(keeper);
   keeper.clusterUid = clusterUid || keeper.clusterUid;
   keeper.term = term;
   for (const call of keeper.calls.values()) admitCall(keeper, call);
   const resumed = [...keeper.leases.values()];
-  const { opening, route } = attempt;
+  const { route } = attempt;
+  route.nodeId = welcome.nodeId;
   if (opening !== null && opened !== undefined) leases.startLease(keeper, opening, opened);
   const lease = leases.sessionLease(keeper);
   if (lease === undefined && !(keeper.config.withoutLease && opened === undefined)) {
@@ -155,7 +183,9 @@ function onWelcome(keeper: Keeper, attempt: Attempt, { lease: opened, revision, 
   notify(keeper, { type: "connected", endpoint: route.endpoint, leaseId, clusterUid: keeper.clusterUid });
   for (const each of resumed) compare(keeper, each);
   if (lease === undefined) return;
+  lease.movedAt = isMove ? lease.revision : 0n;
   lease.revision = revision;
+  onLeaderNamed(keeper, welcome.leaderId);
   for (const request of requests.needingLease(keeper, lease.ttlMs)) requests.sendRequest(keeper, request);
 }
 
@@ -237,6 +267,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
     case "renew":
       if ($case !== "renewed") return;
       leases.onRenewed(keeper, purpose.lease, call.sentAt as number, value.usableMs);
+      onLeaderNamed(keeper, value.leaderId);
       return compareAfterRenewal(keeper, purpose.lease, value.term);
     case "watch":
       return onWatched(keeper, purpose.lease, response);
@@ -268,6 +299,7 @@ function onOpened(keeper: Keeper, opening: Opening, { $case, value }: ServerPayl
 function beginClosing(keeper: Keeper): void {
   if (keeper.phase !== "running") return;
   keeper.phase = "closing";
+  session.endMove(keeper);
   for (const request of keeper.requests.values()) requests.abortRequest(keeper, request, closed);
   for (const lock of keeper.locks.values()) releaseLock(keeper, lock);
   setCloseTimer(keeper);

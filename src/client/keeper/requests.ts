@@ -10,7 +10,7 @@ import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts
 import { openLease } from "./leases.ts";
 import { addLock, cancellation } from "./locks.ts";
 import { outageError } from "./session.ts";
-import { cancelTimer, type Keeper, newRequestId, notify, type Request, setTimer } from "./state.ts";
+import { cancelTimer, firstUnawaited, type Keeper, newRequestId, notify, type Request, setTimer } from "./state.ts";
 
 /** The longest wait that the service accepts. A request without a limit is sent again after it. */
 const waitMsMax = 86_400_000;
@@ -30,7 +30,8 @@ export function startRequest(keeper: Keeper, number: CallNumber, spec: AcquireSp
     const message = `too many open requests on this client (limit ${requestsMax})`;
     return notify(keeper, { type: "failed", call: number, error: { code: "OVERLOADED", message } });
   }
-  const request: Request = { number, spec, traceparent, startedAt: keeper.now, stage: { type: "needsLease" } };
+  const id = ++keeper.lastId;
+  const request: Request = { id, number, spec, traceparent, startedAt: keeper.now, stage: { type: "needsLease" } };
   keeper.requests.set(number, request);
   if (spec.waitMs !== null) {
     setTimer(
@@ -49,6 +50,7 @@ export const needingLease = (keeper: Keeper, ttlMs: number): Request[] =>
 
 /** Sends the request with a new request id, or first opens the lease that it needs. */
 export function sendRequest(keeper: Keeper, request: Request): void {
+  keeper.heldBack.delete(request);
   const lease = keeper.leases.get(ttlOf(keeper, request));
   if (lease === undefined) return openLease(keeper, ttlOf(keeper, request));
   const { spec, startedAt } = request;
@@ -58,7 +60,8 @@ export function sendRequest(keeper: Keeper, request: Request): void {
   const under = { $case: "leaseId", value: lease.id } as const;
   const value = acquireToWire(spec, { owner: keeper.config.owner, under, waitMs: BigInt(waitMs), requestId });
   const call = startCall(keeper, { type: "acquire", lease, request }, { $case: "acquire", value }, request.traceparent);
-  request.stage = { type: "sent", lease, call, requestId, isQueued: false, mustVerify: false };
+  const isEarly = request.id > firstUnawaited(keeper);
+  request.stage = { type: "sent", lease, call, requestId, isEarly, isQueued: false, mustVerify: false };
 }
 
 export const acquireToWire = (
@@ -92,16 +95,27 @@ export function onAcquireResponse(keeper: Keeper, request: Request, { $case, val
     // An error says nothing about earlier attempts, and an overload nothing about a copy of a forwarded request.
     const error = failureFrom(value);
     const mayBeExecuted = stage.call.attempts > 1 || error.code === "OVERLOADED";
-    return mayBeExecuted ? abortRequest(keeper, request, error) : failRequest(keeper, request, error);
+    if (mayBeExecuted) return abortRequest(keeper, request, error);
+    return stage.isEarly ? askAgain(keeper, request) : failRequest(keeper, request, error);
   }
   if ($case !== "acquired" || value.result === undefined) return abortRequest(keeper, request, unknownResponse);
   const { result } = value;
-  if (result.$case === "waitEnded" && waitEnds[result.value.reason] === "timeout") {
+  const isTimeout = result.$case === "waitEnded" && waitEnds[result.value.reason] === "timeout";
+  const isDenied = isTimeout || result.$case === "held" || result.$case === "deadlock";
+  if (isDenied && stage.isEarly) return askAgain(keeper, request);
+  if (isTimeout) {
     return spec.waitMs === null ? sendRequest(keeper, request) : failRequest(keeper, request, waitTimeout(request));
   }
   removeRequest(keeper, request);
   if (result.$case === "granted") addLock(keeper, request, stage, result.value.token);
   else notify(keeper, { type: "refused", call: number, refusal: result });
+}
+
+/** The lock of an unawaited release may have caused the response. The order of the responses does not rule that out. */
+function askAgain(keeper: Keeper, request: Request): void {
+  request.stage = { type: "needsLease" };
+  if (request.id > firstUnawaited(keeper)) keeper.heldBack.add(request);
+  else sendRequest(keeper, request);
 }
 
 /**
@@ -169,7 +183,8 @@ export function failRequest(keeper: Keeper, request: Request, error: ErrorData):
   notify(keeper, { type: "failed", call: request.number, error });
 }
 
-function removeRequest(keeper: Keeper, { number }: Request): void {
-  keeper.requests.delete(number);
-  cancelTimer(keeper, "request", number);
+function removeRequest(keeper: Keeper, request: Request): void {
+  keeper.requests.delete(request.number);
+  keeper.heldBack.delete(request);
+  cancelTimer(keeper, "request", request.number);
 }

@@ -13,6 +13,7 @@ import {
   type Keeper,
   notify,
   type Opening,
+  type Probe,
   type Resolved,
   type Route,
   type Session,
@@ -24,9 +25,10 @@ import {
 const failingMsMax = 500;
 
 /** How long a node may take to respond to a hello or a ping. */
-const responseMs = ({ config }: Keeper): number => Math.min(Math.max(config.ttlMs / 4, 400), 3_000);
+export const responseMs = ({ config }: Keeper): number => Math.min(Math.max(config.ttlMs / 4, 400), 3_000);
 const shortestTtlMs = ({ config, leases }: Keeper): number => Math.min(config.ttlMs, ...leases.keys());
 const attemptsMax = 8;
+const avoidMs = 60_000;
 const tunnelMsMax = 30_000;
 /** A healthy name server responds in this time. Without a pause, the next attempt would wait for the same proxy. */
 const fallbackLookUpMs = 100;
@@ -106,10 +108,33 @@ export function closeAttempts(keeper: Keeper, kept?: number): void {
   for (const stream of keeper.attempts.keys()) if (stream !== kept) closeStream(keeper, stream);
 }
 
-export function setSessionUp(keeper: Keeper, { stream, route }: Attempt): void {
+/** Stops looking for the leader. */
+export function endMove(keeper: Keeper, kept?: Probe): void {
+  if (keeper.move === null) return;
+  const { probe } = keeper.move;
+  keeper.move = null;
+  cancelTimer(keeper, "move", 0);
+  if (probe !== null && probe !== kept) closeStream(keeper, probe.stream);
+}
+
+export const avoidNode = ({ avoidedUntil, now }: Keeper, nodeId = ""): void =>
+  void avoidedUntil.set(nodeId, now + avoidMs);
+
+/** Replaces the session, if there is one. */
+export function setSessionUp(keeper: Keeper, opened: Probe): void {
+  const { stream, route } = opened;
+  const { session: former, routes } = keeper;
+  const hasMoved = former.type === "up";
+  if (hasMoved) {
+    endMove(keeper, opened);
+    closeStream(keeper, former.stream);
+    for (const call of keeper.calls.values()) call.sentAt = null;
+    // If this node fails, the others come first.
+    keeper.routes = routes.toSorted((a, b) => Number(a === route) - Number(b === route));
+  }
   removeAttempt(keeper, stream);
   closeAttempts(keeper);
-  keeper.session = { type: "up", stream, route, lastMessageAt: keeper.now, failingSince: null };
+  keeper.session = { type: "up", stream, route, hasMoved, lastMessageAt: keeper.now, failingSince: null };
   keeper.outage = { failures: [], count: 0 };
   // Renewals come first, because thousands of other calls may wait.
   for (const { renewal } of keeper.leases.values()) if (renewal !== null) sendCall(keeper, renewal);
@@ -155,6 +180,9 @@ export function endStream(keeper: Keeper, stream: number, cause: CallError, hasT
   keeper.session = { type: "down" };
   closeStream(keeper, stream, hasTimedOut);
   if (session.type === "up") {
+    endMove(keeper);
+    // A leader that welcomes sessions and then fails them would draw this one back again and again.
+    if (session.hasMoved) avoidNode(keeper, route.nodeId);
     keeper.disconnectedAt = keeper.now;
     for (const call of keeper.calls.values()) call.sentAt = null;
   } else outage.count += 1;

@@ -33,6 +33,8 @@ export interface Route {
   readonly isFallback?: boolean;
   /** Why the name has no address yet. */
   readonly problem?: string;
+  /** The node of its last welcome. */
+  nodeId?: string;
 }
 
 /** Replaces the routes of an endpoint. */
@@ -59,12 +61,22 @@ export type FromStream =
 
 /** A stream has the id of its hello. */
 export type ToStream =
-  | { readonly type: "open"; readonly stream: number; readonly route: Route }
+  | { readonly type: "open"; readonly stream: number; readonly route: Route; readonly isProbe?: true }
   | { readonly type: "write"; readonly stream: number; readonly message: ClientMessage }
   | { readonly type: "close"; readonly stream: number; readonly hasTimedOut: boolean };
 
 export interface Timer {
-  readonly timer: "session" | "attempt" | "close" | "retry" | "call" | "renewal" | "deadline" | "request" | "lock";
+  readonly timer:
+    | "session"
+    | "attempt"
+    | "move"
+    | "close"
+    | "retry"
+    | "call"
+    | "renewal"
+    | "deadline"
+    | "request"
+    | "lock";
   /** The stream, call, request or lock, or the ttl of the lease; 0 for the others. */
   readonly id: number;
 }
@@ -87,7 +99,11 @@ export interface Keeper {
   session: Session;
   /** By their stream, the oldest first. There are none while the session is up. */
   readonly attempts: Map<number, Attempt>;
-  /** The stream that was opened last. */
+  /** Only while the session is up. */
+  move: Move | null;
+  /** The nodes to which the session does not move before these times. */
+  readonly avoidedUntil: Map<string, number>;
+  /** The stream of the last attempt. */
   lastStream: number;
   /** The term of Raft that a node has named last. */
   term: bigint | undefined;
@@ -108,6 +124,10 @@ export interface Keeper {
   readonly requests: TransientMap<CallNumber, Request>;
   readonly locks: TransientMap<CallNumber, HeldLock>;
   readonly queries: Map<CallNumber, Call>;
+  /** The locks whose release the program does not wait for, with `lastId` at that release. The oldest is the first. */
+  readonly unawaited: Map<CallNumber, number>;
+  /** What is sent when the unawaited releases before it have ended. */
+  readonly heldBack: Set<Call | Request>;
 }
 
 export type Session =
@@ -116,6 +136,7 @@ export type Session =
       readonly type: "up";
       readonly stream: number;
       readonly route: Route;
+      readonly hasMoved: boolean;
       lastMessageAt: number;
       failingSince: number | null;
     };
@@ -131,6 +152,15 @@ export interface Attempt {
   readonly limitMs: number;
   isAccepted: boolean;
 }
+
+/** See moves.ts. */
+export interface Move {
+  readonly leaderId: string;
+  readonly tried: readonly Route[];
+  readonly probe: Probe | null;
+}
+
+export type Probe = Pick<Attempt, "stream" | "route">;
 
 export interface Failure {
   readonly stream: number;
@@ -184,6 +214,8 @@ export interface Lease {
   renewal: Call | null;
   /** All events up to this revision have arrived. 0: events may have been missed. */
   revision: bigint;
+  /** The revision at the last move. The probe repeats the events that the session has received since its hello. */
+  movedAt: bigint;
   /** The term in which the lease was opened, or which has last caused a comparison. */
   term: bigint | undefined;
   comparison: Comparison | null;
@@ -211,6 +243,8 @@ export interface Request extends Traced {
   readonly number: CallNumber;
   readonly spec: AcquireSpec;
   readonly startedAt: number;
+  /** Orders it among calls and unawaited releases. */
+  readonly id: number;
   stage: { readonly type: "needsLease" } | Sent | { readonly type: "cancelling"; readonly error: ErrorData };
 }
 
@@ -219,6 +253,8 @@ export interface Sent {
   readonly lease: Lease;
   readonly call: Call;
   readonly requestId: string;
+  /** Whether it may overtake an unawaited release. */
+  readonly isEarly: boolean;
   isQueued: boolean;
   /** Whether the service may have lost the grant, or the event of its loss may have been missed. */
   mustVerify: boolean;
@@ -248,6 +284,8 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   lastId: 0,
   session: { type: "down" },
   attempts: new Map(),
+  move: null,
+  avoidedUntil: new Map(),
   lastStream: 0,
   term: undefined,
   clusterUid: "",
@@ -261,7 +299,13 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   requests: new TransientMap(),
   locks: new TransientMap(),
   queries: new Map(),
+  unawaited: new Map(),
+  heldBack: new Set(),
 });
+
+/** Calls and requests with a higher id come after an unawaited release that has not ended. */
+export const firstUnawaited = ({ unawaited }: Keeper): number =>
+  unawaited.size === 0 ? Number.POSITIVE_INFINITY : (unawaited.values().next().value as number);
 
 export const newRequestId = (keeper: Keeper): string => `${keeper.config.incarnation}-${++keeper.lastId}`;
 

@@ -19,7 +19,15 @@ export interface LockParts {
   readonly link: Link;
   readonly heldLocks: HeldLocks;
   readonly log: Log;
+  readonly warn: (message: string) => void;
 }
+
+/** An argument of `release` that no program can pass. */
+const unawaited = Symbol();
+
+/** Resolves at once if the lock is held. A loss that the release reveals is then reported by the lock. */
+export const releaseUnawaited = (lock: Lock): Promise<Ended> =>
+  (lock.release as (how: symbol) => Promise<Ended>)(unawaited);
 
 type Computed = Pick<Lock, "state" | "lossReason" | "remainingMs" | "signal">;
 const withGetters = gettersFor<Computed>({
@@ -30,7 +38,7 @@ const withGetters = gettersFor<Computed>({
 });
 
 export function newLock(
-  { link, heldLocks, log }: LockParts,
+  { link, heldLocks, log, warn }: LockParts,
   names: readonly string[],
   { call, token, lease: view }: Granted,
 ): { readonly lock: Lock; readonly onMessage: (message: CallMessage) => void } {
@@ -38,6 +46,7 @@ export function newLock(
   const listeners = new Listeners<{ state: [LockState, LossReason | null]; yield: [YieldAsked] }>("state", "yield");
   let state: LockState = "held";
   let reason: LossReason | null = null;
+  let isUnawaited = false;
   let onEnded: (ending: Ended) => void;
   const ended = new Promise<Ended>((resolve) => {
     onEnded = resolve;
@@ -55,12 +64,16 @@ export function newLock(
   };
   const setLost = (lossReason: LossReason, why = "") => {
     finish(lossReason);
-    if (!isHeld()) return;
+    // Closing has its own warning.
+    const isLate = isUnawaited && lossReason !== "closed";
+    if (!isHeld() && !isLate) return;
     reason = lossReason;
+    const error = lostError(name, lossReason, why);
+    if (isLate) warn(`${error.message}; withLock has already returned`);
     try {
       setState("lost");
     } finally {
-      aborting.abort(lostError(name, lossReason, why));
+      aborting.abort(error);
     }
   };
   const finish = (ending: Ended) => {
@@ -101,16 +114,21 @@ export function newLock(
   const onMessage = (message: CallMessage) => {
     if (message.type === "lost") setLost(message.reason, message.why);
     else if (message.type === "yieldAsked") listeners.emitAndKeep("yield", message.request);
-    else if (message.type === "ended") finish(message.ending);
+    else if (message.type === "ended") {
+      if (isUnawaited && message.ending !== "released") setLost(message.ending);
+      else finish(message.ending);
+    }
     // The worker thread has ended.
     else if (message.type === "failed") setLost("closed");
   };
 
-  const release = (): Promise<Ended> => {
+  const release = (how?: unknown): Promise<Ended> => {
     update();
+    const returnsAtOnce = how === unawaited && isHeld();
+    isUnawaited ||= returnsAtOnce;
     if (isHeld()) setState("released");
-    link.post({ type: "release", call });
-    return ended;
+    link.post({ type: "release", call, isUnawaited: returnsAtOnce });
+    return returnsAtOnce ? Promise.resolve("released") : ended;
   };
 
   const members: Omit<Lock, keyof Computed> = {

@@ -21,6 +21,8 @@ export interface Setting {
   readonly requestTimeoutMs: number;
   /** The client holds no locks. A node of release 9e4d005c opens a lease for it anyway. */
   readonly withoutLease?: true;
+  /** The session does not move to the leader. */
+  readonly staysAtNode?: true;
   readonly security: Security;
 }
 
@@ -69,7 +71,7 @@ export type ToKeeper =
   /** Aborts an acquire, which still gets its response. */
   | { readonly type: "abandon"; readonly call: CallNumber }
   /** The program has stopped using a lock, lost or not. */
-  | ({ readonly type: "release"; readonly call: CallNumber } & Traced)
+  | ({ readonly type: "release"; readonly call: CallNumber; readonly isUnawaited?: boolean } & Traced)
   /** The deadline of a lease has passed for the program, even if a later one was on its way. */
   | { readonly type: "expired"; readonly lease: number }
   | Query
@@ -90,6 +92,7 @@ export interface Query extends Traced {
 }
 
 export type FromKeeper =
+  /** After a move to the leader, no `disconnected` has come before it. */
   | { readonly type: "connected"; readonly endpoint: string; readonly leaseId: number; readonly clusterUid: string }
   /** A session, or an attempt to open one, has ended. `isRefused`: every endpoint refuses the connection. */
   | { readonly type: "disconnected"; readonly error: ErrorData; readonly isRefused: boolean }

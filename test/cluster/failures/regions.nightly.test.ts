@@ -90,7 +90,7 @@ async function clientAt({ cluster }: Linked, node: number, next: number): Promis
   const proxy = await startProxy(at(cluster.sites, next).grpcPort);
   proxy.cut(true);
   const endpoints = [at(cluster.sites, node).grpc, `127.0.0.1:${proxy.port}`];
-  const client = await connect(endpoints, { ...patient, owner: "inside" });
+  const client = await connect(endpoints, { ...patient, owner: "inside", followLeader: false });
   proxy.cut(false);
   client.closed.addEventListener("abort", () => void proxy.close());
   return client;

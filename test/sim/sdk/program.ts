@@ -64,6 +64,7 @@ export class Program {
   readonly #all: Programs;
   readonly #abandoned = new Set<number>();
   #lastCall = 0;
+  #isConnected = false;
 
   constructor(all: Programs, ttlMs: number) {
     this.#all = all;
@@ -89,7 +90,8 @@ export class Program {
   }
 
   release(holding: Holding, done: () => void): void {
-    this.host.post({ type: "release", call: holding.call });
+    // The rules are the same for a release that later calls must not overtake.
+    this.host.post({ type: "release", call: holding.call, isUnawaited: holding.token % 2 === 0 });
     if (this.#all.holdings.delete(holding)) this.#begin(holding.call, done);
     else done();
   }
@@ -117,6 +119,13 @@ export class Program {
   #receive(message: FromKeeper): void {
     if (!this.isRunning) return;
     switch (message.type) {
+      case "connected":
+        if (this.#isConnected) this.#all.count("moved");
+        this.#isConnected = true;
+        return;
+      case "disconnected":
+        this.#isConnected = false;
+        return;
       case "granted":
         return this.#onGranted(message);
       case "leaseChanged":

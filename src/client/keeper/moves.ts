@@ -1,0 +1,45 @@
+// Looks for the leader among the routes, because a call through a follower takes one more hop. The session serves until
+// the leader has welcomed a second stream, the probe. A probe that fails has no effect.
+
+import type { ServerMessage, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
+import { write } from "./calls.ts";
+import { hello } from "./leases.ts";
+import { avoidNode, endMove, responseMs } from "./session.ts";
+import { type Keeper, type Move, setTimer, toStream } from "./state.ts";
+
+/** The clients of a node all learn of a new leader at about the same time. */
+const spreadMsMax = 1_000;
+
+/** Handles the leader that a welcome or a renewal names. It names none at the leader itself. */
+export function onLeaderNamed(keeper: Keeper, leaderId: string | undefined): void {
+  const { config, move, routes, phase, avoidedUntil, now } = keeper;
+  if (leaderId === move?.leaderId) return;
+  endMove(keeper);
+  if (!leaderId || config.staysAtNode || config.withoutLease || routes.length < 2 || phase !== "running") return;
+  if (now < (avoidedUntil.get(leaderId) ?? now)) return;
+  keeper.move = { leaderId, tried: [], probe: null };
+  setTimer(keeper, "move", 0, 0, Math.min(config.ttlMs / 3, spreadMsMax));
+}
+
+/** Closes the probe, if there is one, and sends the next. */
+export function probeNext(keeper: Keeper, move: Move): void {
+  const untried = keeper.routes.filter((route) => route.problem === undefined && !move.tried.includes(route));
+  const route = untried.find(({ nodeId }) => nodeId === move.leaderId) ?? untried.find(({ nodeId }) => !nodeId);
+  endMove(keeper);
+  if (route === undefined) return avoidNode(keeper, move.leaderId);
+  const stream = ++keeper.lastId;
+  keeper.move = { ...move, tried: [...move.tried, route], probe: { stream, route } };
+  toStream(keeper, { type: "open", stream, route, isProbe: true });
+  write(keeper, stream, stream, { $case: "hello", value: hello(keeper).hello });
+  setTimer(keeper, "move", 0, responseMs(keeper) + (route.isProxied ? keeper.tunnelMs : 0));
+}
+
+/** Handles a message of the probe. Returns the welcome of the leader, after which the probe must become the session. */
+export function onProbed(keeper: Keeper, move: Move, { message }: ServerMessage): Welcome | null {
+  if (message?.$case === "welcome" && move.probe !== null && (message.value.clusterUid ?? "") === keeper.clusterUid) {
+    move.probe.route.nodeId = message.value.nodeId;
+    if (message.value.nodeId === move.leaderId) return message.value;
+  }
+  if (message?.$case !== "ping") probeNext(keeper, move);
+  return null;
+}
