@@ -27,6 +27,8 @@ export interface TcpProxy {
   readonly silence: (count: number) => void;
   /** How many bytes have arrived in that direction. */
   readonly arrived: (direction: Direction) => number;
+  /** The connections that it has not rejected: those that their client keeps open, and all so far. */
+  readonly connections: () => { readonly open: number; readonly total: number };
   readonly close: () => Promise<void>;
 }
 
@@ -56,10 +58,14 @@ export async function startProxy(targetPort: number): Promise<TcpProxy> {
     isCut: false,
     silentCount: 0,
   };
+  const counts = { open: 0, total: 0 };
   const server = createServer({ noDelay: true }, (caller) => {
     caller.on("error", () => undefined);
-    if (state.isCut) caller.resetAndDestroy();
-    else connect(state, caller, targetPort);
+    if (state.isCut) return void caller.resetAndDestroy();
+    counts.open += 1;
+    counts.total += 1;
+    caller.once("close", () => counts.open--);
+    connect(state, caller, targetPort);
   });
   const port = await listen(server);
   return {
@@ -77,6 +83,7 @@ export async function startProxy(targetPort: number): Promise<TcpProxy> {
       for (const connection of state.connections) connection.isSilent = true;
     },
     arrived: (direction) => state.arrived[direction],
+    connections: () => ({ ...counts }),
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());

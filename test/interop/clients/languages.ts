@@ -18,7 +18,9 @@ import { electionScenarios } from "./scenarios/elections.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
 import { holderScenarios } from "./scenarios/holders.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
+import { moveScenarios } from "./scenarios/moves.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
+import { releaseScenarios } from "./scenarios/releases.ts";
 import { watchScenarios } from "./scenarios/watches.ts";
 import { runTogether } from "./together.ts";
 
@@ -49,6 +51,8 @@ const scenarios = [
   ...electionScenarios,
   ...queryScenarios,
   ...lockScenarios,
+  ...releaseScenarios,
+  ...moveScenarios,
 ];
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
@@ -58,6 +62,7 @@ const variantScenarios = [
   ...watchScenarios,
   ...queryScenarios,
   ...lockScenarios,
+  ...releaseScenarios,
 ].filter(({ nodes }) => nodes === undefined);
 
 /** Scenarios mostly wait, so several run at a time on the shared node. */

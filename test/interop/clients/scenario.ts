@@ -2,7 +2,8 @@
 // and changes the service through another client, which has direct connections.
 //
 // Any process may stop for seconds, so leases last for minutes. A scenario about an expiry needs a short lease, which
-// may then expire too early. Such a run shows nothing, and is repeated. No other failure is ever repeated.
+// may then expire too early. Such a run shows nothing, and is repeated, as is one with a `Stall`. No other failure is
+// ever repeated.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
@@ -36,6 +37,8 @@ export interface Scenario {
   readonly needsFirstTokens?: true;
   /** The client is connected with these options before `run`. With null, the scenario connects it. */
   readonly connect?: Partial<ConnectFields> | null;
+  /** It connects the client itself, with a short lease. */
+  readonly isBrief?: true;
   /** Whether it also runs through nginx and HAProxy. */
   readonly isForReverseProxies?: true;
   readonly run: (context: Context) => Promise<void>;
@@ -122,6 +125,9 @@ export const brief = { ttlMs: 4_000 };
 /** A lease has expired before the scenario was ready for that. */
 export class EarlyExpiry extends Error {}
 
+/** A client has given up a node, or the leader has changed, as after a pause of a process. */
+export class Stall extends Error {}
+
 /** A client that cannot keep a short lease fails in all runs. */
 const runsMax = 5;
 
@@ -150,7 +156,9 @@ export async function runScenario(scenario: Scenario, command: readonly string[]
     try {
       return await runOnce(scenario, command, service);
     } catch (error) {
-      const isAccident = scenario.connect?.ttlMs !== undefined && (error as Error).cause instanceof EarlyExpiry;
+      const { cause } = error as Error;
+      const isBrief = scenario.connect?.ttlMs !== undefined || scenario.isBrief;
+      const isAccident = cause instanceof Stall || (isBrief && cause instanceof EarlyExpiry);
       if (!isAccident || run === runsMax) throw error;
     }
   }

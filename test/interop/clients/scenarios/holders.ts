@@ -116,7 +116,7 @@ export const holderScenarios: readonly Scenario[] = [
   {
     rule: "holder: after a change of leader, a client that has stayed connected releases a grant that it does not know",
     nodes: 3,
-    connect: { ttlMs: 12_000 },
+    connect: { ttlMs: 12_000, followLeader: false },
     run: async (context) => {
       const { name, hold, other, cluster } = context;
       const lock = await hold();

@@ -1,0 +1,49 @@
+// Releases that the program does not wait for. The proxy holds each back, so a client that waited would hang.
+
+import assert from "node:assert/strict";
+import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
+import { expect, type Scenario } from "../scenario.ts";
+
+export const releaseScenarios: readonly Scenario[] = [
+  {
+    rule: "the next requests of a client come after its unawaited release",
+    run: async ({ name, hold, request, send, proxy }) => {
+      const lock = await hold({ waitForRelease: false });
+      const token = await lock.token();
+      proxy.treat("there", { type: "hold" });
+      await expect(lock.unlock());
+      const verified = send({ op: "verify", name, token });
+      const next = request({ waitMs: 0 });
+      await send({ op: "disconnections" });
+      proxy.treat("there", passes);
+      await expect(verified, { current: false });
+      assert.ok((await next.token()) > token);
+    },
+  },
+  {
+    rule: "closing waits for an unawaited release",
+    run: async ({ name, hold, send, proxy, other }) => {
+      // The end of the lease would start the delay.
+      const lock = await hold({ waitForRelease: false, lockDelayMs: 60_000 });
+      proxy.treat("there", { type: "hold" });
+      await expect(lock.unlock());
+      const closed = send({ op: "close" });
+      assert.equal((await other.check(name)).holders.length, 1);
+      proxy.treat("there", passes);
+      await expect(closed);
+      const { holders, delays } = await other.check(name);
+      assert.deepEqual({ holders, delays }, { holders: [], delays: [] });
+    },
+  },
+  {
+    rule: "a loss that an unawaited release reveals is still signalled",
+    run: async ({ name, hold, proxy, other }) => {
+      const lock = await hold({ waitForRelease: false });
+      proxy.treat("back", { type: "hold" });
+      await other.forceRelease(name, { reason: "test" });
+      await expect(lock.unlock());
+      proxy.treat("back", passes);
+      await expect(lock.lost(), { reason: "forced" });
+    },
+  },
+];
