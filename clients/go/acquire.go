@@ -66,7 +66,7 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 	if r.task == "" {
 		r.chooseTask(ctx)
 	}
-	r.traceparent = traceparent(ctx)
+	r.traceparent, r.earlierReleases = traceparent(ctx), c.unsettled()
 	c.acquiring.RLock()
 	defer c.acquiring.RUnlock()
 	admitted, done, err := c.admit(ctx)
@@ -88,7 +88,8 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 		}).Stop()
 	}
 	for {
-		isRepeated := err == nil || err == errLeaseEnded || err.Code == ErrWaitTimeout && !r.hasWaitLimit
+		isRepeated := err == nil || err == errLeaseEnded || err == errOvertaken ||
+			err.Code == ErrWaitTimeout && !r.hasWaitLimit
 		switch {
 		case c.open.Err() != nil:
 			return nil, errClosed
@@ -100,6 +101,9 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 		var lock *Lock
 		if lock, err = c.acquireUnderLease(limited, parent, r); err == nil {
 			return lock, nil
+		}
+		if r.earlierReleases != nil && err.mayBeCausedByOwnLock() {
+			r.earlierReleases, err = nil, errOvertaken
 		}
 	}
 }
@@ -134,6 +138,10 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	defer context.AfterFunc(l.ctx, cancel)()
 
 	response, err := c.call(leased, l.cluster, r.message(l, id), givesUp)
+	hasOvertaken := r.earlierReleases.isOpen()
+	if (err == nil || err.mayBeCausedByOwnLock()) && !r.earlierReleases.wait(leased) {
+		response, err = nil, errOvertaken
+	}
 	if grant := response.GetAcquired().GetGranted(); grant != nil {
 		if lock := c.newLock(parent, r, l, grant.Token, gaps); lock != nil {
 			l.removeRequest(id)
@@ -142,6 +150,9 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	} else if err == nil {
 		if err = r.refusal(response.GetAcquired()); err != errLeaseEnded {
 			l.removeRequest(id)
+			if hasOvertaken && err.Code == ErrWaitTimeout {
+				err = errOvertaken
+			}
 			return nil, err
 		}
 	}
@@ -168,7 +179,7 @@ func (c *Client) cancel(l *lease, requestID string, timeout time.Duration) bool 
 	s, confirmed := c.state.Load().session, make(chan bool, 1)
 	c.cancels.Go(func() {
 		cancel := &pb.CancelRequest{RequestId: requestID, Under: &pb.CancelRequest_LeaseId{LeaseId: l.id}}
-		_, err := c.deliver(l, &pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
+		_, err := c.deliver(c.ctx, l, &pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
 		if err == nil || c.ctx.Err() == nil { // Close warns of the requests that remain.
 			l.removeRequest(requestID)
 		}

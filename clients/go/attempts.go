@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "lockmgr/generated/lockmgrv1"
@@ -27,6 +28,7 @@ type attempt struct {
 	sent    time.Time // The deadline of the lease counts from here.
 	welcome *pb.Welcome
 	err     *Error
+	isProbe atomic.Bool // Until it becomes the session. It may lead to another cluster, so its events do not count.
 }
 
 // An opening is the request for a new lease. Attempts share its id, so that they open only one.
@@ -103,18 +105,31 @@ func (k *keeper) nextTarget(d *directory) *target {
 	return nil
 }
 
+// startAttempt without a request starts a probe, which neither opens nor ends a lease.
 func (k *keeper) startAttempt(to *target, request *opening, ended chan<- *attempt) *attempt {
 	ctx, cancel := context.WithCancelCause(k.ctx)
 	a, l := &attempt{to: to, route: *to, cancel: cancel, hello: &pb.Hello{ClusterUid: new(k.clusterUID)}}, k.lease
+	a.isProbe.Store(request == nil)
+	onEvent := func(event *pb.Event) {
+		if !a.isProbe.Load() {
+			k.onEvent(event)
+		}
+	}
 	k.goroutines.start(func() {
 		defer func() { ended <- a }()
-		if a.session, a.err = k.openSession(ctx, &a.route); a.err != nil {
+		if a.session, a.err = k.openSession(ctx, &a.route, onEvent); a.err != nil {
 			return
 		}
 		if a.sent = now(); l != nil && l.check() == "" {
 			a.hello.LeaseId = l.id
-		} else {
+		} else if request != nil {
 			a.hello.Open, a.sent = request.message(&k.config)
+		} else {
+			a.err = errLeaseEnded
+			return
+		}
+		if request == nil {
+			l = nil
 		}
 		response, err := k.callOnce(a.session, l, &pb.ClientMessage{Message: &pb.ClientMessage_Hello{Hello: a.hello}})
 		a.welcome, a.err = response.GetWelcome(), err

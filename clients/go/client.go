@@ -51,6 +51,9 @@ type Client struct {
 	goroutines goroutines
 	logCalls   atomic.Int64
 
+	staysAtNode   bool
+	latestRelease atomic.Pointer[settlement] // Of those that the program does not wait for.
+
 	responseTimeout time.Duration // How long a node may take before the client gives it up.
 	closeTimeout    time.Duration // How long Close waits for the service.
 	exitTimeout     time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
@@ -58,11 +61,28 @@ type Client struct {
 
 // Connect opens a lease with one of the endpoints, which are given as "host:port,host:port". List all nodes.
 // The context only limits this call: the client works until [Client.Close].
+//
+// The client moves to the leader of the cluster, if that is one of the endpoints and in the region of its node.
 func Connect(ctx context.Context, endpoints string, config Config) (*Client, error) {
+	return ConnectWith(ctx, endpoints, config)
+}
+
+// A ConnectOption changes [ConnectWith]. A further field in [Config] would break literals without field names.
+type ConnectOption func(*Client)
+
+// StayAtNode keeps the client at its node until that fails, instead of moving to the leader.
+func StayAtNode() ConnectOption { return func(c *Client) { c.staysAtNode = true } }
+
+// ConnectWith is [Connect] with options.
+func ConnectWith(ctx context.Context, endpoints string, config Config, options ...ConnectOption) (*Client, error) {
 	if err := config.complete(); err != nil {
 		return nil, err
 	}
-	return newClient(config).start(ctx, endpoints)
+	c := newClient(config)
+	for _, option := range options {
+		option(c)
+	}
+	return c.start(ctx, endpoints)
 }
 
 func newClient(config Config) *Client {
@@ -120,9 +140,12 @@ func (c *Client) Close() (err error) {
 		locks, _ := l.known()
 		for _, lock := range locks {
 			lock.lose(Closed)
-			releases.Go(func() { lock.sendRelease() })
+			if !lock.isDetached.Load() {
+				releases.Go(func() { lock.sendRelease(c.ctx) })
+			}
 		}
 		releases.Wait()
+		c.unsettled().wait(c.ctx)
 		c.cancels.Wait() // After the revocation, a cancellation could no longer end a minimum hold.
 		if failure := c.revoke(l); failure != nil && failure != errLeaseEnded {
 			err = newError(ErrUnreachable, "the service has not confirmed the end of the lease, which will expire")
@@ -254,15 +277,15 @@ func (c *Client) call(
 	}
 }
 
-// deliver is for calls that must not be dropped, such as releases. It tries until the client is closed.
-func (c *Client) deliver(l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
+// deliver is for calls that must not be dropped, such as releases. ctx must only end when the client is closed.
+func (c *Client) deliver(ctx context.Context, l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
 	c.background <- struct{}{}
 	defer func() { <-c.background }()
-	return c.call(c.ctx, l.cluster, message, nil)
+	return c.call(ctx, l.cluster, message, nil)
 }
 
 func (c *Client) revoke(l *lease) *Error {
 	revoke := &pb.RevokeLeaseRequest{LeaseId: l.id, RequestId: rand.Text()}
-	_, err := c.deliver(l, &pb.ClientMessage{Message: &pb.ClientMessage_RevokeLease{RevokeLease: revoke}})
+	_, err := c.deliver(c.ctx, l, &pb.ClientMessage{Message: &pb.ClientMessage_RevokeLease{RevokeLease: revoke}})
 	return err
 }

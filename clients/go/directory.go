@@ -50,6 +50,7 @@ type target struct {
 	entry       *entry
 	ip          string
 	lookupError *Error // Why there is no ip.
+	nodeID      string // Of its latest welcome.
 
 	attempt      int    // The number of its latest attempt, or 0.
 	problem      *Error // Why that attempt has ended. Nil if a session has begun since then.

@@ -128,6 +128,9 @@ func (c *Client) query(ctx context.Context, cluster int, message *pb.ClientMessa
 	}
 	limited, cancel := context.WithTimeout(admitted, c.config.RequestTimeout)
 	defer cancel()
+	if !c.unsettled().wait(limited) {
+		return nil, cmp.Or(c.interruption(ctx), c.state.Load().outage, errOvertaken)
+	}
 	message.Traceparent = traceparent(ctx)
 	response, err := c.call(limited, cluster, message, c.whenRejected(false))
 	if err != nil {

@@ -24,9 +24,12 @@ type state struct {
 type keeper struct {
 	*Client
 	lease      *lease
-	term       uint64 // Of Raft, as the latest welcome or renewal has named it.
-	clusterUID string // Empty until a node has named its cluster.
-	cluster    int    // Counts how often the service was another cluster than before.
+	term       uint64    // Of Raft, as the latest welcome or renewal has named it.
+	clusterUID string    // Empty until a node has named its cluster.
+	cluster    int       // Counts how often the service was another cluster than before.
+	renewed    time.Time // When the hello or the renewal was sent from which the deadline counts.
+	search     search
+	searched   map[goal]time.Time // The searches that are not repeated before searchPause has passed.
 }
 
 func (k *keeper) publish(next state) {
@@ -37,14 +40,23 @@ func (k *keeper) publish(next state) {
 func (k *keeper) run(endpoints []endpoint) {
 	d := newDirectory(endpoints, &k.goroutines)
 	d.refresh(k.ctx)
+	k.searched = map[goal]time.Time{}
 	for pause := time.Duration(0); ; {
 		a := k.connect(d, pause)
 		if a == nil {
 			return
 		}
-		d.choose(a.to)
-		k.begin(a)
-		err := k.renew(a.session, a.sent)
+		if k.lease != nil {
+			k.log(slog.LevelInfo, "reconnected", "node", a.welcome.GetNodeId())
+		}
+		k.begin(d, a)
+		next, err := k.renew(d, a.session)
+		for ; next != nil; next, err = k.renew(d, a.session) {
+			k.log(slog.LevelDebug, "moved to the leader", "node", next.welcome.GetNodeId())
+			k.begin(d, next)
+			a.cancel(errNoResponse) // Its calls find the new session, so they see no outage.
+			a = next
+		}
 		a.cancel(err)
 		if k.open.Err() == nil {
 			k.log(slog.LevelWarn, "disconnected", "endpoint", a.to.node.String(), "error", err)
@@ -70,11 +82,11 @@ func (k *keeper) noteFailure(d *directory, to *target, err *Error, failures int)
 }
 
 // begin publishes the session, with the lease that it has resumed or opened.
-func (k *keeper) begin(a *attempt) {
+func (k *keeper) begin(d *directory, a *attempt) {
 	welcome := a.welcome
-	if k.lease != nil {
-		k.log(slog.LevelInfo, "reconnected", "node", welcome.GetNodeId())
-	}
+	d.choose(a.to)
+	a.to.nodeID = welcome.GetNodeId()
+	a.isProbe.Store(false)
 	// A node of release 9e4d005c does not name its cluster.
 	if uid := welcome.GetClusterUid(); uid != "" {
 		if k.clusterUID != "" && k.clusterUID != uid {
@@ -85,41 +97,53 @@ func (k *keeper) begin(a *attempt) {
 	deadline := a.sent.Add(duration(welcome.GetLease().GetUsableMs()))
 	if a.hello.Open != nil {
 		l := newLease(k.ctx, welcome.GetLease().GetLeaseId(), deadline)
-		k.lease, l.cluster = l, k.cluster
+		k.lease, l.cluster, k.renewed = l, k.cluster, a.sent
 		k.origins.noteOwn(k.cluster, leaseID(l.id))
 		k.goroutines.start(func() { k.keepComparing(l) })
 	} else {
-		k.lease.extend(deadline)
+		if !a.sent.Before(k.renewed) { // A renewal may have overtaken a probe.
+			k.renewed = a.sent
+			k.lease.extend(deadline)
+		}
 		k.lease.doubt() // The events of this session only begin now.
 	}
 	k.term = welcome.GetTerm()
 	k.publish(state{session: a.session})
+	k.noteLeader(d, welcome.GetLeaderId())
 }
 
-// renew returns when the session or the lease is no longer usable. Like the deadline, the first renewal counts from
-// the hello, whose welcome may have been late.
-func (k *keeper) renew(s *session, helloSent time.Time) *Error {
+// renew returns a probe that has reached the leader, or why the session or the lease is no longer usable. Like the
+// deadline, the first renewal counts from the hello, whose welcome may have been late.
+func (k *keeper) renew(d *directory, s *session) (*attempt, *Error) {
+	defer k.stopSearch()
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Renew{Renew: &pb.RenewLeaseRequest{LeaseId: k.lease.id}}}
 	interval := min(k.config.TTL/3, 5*time.Second)
-	for due := helloSent.Add(interval); ; {
+	for {
+		due := k.renewed.Add(interval)
 		select {
 		case <-s.ctx.Done():
-			return s.err()
+			return nil, s.err()
+		case <-k.search.due:
+			k.probeNext(d)
+		case a := <-k.search.ended:
+			if k.lease.check() == "" && k.endProbe(d, a) {
+				return a, nil
+			}
 		case <-k.lease.ctx.Done():
 		case <-time.After(untilCheck(due)):
 		}
 		if k.lease.check() != "" {
-			return errLeaseEnded
+			return nil, errLeaseEnded
 		}
 		sent := now()
 		if sent.Before(due) {
 			continue
 		}
-		due = sent.Add(interval)
 		response, err := k.callOnce(s, k.lease, message)
 		if err != nil {
-			return err
+			return nil, err
 		}
+		k.renewed = sent
 		k.lease.extend(sent.Add(duration(response.GetRenewed().GetUsableMs())))
 		if term := response.GetRenewed().GetTerm(); term != k.term {
 			k.term = term
@@ -127,10 +151,11 @@ func (k *keeper) renew(s *session, helloSent time.Time) *Error {
 		} else if k.lease.isUnsettled.Swap(false) {
 			k.lease.compareSoon()
 		}
+		k.noteLeader(d, response.GetRenewed().GetLeaderId())
 	}
 }
 
-// callOnce gives the node one response timeout. The latest lease l is nil before the first session.
+// callOnce gives the node one response timeout. The latest lease l is nil before the first session, and for a probe.
 func (c *Client) callOnce(s *session, l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.responseTimeout)
 	defer cancel()

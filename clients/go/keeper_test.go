@@ -28,6 +28,7 @@ type fakeNode struct {
 	calls     chan fakeCall
 	renewals  chan struct{}
 	term      atomic.Uint64
+	leader    atomic.Pointer[string] // What renewals name.
 	connected chan *Client
 }
 
@@ -47,13 +48,20 @@ func startFake(t *testing.T, logger *slog.Logger) *fakeNode {
 	return startFakeWith(t, Config{TTL: time.Second, Logger: logger})
 }
 
-func startFakeWith(t *testing.T, config Config) *fakeNode {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	want(t, err, nil)
+func startFakeWith(t *testing.T, config Config) *fakeNode { return startFakeAt(t, config, 1) }
+
+// startFakeAt gives the client several endpoints, which all lead to the fake.
+func startFakeAt(t *testing.T, config Config, endpoints int) *fakeNode {
 	server := grpc.NewServer()
 	n := &fakeNode{t: t, calls: make(chan fakeCall, 100), renewals: make(chan struct{}), connected: make(chan *Client, 1)}
 	pb.RegisterLockServiceServer(server, n)
-	go server.Serve(listener)
+	var addresses []string
+	for range endpoints {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		want(t, err, nil)
+		go server.Serve(listener)
+		addresses = append(addresses, listener.Addr().String())
+	}
 	t.Cleanup(server.Stop)
 	config.ConnectTimeout = time.Hour
 	if err := config.complete(); err != nil {
@@ -62,7 +70,7 @@ func startFakeWith(t *testing.T, config Config) *fakeNode {
 	c := newClient(config)
 	c.responseTimeout, c.closeTimeout, c.exitTimeout = time.Hour, 0, time.Hour
 	go func() {
-		c.start(t.Context(), listener.Addr().String())
+		c.start(t.Context(), strings.Join(addresses, ","))
 		context.AfterFunc(t.Context(), func() { c.Close() })
 		n.connected <- c
 	}()
@@ -91,7 +99,7 @@ func (n *fakeNode) Session(stream pb.LockService_SessionServer) error {
 			n.calls <- call
 			continue
 		}
-		call.reply(&pb.RenewLeaseResponse{UsableMs: anHour, Term: new(n.term.Load())})
+		call.reply(&pb.RenewLeaseResponse{UsableMs: anHour, Term: new(n.term.Load()), LeaderId: n.leader.Load()})
 		select {
 		case n.renewals <- struct{}{}:
 		default:
@@ -110,6 +118,12 @@ func (c fakeCall) reply(response any) {
 	case *pb.Grant:
 		granted := &pb.AcquireResponse{Result: &pb.AcquireResponse_Granted{Granted: r}}
 		reply.Message = &pb.ServerMessage_Acquired{Acquired: granted}
+	case *pb.AcquireResponse:
+		reply.Message = &pb.ServerMessage_Acquired{Acquired: r}
+	case *pb.ReleaseResponse:
+		reply.Message = &pb.ServerMessage_Released{Released: r}
+	case *pb.WatchResponse:
+		reply.Message = &pb.ServerMessage_Events{Events: r}
 	case *pb.ListLeaseWaitersResponse:
 		reply.Message = &pb.ServerMessage_LeaseWaiters{LeaseWaiters: r}
 	case *pb.ListLocksResponse:

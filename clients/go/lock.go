@@ -26,6 +26,7 @@ type Lock struct {
 	unwatch      func() bool
 	loss         atomic.Pointer[Error]
 	isReleased   atomic.Bool
+	isDetached   atomic.Bool // The program has released it without waiting.
 	releaseOnce  func() error
 	releaseTrace atomic.Pointer[string]
 	granted      time.Time
@@ -188,20 +189,36 @@ func (l *Lock) release() error {
 	l.check()
 	l.unwatch()
 	l.cancel(nil)
+	if l.request.releasesWithoutWaiting && l.loss.Load() == nil {
+		l.releaseWithoutWaiting()
+		return nil
+	}
+	if loss := l.awaitRelease(l.beginRelease(l.client.ctx), time.After(l.client.config.RequestTimeout)); loss != nil {
+		return loss
+	}
+	return nil
+}
+
+func (l *Lock) beginRelease(ctx context.Context) <-chan Reason {
 	l.isReleased.Store(true)
 	taken := make(chan Reason, 1)
 	l.client.goroutines.start(func() {
-		taken <- l.sendRelease()
+		taken <- l.sendRelease(ctx)
 		// The program no longer uses the lost lease, so others need not wait until it expires on the service.
 		if l.lease.remove(l) == 0 && l.lease.check() != "" {
 			l.client.revoke(l.lease)
 		}
 	})
+	return taken
+}
+
+// awaitRelease returns the loss, if the lock was lost before its release.
+func (l *Lock) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Error {
 	var reason Reason
 	select {
 	case reason = <-taken:
 	case <-l.lease.ctx.Done():
-	case <-time.After(l.client.config.RequestTimeout):
+	case <-timeout:
 		l.client.log(slog.LevelWarn, "release not confirmed yet", "locks", l.request.names)
 	}
 	// A lease that only expires during the release does no harm, because the work is done.
@@ -217,21 +234,21 @@ func (l *Lock) release() error {
 }
 
 // sendRelease returns a reason if another request had already ended the grant.
-func (l *Lock) sendRelease() Reason {
+func (l *Lock) sendRelease(ctx context.Context) Reason {
 	if l.lease.check() != "" || l.lease.isReplaced(l) {
 		return "" // A release would skip the lock delay, or end a later grant with the same token.
 	}
 	release := &pb.ReleaseRequest{LeaseId: l.lease.id, Token: l.token, RequestId: rand.Text()}
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
 	message.Traceparent = l.releaseTrace.Load()
-	response, err := l.client.deliver(l.lease, message)
+	response, err := l.client.deliver(ctx, l.lease, message)
 	if err == nil {
 		l.hasEnded.Store(true)
 	} else if l.client.open.Err() == nil {
 		l.client.log(slog.LevelWarn, "release rejected", "locks", l.request.names, "error", err)
 	}
 	// Close sends a release of its own.
-	if response.GetReleased().GetAlreadyReleased() && l.client.open.Err() == nil {
+	if response.GetReleased().GetAlreadyReleased() && (l.client.open.Err() == nil || l.isDetached.Load()) {
 		return Forced
 	}
 	return reasonByEnding[response.GetReleased().GetHow()]

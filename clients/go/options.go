@@ -31,6 +31,9 @@ type request struct {
 	metadata, task               string
 	started                      time.Time
 	enclosing                    []*Lock // The innermost first.
+	releasesWithoutWaiting       bool
+	onLateLoss                   func(error)
+	earlierReleases              settlement // Nil if they were settled before the next attempt.
 }
 
 type demand struct {

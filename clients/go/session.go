@@ -45,7 +45,7 @@ type openCall struct {
 
 // openSession opens a connection, and then the stream in the background. If the stream fails, so do the calls. The
 // session ends with ctx, whose cause must be an *Error.
-func (c *Client) openSession(ctx context.Context, to *target) (*session, *Error) {
+func (c *Client) openSession(ctx context.Context, to *target, onEvent func(*pb.Event)) (*session, *Error) {
 	headers, headersErr := c.config.headers()
 	transport, transportErr := c.config.transport(to.endpoint)
 	if err := cmp.Or(headersErr, transportErr); err != nil {
@@ -73,7 +73,7 @@ func (c *Client) openSession(ctx context.Context, to *target) (*session, *Error)
 	s.goroutines.start(func() {
 		defer socket.Close()
 		defer connection.Close()
-		s.end(s.run(connection, headers, to.endpoint, c.onEvent))
+		s.end(s.run(connection, headers, to.endpoint, onEvent))
 	})
 	return s, nil
 }
@@ -173,6 +173,9 @@ func (s *session) write(stream pb.LockService_SessionClient) {
 	}
 }
 
+// The value of this key in the context of a call is a context.CancelFunc, which each transmission calls.
+type onSentKey struct{}
+
 // call sends the message once. It returns errStillQueued or errNoResponse if ctx ends first.
 func (s *session) call(ctx context.Context, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
 	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1)}
@@ -181,6 +184,9 @@ func (s *session) call(ctx context.Context, message *pb.ClientMessage) (*pb.Serv
 	for outbox := s.outbox; ; outbox = nil {
 		select {
 		case outbox <- &pb.ClientMessage{Id: id, Message: message.Message, Traceparent: message.Traceparent}:
+			if onSent, ok := ctx.Value(onSentKey{}).(context.CancelFunc); ok {
+				onSent()
+			}
 		case response := <-call.response:
 			if err := failureOf(response); err != nil {
 				return nil, err

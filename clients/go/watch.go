@@ -101,6 +101,7 @@ func (w *watch) run(ctx context.Context, consume func([]Event) bool) *Error {
 		return err
 	}
 	defer done()
+	c.unsettled().wait(admitted) // The loop reports an interruption.
 	w.cluster = c.currentCluster()
 	if lease != 0 {
 		w.cluster = min(w.cluster, c.clusterOf(leaseID(lease)))

@@ -38,6 +38,7 @@ type command struct {
 	WaitMs                                    *int
 	Metadata                                  any
 	HasBrokenCallbacks                        bool
+	FollowLeader, WaitForRelease              *bool
 	Workers                                   struct {
 		Name  string
 		Count int
@@ -69,18 +70,23 @@ type block struct {
 	ctx        context.Context
 	leave      func() error
 	leadership *lockmgr.Leadership // Only of a campaign.
+	lateLoss   chan error          // Only of a lock that is released without waiting.
 }
 
 var (
 	client                   atomic.Pointer[lockmgr.Client]
 	cancels, blocks, readers sync.Map
 	isLoggerBroken           atomic.Bool
+	disconnections           atomic.Int64
 )
 
 // breakable is the handler of the Logger, which is the only callback of a client without TLS.
 type breakable struct{ slog.Handler }
 
 func (b breakable) Handle(ctx context.Context, record slog.Record) error {
+	if record.Message == "lockmgr: disconnected" {
+		disconnections.Add(1)
+	}
 	if isLoggerBroken.Load() {
 		panic("broken callback")
 	}
@@ -120,11 +126,15 @@ func execute(ctx context.Context, c command) response {
 	b, _ := entered.(block)
 	switch c.Op {
 	case "connect":
-		connected, err := lockmgr.Connect(ctx, c.Endpoints, lockmgr.Config{
+		var options []lockmgr.ConnectOption
+		if c.FollowLeader != nil && !*c.FollowLeader {
+			options = append(options, lockmgr.StayAtNode())
+		}
+		connected, err := lockmgr.ConnectWith(ctx, c.Endpoints, lockmgr.Config{
 			Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),
 			CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile, Token: token[string](c),
 			TokenFile: c.TokenFile, Logger: slog.New(breakable{slog.Default().Handler()}),
-		})
+		}, options...)
 		client.Store(connected)
 		return result(err)
 	case "lock":
@@ -138,7 +148,12 @@ func execute(ctx context.Context, c command) response {
 		return response{"held": b.ctx.Err() == nil}
 	case "lost":
 		<-b.ctx.Done()
+		if b.lateLoss != nil && !errors.Is(context.Cause(b.ctx), lockmgr.ErrLost) {
+			return response{"reason": result(<-b.lateLoss)["reason"]}
+		}
 		return response{"reason": result(context.Cause(b.ctx))["reason"]}
+	case "disconnections":
+		return response{"disconnections": disconnections.Load()}
 	case "asked":
 		<-lockmgr.YieldAsked(b.ctx)
 		y := lockmgr.YieldRequestOf(b.ctx)
@@ -213,10 +228,16 @@ func enter(ctx context.Context, c command) response {
 	if c.Nested != "" {
 		use = func(ctx context.Context) error { return client.Load().WithLock(ctx, c.Nested, stay) }
 	}
-	go func() { ended <- client.Load().WithLocks(ctx, names, use, options(c)...) }()
+	all := options(c)
+	var lateLoss chan error
+	if c.WaitForRelease != nil && !*c.WaitForRelease {
+		lateLoss = make(chan error, 1)
+		all = append(all, lockmgr.ReleaseWithoutWaiting(func(err error) { lateLoss <- err }))
+	}
+	go func() { ended <- client.Load().WithLocks(ctx, names, use, all...) }()
 	select {
 	case held := <-entered:
-		blocks.Store(c.ID, block{ctx: held, leave: func() error { close(leave); return <-ended }})
+		blocks.Store(c.ID, block{ctx: held, lateLoss: lateLoss, leave: func() error { close(leave); return <-ended }})
 		return response{"token": lockmgr.Token(held)}
 	case err := <-ended:
 		return result(err)

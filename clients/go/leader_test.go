@@ -1,0 +1,82 @@
+// Probes for the leader, with responses that real nodes rarely give.
+
+package lockmgr
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	pb "lockmgr/generated/lockmgrv1"
+)
+
+func welcomeOf(node, cluster string) *pb.Welcome {
+	return &pb.Welcome{NodeId: node, ClusterUid: &cluster, Lease: &pb.OpenLeaseResponse{LeaseId: 1, UsableMs: anHour}}
+}
+
+// startAtFollower returns a client at the node "a", whose renewals name the leader "b".
+func startAtFollower(t *testing.T) (*fakeNode, *Client, fakeCall) {
+	n := startFakeAt(t, Config{TTL: time.Second}, 2)
+	hello := n.next("hello")
+	hello.reply(welcomeOf("a", "own"))
+	c := <-n.connected
+	n.leader.Store(new("b"))
+	return n, c, hello
+}
+
+func (n *fakeNode) nextProbe() fakeCall {
+	for {
+		if hello := n.next("hello"); hello.GetHello().LeaseId != 0 { // The others are of attempts that have lost.
+			return hello
+		}
+	}
+}
+
+func (n *fakeNode) wantNoProbe() {
+	for range 3 {
+		<-n.renewals
+	}
+	for len(n.calls) > 0 {
+		if call := <-n.calls; call.GetHello().GetLeaseId() != 0 {
+			n.t.Fatalf("got %v", call)
+		}
+	}
+}
+
+func TestFailedProbeHasNoEffectAndIsNotRepeated(t *testing.T) {
+	for name, response := range map[string]any{
+		"another node":    welcomeOf("c", "own"),
+		"another cluster": welcomeOf("b", "other"),
+		"unknown lease":   &pb.CallError{Code: uint32(codes.NotFound), Reason: "lease-unknown"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, c, _ := startAtFollower(t)
+			before, probe := c.state.Load(), n.nextProbe()
+			probe.reply(&pb.WatchResponse{Events: []*pb.Event{{Kind: pb.EventKind_EVENT_KIND_REVOKED, LeaseId: 1}}})
+			probe.reply(response)
+			<-probe.stream.Done()
+			n.wantNoProbe()
+			if loss := before.lease.check(); loss != "" || c.state.Load() != before {
+				t.Fatalf("got the loss %q and the state %v", loss, c.state.Load())
+			}
+		})
+	}
+}
+
+func TestNodesThatNameEachOtherDoNotMoveTheClientForEver(t *testing.T) {
+	n, _, current := startAtFollower(t)
+	for _, nodes := range [][2]string{{"b", "a"}, {"a", "b"}} {
+		probe := n.nextProbe()
+		want(t, current.stream.Err(), nil)
+		probe.reply(welcomeOf(nodes[0], "own"))
+		<-current.stream.Done()
+		if current = probe; nodes[0] == "b" {
+			n.next("list_lease_waiters").reply(codes.Unimplemented)
+			n.next("list_locks").reply(codes.Unimplemented)
+		}
+		n.leader.Store(&nodes[1])
+	}
+	n.wantNoProbe()
+}
