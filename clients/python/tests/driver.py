@@ -11,6 +11,7 @@ import logging
 import os
 import re
 import sys
+import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
@@ -39,7 +40,7 @@ def fields(source: object, names: str) -> Json:
 
 def connect_options(command: Json) -> Json:
     files = options(command, "ca_file cert_file key_file")
-    given = options(command, "endpoints owner ttl connect_timeout request_timeout token token_file")
+    given = options(command, "endpoints owner ttl connect_timeout request_timeout token token_file follow_leader")
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 
 
@@ -50,12 +51,30 @@ class BrokenHandler(logging.Handler):
         raise SystemExit("a broken callback")
 
 
+class Disconnections(logging.Filter):
+    """The client reports them as warnings."""
+
+    count = 0
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        self.count += record.levelno == logging.WARNING and record.getMessage().startswith("not connected")
+        return True
+
+
+logging.getLogger("lockmgr").addFilter(disconnections := Disconnections())
+unawaited: set[int] = set()
+"""The locks that may still be lost after their blocks."""
+
+
 def lock_options(command: Json) -> Json:
+    if command.get("waitForRelease") is False:
+        unawaited.add(command["id"])
     if command.get("hasBrokenCallbacks"):
         logging.getLogger("lockmgr").addHandler(BrokenHandler())
         logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
-    return {"names": names, **options(command, "shared limit permits wait priority lock_delay hold_at_least metadata")}
+    known = "shared limit permits wait priority lock_delay hold_at_least metadata wait_for_release"
+    return {"names": names, **options(command, known)}
 
 
 def watch_options(command: Json) -> Json:
@@ -164,7 +183,11 @@ class Threads:
                 return {"held": self.locks[command["lock"]].state in ("held", "at-risk")}
             case "lost":
                 self.locks[command["lock"]].wait_lost()
+                while command["lock"] in unawaited and not self.locks[command["lock"]].lost:
+                    time.sleep(0.01)
                 return {"reason": self.locks[command["lock"]].loss_reason}
+            case "disconnections":
+                return {"disconnections": disconnections.count}
             case "asked":
                 return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
@@ -262,7 +285,11 @@ class Tasks:
                 return {"held": self.locks[command["lock"]].state in ("held", "at-risk")}
             case "lost":
                 await self.locks[command["lock"]].wait_lost()
+                while command["lock"] in unawaited and not self.locks[command["lock"]].lost:
+                    await asyncio.sleep(0.01)
                 return {"reason": self.locks[command["lock"]].loss_reason}
+            case "disconnections":
+                return {"disconnections": disconnections.count}
             case "asked":
                 return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":

@@ -64,6 +64,9 @@ class Service:
 
 
 class Case(unittest.IsolatedAsyncioTestCase):
+    endpoints = 1
+    """They all lead to the same service."""
+
     async def asyncSetUp(self) -> None:
         asyncio.get_running_loop().set_debug(False)
         self.enterContext(patch.object(logging.getLogger("lockmgr"), "handlers", [logging.NullHandler()]))
@@ -75,12 +78,12 @@ class Case(unittest.IsolatedAsyncioTestCase):
         server.add_generic_rpc_handlers(
             [grpc.method_handlers_generic_handler("lockmgr.v1.LockService", {"Session": method})]
         )
-        endpoint = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        endpoints = [f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}" for _ in range(self.endpoints)]
         await server.start()
         self.addAsyncCleanup(server.stop, None)
         with tempfile.TemporaryFile() as memory:
             self.deadlines = Deadlines(memory.fileno())
-        settings = settings_in(endpoint, None, 300, None, None, PATIENCE, False, None, None)
+        settings = settings_in(endpoints, None, 300, None, None, PATIENCE, False, None, None)
         tasks: Any = asyncio
         self.errors: list[Exception] = []
         self.session = Session(settings, os.getpid(), self.deadlines, tasks, self.follow)
@@ -147,6 +150,77 @@ class Attempts(Case):
         await self.until(lambda: not self.errors)
         await self.until_more("renew", 2)
         self.assertIsNone(loss())
+
+
+class Moves(Case):
+    endpoints = 2
+
+    def welcome(self, node: str, cluster: str = "own") -> dict[str, Any]:
+        return {"welcome": {"lease": LEASE, "node_id": node, "cluster_uid": cluster, "term": 1}}
+
+    async def probe_after_naming(self, leader: str) -> wire.ClientMessage:
+        self.service.responses["renew"] = lambda _: {"renewed": {"usable_ms": 300_000, "term": 1, "leader_id": leader}}
+        return await self.until_more("hello")
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.service.responses["hello"] = lambda _: self.welcome("a")
+        self.start()
+        self.loss = await self.grant(await self.request("a"), 1)
+        del self.service.responses["hello"]
+        self.service.responses["verify"] = lambda _: {"verified": {"current": True}}
+        [self.first] = self.service.streams
+
+    async def assert_stays(self, hellos: int) -> None:
+        await self.until(lambda: len(self.service.streams) == 1)
+        await self.until_more("renew", 10)
+        self.assertEqual((len(self.service.all("hello")), len(self.service.streams), self.loss()), (hellos, 1, None))
+
+    async def test_a_probe_that_reaches_another_cluster_has_no_effect_and_is_not_repeated(self) -> None:
+        probe = await self.probe_after_naming("b")
+        await self.until_more("renew", 2)
+        self.service.respond(probe, **self.welcome("b", "other"))
+        await self.assert_stays(hellos=2)
+        self.assertEqual(([*self.service.streams], self.session.cluster), ([self.first], 0))
+
+    async def test_nodes_that_name_each_other_do_not_move_the_client_for_ever(self) -> None:
+        request = await self.request("b")
+        for leader in "ba":
+            self.service.respond(await self.probe_after_naming(leader), **self.welcome(leader))
+            self.assertEqual((await self.until_more("acquire")).acquire, request.acquire)
+        self.service.responses["renew"] = lambda _: {"renewed": {"usable_ms": 300_000, "term": 1, "leader_id": "b"}}
+        await self.assert_stays(hellos=3)
+        self.assertNotIn(self.first, self.service.streams)
+
+
+class DetachedReleases(Case):
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.start()
+        await self.grant(await self.request("a"), 1)
+        del self.service.responses["release"]
+        self.requests.receive({"type": "end", "number": 0, "is_seen": True, "traceparent": None, "is_detached": True})
+        self.release = await self.until_more("release")
+        self.assertIn({"type": "sent", "number": 0}, self.posted)
+
+    async def test_a_request_that_overtakes_the_release_is_repeated_once_after_it(self) -> None:
+        self.service.respond(first := await self.request("a"), acquired={"held": {}})
+        await self.until_more("renew", 2)
+        self.assertEqual(len(self.service.all("acquire")), 2)
+        self.service.respond(self.release, released={})
+        self.service.respond(second := await self.until_more("acquire"), acquired={"held": {}})
+        self.assertNotEqual(first.acquire.request_id, second.acquire.request_id)
+        await self.until(lambda: "error" in self.posted[-1])
+        self.assertEqual(self.posted[-1]["error"][0], "LOCKED")
+
+    async def test_a_query_waits_for_the_release_whose_loss_is_a_warning(self) -> None:
+        self.requests.receive({"type": "verify", "number": 1, "lock": "a", "token": 1, "traceparent": None})
+        await self.until_more("renew", 2)
+        self.assertEqual(self.service.all("verify"), [])
+        with self.assertLogs("lockmgr", "WARNING") as logs:
+            self.service.respond(self.release, released={"how": "ENDING_FORCED"})
+            await self.until_more("verify")
+        self.assertEqual(logs.output, ["WARNING:lockmgr:'a' was lost (forced)"])
 
 
 def held(name: str, token: int, lease_id: int = 1, **more: object) -> dict[str, object]:

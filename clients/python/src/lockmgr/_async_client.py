@@ -58,13 +58,18 @@ def connect_async(
     token: str | None = None,
     token_file: File | None = None,
     cover_returned_work: bool = True,
+    follow_leader: bool = True,
+    wait_for_release: bool = True,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
     async def connect() -> AsyncClient:
         bool_in("cover_returned_work", cover_returned_work)
+        bool_in("wait_for_release", wait_for_release)
         link = Link(
-            settings_in(endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file)
+            settings_in(
+                endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file, follow_leader
+            )
         )
         try:
             await Call(link).run_async(type="connect", timeout=connect_timeout)
@@ -73,7 +78,7 @@ def connect_async(
             if isinstance(error, LockError):  # A cancelled task does not wait; the link reaps the keeper.
                 await link.join_async()
             raise
-        return AsyncClient(link, cover_returned_work)
+        return AsyncClient(link, cover_returned_work, wait_for_release)
 
     return Opening(connect())
 
@@ -90,6 +95,7 @@ class AsyncClient(BaseClient):
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
+        wait_for_release: bool | None = None,
         **options: Unpack[LockOptions],
     ) -> AsyncLocking[AsyncLock]:
         """Holds the locks for an `async with` block, or for each call of an `async def` that it decorates.
@@ -97,7 +103,8 @@ class AsyncClient(BaseClient):
         If the locks are lost, it cancels the block and raises LOST.
         """
         return AsyncLocking(
-            lambda: self._async_block(AsyncLock, names, wait, options), self._covers(cover_returned_work)
+            lambda: self._async_block(AsyncLock, names, wait, options, wait_for_release),
+            self._covers(cover_returned_work),
         )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Opening[AsyncLock]:

@@ -17,15 +17,19 @@ from ._request import Request
 
 
 class BaseClient:
-    def __init__(self, link: Link, cover_returned_work: bool = True) -> None:
+    def __init__(self, link: Link, cover_returned_work: bool = True, wait_for_release: bool = True) -> None:
         self._use(link)
         self._cover_returned_work = cover_returned_work
+        self._wait_for_release = wait_for_release
         # One for each process, because a fork copies a mutex in its locked state.
         # They are native, so no greenlet may wait for anything while it has one.
         self._mutexes: dict[int, RLock] = {}
 
     def _covers(self, of_call: bool | None) -> bool:
         return self._cover_returned_work if of_call is None else check.bool_in("cover_returned_work", of_call)
+
+    def _waits_for_release(self, of_call: bool | None) -> bool:
+        return self._wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
     def _request(self, names: Names, wait: float | None, options: LockOptions) -> Request:
         return Request(self._new_call, names, wait, options)
@@ -37,11 +41,17 @@ class BaseClient:
 
     @asynccontextmanager
     async def _async_block(
-        self, view: Callable[[Call], AnyLock], names: Names, wait: float | None, options: LockOptions
+        self,
+        view: Callable[[Call], AnyLock],
+        names: Names,
+        wait: float | None,
+        options: LockOptions,
+        wait_for_release: bool | None,
     ) -> AsyncIterator[AnyLock]:
+        waits = self._waits_for_release(wait_for_release)
         with self._request(names, wait, options) as request:
             call = await request.wait_async()
-            async with AsyncLock(call) as lock:
+            async with AsyncLock(call, waits) as lock:
                 request.enter_block(lock)
                 yield view(call)
 

@@ -26,20 +26,29 @@ def connect(
     token: str | None = None,
     token_file: File | None = None,
     cover_returned_work: bool = True,
+    follow_leader: bool = True,
+    wait_for_release: bool = True,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
+    With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
+    region of its node.
     """
     bool_in("cover_returned_work", cover_returned_work)
-    link = Link(settings_in(endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file))
+    bool_in("wait_for_release", wait_for_release)
+    link = Link(
+        settings_in(
+            endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file, follow_leader
+        )
+    )
     try:
         Call(link).run(type="connect", timeout=connect_timeout)
     except BaseException:
         link.close()
         link.join()
         raise
-    return Client(link, cover_returned_work)
+    return Client(link, cover_returned_work, wait_for_release)
 
 
 class Client(BaseClient):
@@ -51,6 +60,7 @@ class Client(BaseClient):
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
+        wait_for_release: bool | None = None,
         **options: Unpack[LockOptions],
     ) -> Locking:
         """Holds the locks for a `with` block, or for each call of a function that it decorates.
@@ -58,8 +68,12 @@ class Client(BaseClient):
         Waits for at most `wait` seconds, by default without limit. Raises LOST at the end of the block if the locks
         were lost, unless the block has raised an exception. A decorator also waits for the futures, threads and
         processes that its function returns, unless `cover_returned_work` is False, here or else in `connect`.
+
+        If `wait_for_release` is False, here or else in `connect`, the block ends when the release is sent. Later calls
+        of this client come after the release, and `close` waits for it. A loss that only the response reveals is logged
+        as a warning, and makes `lost` of the lock true.
         """
-        return Locking(lambda: self._block(names, wait, options), self._covers(cover_returned_work))
+        return Locking(lambda: self._block(names, wait, options, wait_for_release), self._covers(cover_returned_work))
 
     def lock_async(
         self,
@@ -67,10 +81,13 @@ class Client(BaseClient):
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
+        wait_for_release: bool | None = None,
         **options: Unpack[LockOptions],
     ) -> AsyncLocking[Lock]:
         """As `lock`, for `async with` and `async def`. If the locks are lost, it cancels the block and raises LOST."""
-        return AsyncLocking(lambda: self._async_block(Lock, names, wait, options), self._covers(cover_returned_work))
+        return AsyncLocking(
+            lambda: self._async_block(Lock, names, wait, options, wait_for_release), self._covers(cover_returned_work)
+        )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Lock:
         """As `lock`, but the caller must release the result."""
@@ -127,7 +144,10 @@ class Client(BaseClient):
         self.close()
 
     @contextmanager
-    def _block(self, names: Names, wait: float | None, options: LockOptions) -> Iterator[Lock]:
-        with self._request(names, wait, options) as request, Lock(request.wait()) as lock:
+    def _block(
+        self, names: Names, wait: float | None, options: LockOptions, wait_for_release: bool | None
+    ) -> Iterator[Lock]:
+        waits = self._waits_for_release(wait_for_release)
+        with self._request(names, wait, options) as request, Lock(request.wait(), waits) as lock:
             request.enter_block(lock)
             yield lock

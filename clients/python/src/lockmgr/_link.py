@@ -95,8 +95,10 @@ class Call:
 
     def __init__(self, link: "Link") -> None:
         self.link, self.number = link, next(_numbers)
-        self.granted, self.asked, self.ended, self.done = Stage(), Stage(), Stage(), Stage()
+        self.granted, self.asked, self.ended, self.sent, self.done = Stage(), Stage(), Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
+        self.is_detached = False
+        """Whether the program has released the grant without waiting for the response."""
         self.is_seen = False
         """Whether the program has the grant. Otherwise the keeper cancels it, which also ends its minimum hold."""
         self.endings: list[Ending] = []
@@ -132,7 +134,15 @@ class Call:
     def receive(self, message: dict[str, Any]) -> None:
         if message["type"] == "asked":
             self.yield_request = message["request"]
-        stages = {"granted": self.granted, "asked": self.asked, "ended": self.ended, "done": self.done}
+        if self.is_detached and "ending" in message and self.endings[:1] == ["released"]:
+            self.endings[0] = message["ending"]
+        stages = {
+            "granted": self.granted,
+            "asked": self.asked,
+            "ended": self.ended,
+            "sent": self.sent,
+            "done": self.done,
+        }
         for name, stage in stages.items():
             stage.reach(message)
             if name == message["type"]:
@@ -141,7 +151,9 @@ class Call:
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
         self.endings.append("released")
-        self.link.send(type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent)
+        self.link.send(
+            type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
+        )
 
 
 class Link:

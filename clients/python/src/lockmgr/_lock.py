@@ -29,7 +29,8 @@ _EXPLANATIONS: dict[LossReason, str] = {
 class BaseLock:
     """The members of a lock that never wait."""
 
-    def __init__(self, call: Call) -> None:
+    def __init__(self, call: Call, waits_for_release: bool = True) -> None:
+        self._waits_for_release = waits_for_release
         grant = call.result()
         self.names: tuple[str, ...] = tuple(grant["names"])
         self.name = self.names[0]
@@ -97,8 +98,10 @@ class BaseLock:
         while (seconds := min(self.remaining, end - now())) > 0:
             yield min(seconds, RESUME_CHECK)
 
-    def _begin_release(self) -> float:
+    def _begin_release(self, *, is_detached: bool = False) -> float:
         remaining = self.remaining
+        if remaining and is_detached:
+            self._call.is_detached = True
         self._call.end(traceparent())
         return remaining
 
@@ -143,15 +146,19 @@ class Lock(BaseLock):
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        if self.release() != "released" and error_type is None:
+        if self._waits_for_release:
+            self.release()
+        elif seconds := self._begin_release(is_detached=True):
+            self._call.sent.wait(seconds)
+        if self.lost and error_type is None:
             self.raise_if_lost()
 
 
 class AsyncLock(BaseLock):
     """As `Lock`, for asyncio. `async with` releases it. If it is lost, that cancels the block and raises LOST."""
 
-    def __init__(self, call: Call) -> None:
-        super().__init__(call)
+    def __init__(self, call: Call, waits_for_release: bool = True) -> None:
+        super().__init__(call, waits_for_release)
         self._blocks: dict[object, list[AbstractAsyncContextManager[None]]] = {}
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
@@ -205,7 +212,10 @@ class AsyncLock(BaseLock):
                 raise
         finally:
             watcher.cancel()
-            await self.release()
+            if self._waits_for_release:
+                await self.release()
+            elif seconds := self._begin_release(is_detached=True):
+                await self._call.sent.wait_async(seconds)
         if self.lost:
             self.raise_if_lost()
 

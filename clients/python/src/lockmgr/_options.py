@@ -81,6 +81,7 @@ class Settings:
     request_timeout: float
     token: str | None
     files: dict[str, str]
+    follow_leader: bool
 
 
 def require(condition: object, message: str) -> None:
@@ -161,6 +162,7 @@ def settings_in(
     tls: bool | Tls,
     token: str | None,
     token_file: File | None,
+    follow_leader: bool = True,
 ) -> Settings:
     listed = [one for one in endpoints.split(",") if one.strip()] if isinstance(endpoints, str) else endpoints
     require(isinstance(listed, Sequence) and listed, "endpoints must name at least one host:port")
@@ -177,6 +179,7 @@ def settings_in(
         request_timeout=seconds_in("request_timeout", request_timeout, 0.001),
         token=None if token is None else text_in("token", token, 1, 65_536),
         files=files_in(tls, token_file),
+        follow_leader=bool_in("follow_leader", follow_leader),
     )
 
 

@@ -11,7 +11,7 @@ from ..v1 import lock_pb2 as wire
 from .connection import new_request_id
 from .lease import Grant, Lease
 from .session import Caller, Session
-from .tasks import race
+from .tasks import every, race
 
 
 async def check(session: Session, command: dict[str, Any]) -> dict[str, Any]:
@@ -52,6 +52,7 @@ async def _ask(session: Session, cluster: int | None, caller: Caller, **payload:
     timeout = session.settings.request_timeout
     try:
         async with asyncio.timeout(timeout):
+            await every(session.detached_releases)
             return await race(session.call(cluster, caller, **payload), session.until_rejected())
     except TimeoutError:
         cause = session.dialer.outage() or caller.error

@@ -20,13 +20,15 @@ from . import queries
 from .connection import is_grant_gone, is_lease_gone, new_request_id
 from .lease import Claim, Grant, Lease
 from .session import Caller, Session
-from .tasks import as_lock_error, first, logger, race
+from .tasks import as_lock_error, every, first, logger, race
 from .watch import Watch
 
 _WAITING_MAX = 9_000
 """Leaves room for renewals and releases within the limit of calls per session."""
 _WAIT_MARGIN = 0.25
 """The service ends a wait. If its response is later than this, the keeper looks for the reason."""
+_OWN_LOCK_ERRORS = ("LOCKED", "LOCK_DELAYED", "DEADLOCK", "QUOTA_EXCEEDED", "INVALID")
+"""A request can fail in these ways because it has overtaken a release."""
 _LOSSES: dict[int, LossReason] = {
     types.ENDING_EXPIRED: "expired", types.ENDING_REVOKED: "revoked", types.ENDING_FORCED: "forced"
 }  # fmt: skip
@@ -38,6 +40,8 @@ class End(NamedTuple):
     is_seen: bool
     """Whether it has seen the grant."""
     traceparent: str | None
+    is_detached: bool = False
+    """Whether it only waits until the release is sent."""
 
 
 Ended = asyncio.Future[End]
@@ -48,6 +52,10 @@ class Request:
     fields: dict[str, Any]
     wait: float
     traceparent: str | None
+    earlier_releases: list[asyncio.Task[bool]]
+    """The detached releases that were open when it began. It is sent behind them, but a retry can change that order."""
+    has_overtaken: bool = False
+    """Whether its response has arrived before one of theirs."""
     started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
 
@@ -84,7 +92,7 @@ class Requests:
     def receive(self, command: dict[str, Any]) -> None:
         number = command["number"]
         if command["type"] == "end":
-            self._end(number, End(command["is_seen"], command["traceparent"]))
+            self._end(number, End(command["is_seen"], command["traceparent"], command.get("is_detached", False)))
         elif command["type"] == "read":
             if watch := self._watches.get(number):
                 watch.read()
@@ -136,7 +144,7 @@ class Requests:
                 return {}
             case "acquire":
                 wait = math.inf if command["wait"] is None else command["wait"]
-                request = Request(command["request"], wait, command["traceparent"])
+                request = Request(command["request"], wait, command["traceparent"], [*self._session.detached_releases])
                 lease, grant = await self._acquire(request, ended)
                 return {"ending": await self._hold(command["number"], request, lease, grant, ended)}
             case "check":
@@ -161,7 +169,7 @@ class Requests:
                 raise error
 
     async def _acquire(self, request: Request, ended: Ended) -> tuple[Lease, Grant]:
-        attempts, overdue = asyncio.create_task(self._attempts(request)), asyncio.create_task(self._overdue(request))
+        attempts, overdue = asyncio.create_task(self._in_order(request)), asyncio.create_task(self._overdue(request))
         await first(attempts, overdue, ended)
         overdue.cancel()
         if not attempts.cancel():
@@ -194,6 +202,15 @@ class Requests:
             session.dialer.outage() or error or LockError("NO_QUORUM", f"no response for {request.names[0]!r} in time")
         )
 
+    async def _in_order(self, request: Request) -> tuple[Lease, Grant]:
+        try:
+            return await self._attempts(request)
+        except LockError as error:
+            is_doubted = request.has_overtaken if error.code == "WAIT_TIMEOUT" else error.code in _OWN_LOCK_ERRORS
+            if not (is_doubted and request.earlier_releases):
+                raise
+        return await self._attempts(request)
+
     async def _attempts(self, request: Request) -> tuple[Lease, Grant]:
         while True:
             lease, request_id = await self._session.live_lease(), new_request_id()
@@ -223,6 +240,8 @@ class Requests:
         )
         try:
             await first(call, lease.lost)
+            request.has_overtaken = not all(release.done() for release in request.earlier_releases)
+            await every(request.earlier_releases)
             if lease.is_alive():
                 response = call.result().acquired
         except LockError as error:
@@ -251,7 +270,7 @@ class Requests:
         self._post(type="ended", number=number)
         if grant.lost.done():
             logger.warning("%r was lost (%s)", names[0], grant.lost.result())
-        (is_seen, traceparent), grant.is_ended = await ended, True
+        (is_seen, traceparent, is_detached), grant.is_ended = await ended, True
         del self._grants[number]
         if not is_seen:  # A release or a revocation alone would leave the minimum hold in force.
             await self._start_call(lease, cancel={"lease_id": lease.id, "request_id": grant.request_id})
@@ -266,11 +285,19 @@ class Requests:
             return lease.lost.result()
         # A lost grant is released, too: the service may still have one that could not be verified.
         fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
-        release = self._start_call(lease, traceparent, release=fields)
+        is_detached = is_detached and not grant.lost.done()
+        on_sent = functools.partial(self._post, type="sent", number=number) if is_detached else None
+        release = self._start_call(lease, traceparent, on_sent, release=fields)
         lease.releasing.add(token)
         release.add_done_callback(lambda _: lease.releasing.remove(token))
+        if is_detached:
+            settled = self._tasks.create_task(first(release, lease.lost))
+            self._session.detached_releases.add(settled)
+            settled.add_done_callback(self._session.detached_releases.remove)
         await first(release, lease.lost)
         ending = _ending_of(grant, lease, release)
+        if is_detached and ending != "released":
+            logger.warning("%r was lost (%s)", names[0], ending)
         outcome = release.result() if release.done() else None
         is_confirmed = is_grant_gone(outcome) if isinstance(outcome, LockError) else outcome or ending == "revoked"
         if self._is_closing and not is_confirmed:
@@ -281,13 +308,15 @@ class Requests:
         return self._start_call(lease, revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})
 
     def _start_call(
-        self, lease: Lease, traceparent: str | None = None, **payload: Any
+        self, lease: Lease, traceparent: str | None = None, on_sent: Callable[[], None] | None = None, **payload: Any
     ) -> asyncio.Task[wire.ServerMessage | LockError]:
         """Starts a call that continues until the service responds, even if its request has ended."""
 
         async def call() -> wire.ServerMessage | LockError:
             try:
-                return await self._session.call(lease.cluster, Caller(traceparent, accepts_overload=False), **payload)
+                return await self._session.call(
+                    lease.cluster, Caller(traceparent, accepts_overload=False, on_sent=on_sent), **payload
+                )
             except Exception as error:
                 logger.debug("%s failed: %s", *payload, error)
                 return as_lock_error(error)

@@ -136,12 +136,15 @@ class Routes:
         instead = f"connecting {_through(route.proxy) if route.proxy else 'directly'} instead"
         return "; ".join([*causes, instead]) if causes else None
 
+    async def refresh(self) -> None:
+        await asyncio.gather(*(way.name.refresh() for ways in self._ways.values() for way in ways))
+
     async def round(self) -> AsyncIterator[Route]:
         """Yields each route once, including those that look-ups add during the round."""
         self._resolved.clear()
         tried: set[Route] = set()
         while any(route not in tried for route in self.current()):
-            await asyncio.gather(*(way.name.refresh() for ways in self._ways.values() for way in ways))
+            await self.refresh()
             if route := next((route for route in self.current() if route not in tried), None):
                 tried.add(route)
                 yield route

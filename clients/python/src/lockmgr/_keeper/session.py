@@ -23,6 +23,8 @@ from .comparison import Comparison
 from .dialer import Attempt, Dialer
 from .lease import Lease
 from .origins import Origins
+from .routes import Route
+from .search import LeaderSearch
 from .tasks import back_off, first, logger, race
 
 Stream: TypeAlias = "grpc.aio.StreamStreamCall[Any, wire.SessionResponse]"
@@ -39,9 +41,25 @@ class Caller:
     traceparent: str | None
     progress: Callable[[wire.Queued | LockError], None] = lambda _: None
     accepts_overload: bool = True
+    on_sent: Callable[[], None] | None = None
     attempts: int = 0
     error: LockError | None = None
     """The latest error after which the call was retried."""
+
+
+@dataclass
+class Greeted:
+    """A stream whose hello has its welcome."""
+
+    route: Route
+    channel: grpc.aio.Channel
+    stream: Stream
+    hello_id: int
+    sent: float
+    """The deadline of the lease counts from here."""
+    welcome: wire.Welcome
+    further: Sequence[wire.ServerMessage]
+    """The messages that have arrived with the welcome."""
 
 
 class Session:
@@ -55,6 +73,9 @@ class Session:
         self.settings = settings
         self.lease: Lease | None = None
         self.dialer = Dialer(settings, self._use, lambda: self.lease)
+        self.detached_releases: set[asyncio.Task[bool]] = set()
+        """The releases that the program does not wait for. Each ends with its response, or with its lease."""
+        self._search = LeaderSearch(settings, self.dialer.routes)
         self._deadlines, self._tasks, self._follow = deadlines, tasks, follow
         host = socket.gethostname()
         about = metadata_in({"host": host, "pid": pid, "version": VERSION})
@@ -115,6 +136,8 @@ class Session:
                 raise LockError("NOT_FOUND", "the service is another cluster now", {"service_reason": "lease-unknown"})
             caller.attempts += 1
             with self.send(caller.traceparent, **payload) as inbox:
+                if caller.on_sent:
+                    caller.on_sent()
                 while (message := await inbox.get()) and message.HasField("queued"):
                     caller.progress(message.queued)
             if message is None:
@@ -134,6 +157,7 @@ class Session:
         """Stays with one node until it fails. A lost lease and missed events only need a different hello."""
         while True:
             self._follow()
+            address = attempt.route.address or address  # The session may have moved.
             hello, limit = wire.Hello(), self.dialer.connect_limit(attempt.route)
             try:
                 async with connection.open_channel(attempt.route, address, self.settings, limit) as channel:
@@ -152,29 +176,78 @@ class Session:
                     return error
 
     async def _serve(self, attempt: Attempt, channel: grpc.aio.Channel, hello: wire.Hello, sent: float) -> None:
-        """Runs one stream. Returns when the lease is lost, and raises when the stream fails."""
-        route, resumed = attempt.route, self.lease if hello.lease_id else None
+        """Runs one session. Returns when the lease is lost, and raises when the stream fails."""
+        resumed, greeted = self.lease if hello.lease_id else None, None
+        try:
+            greeted = await self._open_stream(attempt.route, channel, hello, sent)
+            if resumed is None or resumed.is_alive():
+                with self._serving(attempt):
+                    await self._run_streams(attempt, greeted, self._welcome(greeted, resumed))
+        except grpc.aio.AioRpcError as error:
+            raise connection.stream_error(attempt.route, error) from None
+        except TimeoutError:
+            if greeted is None and channel.get_state() == grpc.ChannelConnectivity.READY:
+                raise LockError("NO_QUORUM", f"{attempt.route} responds, but has no leader or no quorum") from None
+            raise LockError("UNREACHABLE", f"{attempt.route} does not respond") from None
+
+    async def _open_stream(self, route: Route, channel: grpc.aio.Channel, hello: wire.Hello, sent: float) -> Greeted:
         stream: Stream = channel.stream_stream(
             "/lockmgr.v1.LockService/Session",
             wire.SessionRequest.SerializeToString,
             wire.SessionResponse.FromString,
         )(metadata=connection.authorization(self.settings))
         greeting = wire.ClientMessage(id=next(self._ids), hello=hello)
-        messages = None
+        async with asyncio.timeout(self.dialer.response_limit):
+            messages = await race(_greet(stream, greeting))  # In another task, gRPC cannot hide a cancellation.
+        return Greeted(route, channel, stream, greeting.id, sent, messages[0].welcome, messages[1:])
+
+    async def _run_streams(self, attempt: Attempt, current: Greeted, lease: Lease) -> None:
+        """Runs the stream, and each stream to a leader that replaces it. The dialer sees one session."""
+        channels = {current.channel}
         try:
-            async with asyncio.timeout(self.dialer.response_limit):
-                messages = await race(_greet(stream, greeting))  # In another task, gRPC cannot hide a cancellation.
-            if resumed is None or resumed.is_alive():
-                with self._serving(attempt):
-                    lease = self._welcome(messages[0].welcome, resumed, sent)
-                    reading = self._read(stream, greeting.id, lease, messages[1:])
-                    await race(reading, self._renew(lease, sent), self._write(stream))
-        except grpc.aio.AioRpcError as error:
-            raise connection.stream_error(route, error) from None
-        except TimeoutError:
-            if messages is None and channel.get_state() == grpc.ChannelConnectivity.READY:
-                raise LockError("NO_QUORUM", f"{route} responds, but has no leader or no quorum") from None
-            raise LockError("UNREACHABLE", f"{route} does not respond") from None
+            while True:
+                found = await race(
+                    self._read(current.stream, current.hello_id, lease, current.further),
+                    self._renew(lease, current.sent),
+                    self._write(current.stream),
+                    self._search.run(functools.partial(self._probe, lease, channels)),
+                )
+                if found is None or not lease.is_alive():
+                    return
+                self._end_calls()
+                self._outbox = asyncio.Queue()
+                self._welcome(found, lease)
+                attempt.route, attempt.has_connected = found.route, True
+                channels.remove(current.channel)
+                await current.channel.close()
+                current = found
+        finally:
+            for channel in channels:
+                await channel.close()
+
+    async def _probe(self, lease: Lease, channels: set[grpc.aio.Channel], route: Route, leader: str) -> Greeted | None:
+        """Has no effect unless the route leads to the leader. A channel that may still be open is in `channels`."""
+        if route.address is None:
+            return None
+        channel, limit = None, self.dialer.connect_limit(route)
+        try:
+            channels.add(channel := connection.open_channel(route, route.address, self.settings, limit))
+            if route.proxy:
+                await asyncio.wait_for(channel.channel_ready(), limit)
+            self._follow()
+            if lease.is_alive():
+                # The events begin now, because older ones may be gone. The comparison covers what the old node owes.
+                hello = wire.Hello(lease_id=lease.id, cluster_uid=self._cluster_uid)
+                greeted = await self._open_stream(route, channel, hello, now())
+                self._search.note_node(route, greeted.welcome.node_id)
+                if (greeted.welcome.node_id, greeted.welcome.cluster_uid) == (leader, self._cluster_uid):
+                    return greeted
+        except Exception as error:
+            logger.debug("no session with the leader at %s: %r", route, error)
+        if channel:
+            channels.remove(channel)
+            await channel.close()
+        return None
 
     @contextmanager
     def _serving(self, attempt: Attempt) -> Iterator[None]:
@@ -185,8 +258,11 @@ class Session:
         finally:
             end.set_result(None)
             self._up.clear()
-            for inbox in self._calls.values():
-                inbox.put_nowait(None)
+            self._end_calls()
+
+    def _end_calls(self) -> None:
+        for inbox in self._calls.values():
+            inbox.put_nowait(None)
 
     def _hello(self) -> tuple[wire.Hello, float]:
         """Returns the first message of a stream, and the time from which the deadline of its lease counts."""
@@ -215,9 +291,10 @@ class Session:
                         del self._calls[message.id]
             messages = await _receive(stream)
 
-    def _welcome(self, welcome: wire.Welcome, lease: Lease | None, sent: float) -> Lease:
+    def _welcome(self, greeted: Greeted, lease: Lease | None) -> Lease:
         """`lease` is the one that the hello has resumed."""
-        deadline = sent + welcome.lease.usable_ms / 1000
+        welcome = greeted.welcome
+        deadline = greeted.sent + welcome.lease.usable_ms / 1000
         if welcome.cluster_uid:  # A node of release 9e4d005c does not name its cluster.
             if self._cluster_uid not in ("", welcome.cluster_uid):
                 self.cluster += 1
@@ -233,6 +310,8 @@ class Session:
             self.lease, self._opening.request_id = lease, ""
         lease.revision = lease.revision or welcome.revision
         logger.info("connected to %s with lease %d", welcome.node_id, lease.id)
+        self._search.note_node(greeted.route, welcome.node_id)
+        self._search.note_leader(welcome.leader_id, welcome.term)
         self._up.set()
         return lease
 
@@ -263,6 +342,7 @@ class Session:
                 renewed = (await self.call(lease.cluster, renew={"lease_id": lease.id})).renewed
             lease.extend(sent + renewed.usable_ms / 1000)
             self.comparison.on_renewal(renewed.term)
+            self._search.note_leader(renewed.leader_id, renewed.term)
 
 
 async def _send(stream: Stream, message: wire.ClientMessage) -> None:

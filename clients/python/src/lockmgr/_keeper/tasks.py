@@ -3,7 +3,7 @@
 import asyncio
 import logging
 import random
-from collections.abc import Coroutine
+from collections.abc import Collection, Coroutine
 from typing import Any, TypeVar
 
 from .._errors import LockError
@@ -16,6 +16,12 @@ async def first(*futures: asyncio.Future[Any], timeout: float | None = None) -> 
     """Waits until one of the futures is done, and cancels none of them. Returns False after the timeout."""
     done, _ = await asyncio.wait(futures, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
     return bool(done)
+
+
+async def every(futures: Collection[asyncio.Future[Any]]) -> None:
+    """Waits until all futures that are in the collection now are done, and cancels none of them."""
+    if pending := [future for future in futures if not future.done()]:
+        await asyncio.wait(pending)
 
 
 async def race(*coroutines: Coroutine[Any, Any, Result]) -> Result:

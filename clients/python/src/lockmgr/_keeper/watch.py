@@ -17,7 +17,7 @@ from . import connection
 from .leaders import Leaders
 from .origins import Kind
 from .session import Inbox, Session
-from .tasks import race
+from .tasks import every, race
 
 BUFFERED_MAX = 10_000
 _PAGE_MAX = 256
@@ -60,6 +60,7 @@ class Watch:
         raise AssertionError("a watch has ended without an error")
 
     async def _follow(self) -> None:
+        await every(self._session.detached_releases)
         while True:
             if not await self._session.reach(self._cluster):
                 raise LockError("REVISION_GONE", "the service is another cluster now; start a new watch")
