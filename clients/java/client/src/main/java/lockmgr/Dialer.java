@@ -15,8 +15,8 @@ import lockmgr.internal.net.Target;
 
 /**
  * The thread that opens connections, because that reads files. While there is no session, it tries
- * the addresses in turn, and does not wait for an attempt that has no response. It gives each
- * connection to the keeper. No error ends it.
+ * the addresses in turn, and does not wait for an attempt that has no response. During a session,
+ * it looks for the leader. It gives each connection to the keeper. No error ends it.
  */
 final class Dialer implements Runnable {
   static final int OPEN_ATTEMPTS_MAX = 8;
@@ -39,14 +39,34 @@ final class Dialer implements Runnable {
   /** A connection, from its start until it has failed or its session has ended. */
   final class Attempt {
     final Target target;
+
+    /** Null unless it is to replace a session. Then its failure has no effect. */
+    final LeaderSearch.Goal goal;
+
     Connection connection;
     private long startedAt = Clock.now();
     private boolean isHandedOver;
     private volatile boolean hasSession;
     private volatile Outage end;
 
-    private Attempt(Target target) {
+    /** Empty unless the node of its session says that another one leads. */
+    private volatile String leaderId = "";
+
+    private Attempt(Target target, LeaderSearch.Goal goal) {
       this.target = target;
+      this.goal = goal;
+    }
+
+    /** Whether the session that it is to replace is still up, and names the same leader. */
+    boolean isWanted() {
+      return goal.session().end == null && goal.session().leaderId.equals(goal.leaderId());
+    }
+
+    void onLeaderNamed(String id) {
+      leaderId = id;
+      if (!id.isEmpty()) {
+        wake();
+      }
     }
 
     void onSession() {
@@ -63,6 +83,7 @@ final class Dialer implements Runnable {
   private final Keeper keeper;
   private final Directory directory;
   private final Network network;
+  private final LeaderSearch search;
   private final List<Attempt> open = new ArrayList<>();
 
   /** How the latest attempt of each address has ended, since the last session. */
@@ -79,6 +100,7 @@ final class Dialer implements Runnable {
     this.keeper = keeper;
     this.directory = directory;
     network = new Network(keeper.workers.daemons("lockmgr-network"));
+    search = new LeaderSearch(directory, keeper.settings.ttlMs());
   }
 
   void stop() {
@@ -125,7 +147,7 @@ final class Dialer implements Runnable {
     long waitMs = IDLE_MS;
     var winner = open.stream().filter(attempt -> attempt.hasSession).findAny();
     for (var attempt : List.copyOf(open)) {
-      if (winner.isPresent() && !attempt.hasSession) {
+      if (winner.isPresent() && !attempt.hasSession && attempt.goal == null) {
         close(attempt);
         continue;
       }
@@ -135,9 +157,18 @@ final class Dialer implements Runnable {
       }
       if (attempt.end != null) {
         close(attempt);
-        account(attempt);
+        boolean isPartOfMove =
+            attempt.hasSession
+                ? open.stream().anyMatch(other -> other.hasSession)
+                : attempt.goal != null;
+        if (!isPartOfMove) {
+          account(attempt);
+        }
         return 0;
       }
+    }
+    if (winner.isPresent() && open.size() == 1 && keeper.settings.followsLeader()) {
+      return lookForLeader(winner.get());
     }
     if (winner.isPresent() || open.size() == OPEN_ATTEMPTS_MAX) {
       return waitMs;
@@ -147,6 +178,17 @@ final class Dialer implements Runnable {
       return Math.min(waitMs, nextAt - now);
     }
     dial();
+    return 0;
+  }
+
+  /** Returns the time until the next step. */
+  private long lookForLeader(Attempt session) throws InterruptedException {
+    long now = Clock.now();
+    var target = search.next(new LeaderSearch.Goal(session, session.leaderId), now);
+    if (target == null) {
+      return now < search.dueAt ? search.dueAt - now : IDLE_MS;
+    }
+    connect(new Attempt(target, search.goal));
     return 0;
   }
 
@@ -178,7 +220,13 @@ final class Dialer implements Runnable {
       publish(Errors.of(target.timeoutError()));
       hasDialed = true;
     }
-    var attempt = new Attempt(target);
+    connect(new Attempt(target, null));
+    var lease = keeper.lease;
+    nextAt = Clock.now() + keeper.settings.attemptIntervalMs(lease != null && lease.isValid());
+  }
+
+  private void connect(Attempt attempt) throws InterruptedException {
+    var target = attempt.target;
     open.add(attempt);
     try {
       var timeout = Duration.ofMillis(keeper.settings.responseTimeoutMs());
@@ -195,16 +243,16 @@ final class Dialer implements Runnable {
         open.remove(attempt);
       }
     }
-    var lease = keeper.lease;
-    nextAt = Clock.now() + keeper.settings.attemptIntervalMs(lease != null && lease.isValid());
   }
 
   private void handOverIfOpen(Attempt attempt) throws InterruptedException {
     try {
       if (attempt.target.isOpen(attempt.connection)) {
-        directory
-            .settle(attempt.target)
-            .ifPresent(warning -> keeper.workers.log(Level.WARNING, warning));
+        if (attempt.goal == null) {
+          directory
+              .settle(attempt.target)
+              .ifPresent(warning -> keeper.workers.log(Level.WARNING, warning));
+        }
         keeper.loop.post(() -> keeper.begin(attempt));
         attempt.isHandedOver = true;
       }
@@ -214,6 +262,10 @@ final class Dialer implements Runnable {
   }
 
   private void onFailure(Attempt attempt, NetException failure) throws InterruptedException {
+    if (attempt.goal != null) {
+      attempt.onEnd(Errors.of(failure), false);
+      return;
+    }
     int before = directory.targets().size();
     var error = Errors.of(directory.fail(attempt.target, failure));
     if (directory.targets().size() > before) {

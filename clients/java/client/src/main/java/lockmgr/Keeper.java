@@ -30,7 +30,8 @@ import lockmgr.v1.Types.Event;
 
 /**
  * Keeps a session and a lease alive across all endpoints. A renewal also tests the node: if it
- * fails, the session ends, and the dialer moves to the next address. It belongs to the loop.
+ * fails, the session ends, and the dialer moves to the next address. A session with the leader
+ * replaces the current one only after its welcome. It belongs to the loop.
  */
 final class Keeper {
   /** A request for locks or a watch: a call that may stay open for long. */
@@ -95,6 +96,9 @@ final class Keeper {
 
   /** Null unless a welcome has arrived. */
   private Session session;
+
+  /** That of the latest session. */
+  private Attempt sessionAttempt;
 
   /** The latest lease whose grants know of its loss. */
   private Lease announced;
@@ -247,7 +251,10 @@ final class Keeper {
 
   /** Resumes the lease or opens a new one. Several attempts may wait for their welcome. */
   void begin(Attempt attempt) {
-    if (phase == Phase.CLOSED || session != null) {
+    long now = Clock.now();
+    boolean resumes = lease != null && lease.isValid();
+    boolean isMove = attempt.goal != null;
+    if (phase == Phase.CLOSED || (isMove ? !resumes || !attempt.isWanted() : session != null)) {
       attempt.onEnd(Errors.unreachable("another connection was faster"), false);
       return;
     }
@@ -258,8 +265,6 @@ final class Keeper {
     sessions.add(next);
     next.start();
     var hello = Hello.newBuilder().setClusterUid(clusterUid);
-    long now = Clock.now();
-    boolean resumes = lease != null && lease.isValid();
     if (resumes) {
       hello.setLeaseId(lease.id);
     } else {
@@ -287,7 +292,13 @@ final class Keeper {
         () -> new LockException(Code.NO_QUORUM, silent),
         message -> {
           if (message.hasWelcome()) {
-            if (takeLease(next, message.getWelcome(), resumes, sentAt)) {
+            var welcome = message.getWelcome();
+            attempt.target.nodeId = welcome.getNodeId();
+            if (isMove && !mayMove(attempt, welcome)) {
+              next.end(Errors.unreachable(node + " is not the leader"));
+            } else if (takeLease(next, welcome, resumes, sentAt)) {
+              sessionAttempt = attempt;
+              attempt.onLeaderNamed(welcome.getLeaderId());
               attempt.onSession();
               onSession(next, resumes, sentAt);
             }
@@ -297,6 +308,15 @@ final class Keeper {
             message.getEvents().getEventsList().forEach(this::onEvent);
           }
         });
+  }
+
+  /** Two nodes that name each other as the leader must not pass the client back and forth. */
+  private boolean mayMove(Attempt attempt, Welcome welcome) {
+    return isOpen()
+        && attempt.isWanted()
+        && welcome.getNodeId().equals(attempt.goal.leaderId())
+        && welcome.getClusterUid().equals(clusterUid)
+        && !welcome.hasLeaderId();
   }
 
   /** Returns whether the lease is valid. Otherwise the session ends. */
@@ -331,6 +351,10 @@ final class Keeper {
   }
 
   private void onSession(Session winner, boolean resumes, long sentAt) {
+    boolean isMove = session != null;
+    if (isMove) {
+      calls.detach(Errors.unreachable("the client has moved to the leader"));
+    }
     session = winner;
     outage = null;
     renewalDueAt = sentAt + settings.renewalMs();
@@ -346,7 +370,9 @@ final class Keeper {
     }
     List.copyOf(waiters).forEach(Waiter::onSession);
     calls.attach(session, cluster);
-    if (connected.isDone()) {
+    if (isMove) {
+      workers.log(Level.DEBUG, "moved to the leader at " + session.node);
+    } else if (connected.isDone()) {
       workers.log(Level.INFO, "reconnected to " + session.node);
     } else {
       cancel(phaseTimer);
@@ -365,7 +391,7 @@ final class Keeper {
     }
     boolean wasUp = ended == session;
     var error = why;
-    boolean isLeaseGone = Errors.isLeaseGone(why);
+    boolean isLeaseGone = Errors.isLeaseGone(why) && (wasUp || attempt.goal == null);
     if (isLeaseGone) {
       opening = null;
       if (lease != null) {
@@ -460,6 +486,7 @@ final class Keeper {
           var renewed = message.getRenewed();
           lease.extend(sentAt + renewed.getUsableMs());
           loop.wake();
+          sessionAttempt.onLeaderNamed(renewed.getLeaderId());
           if (renewed.hasTerm() && renewed.getTerm() != lease.term) {
             lease.term = renewed.getTerm();
             compare();

@@ -18,6 +18,7 @@ public final class LockClientBuilder {
   private long ttlMs = 10_000;
   private long connectTimeoutMs;
   private long requestTimeoutMs = 10_000;
+  private boolean followsLeader = true;
   private boolean usesTls;
   private SSLContext sslContext;
   private Path caFile;
@@ -70,6 +71,15 @@ public final class LockClientBuilder {
   /** Sets the timeout of calls that do not wait for a lock. The default is 10 s. */
   public LockClientBuilder requestTimeout(Duration timeout) {
     requestTimeoutMs = Checks.span("the request timeout", timeout, 1, SPAN_MS_MAX);
+    return this;
+  }
+
+  /**
+   * Sets whether the client moves to the leader, if that is one of its endpoints and in the region
+   * of its node. The move interrupts nothing, and makes requests faster. The default is true.
+   */
+  public LockClientBuilder followLeader(boolean follows) {
+    followsLeader = follows;
     return this;
   }
 
@@ -127,7 +137,8 @@ public final class LockClientBuilder {
               endpoints,
               new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile));
       return Client.connect(
-          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs), directory);
+          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs, followsLeader),
+          directory);
     } catch (NetException failure) {
       throw Errors.of(failure);
     } catch (LinkageError failure) {

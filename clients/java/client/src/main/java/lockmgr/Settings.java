@@ -18,11 +18,17 @@ record Settings(
     long ttlMs,
     long connectTimeoutMs,
     long requestTimeoutMs,
-    long responseTimeoutMs) {
+    long responseTimeoutMs,
+    boolean followsLeader) {
 
   /** The owner and the metadata may be null. */
   static Settings of(
-      String owner, String metadata, long ttlMs, long connectTimeoutMs, long requestTimeoutMs) {
+      String owner,
+      String metadata,
+      long ttlMs,
+      long connectTimeoutMs,
+      long requestTimeoutMs,
+      boolean followsLeader) {
     var host = hostName();
     long pid = ProcessHandle.current().pid();
     var process = Map.of("host", host, "pid", pid, "version", LockClient.VERSION);
@@ -32,7 +38,8 @@ record Settings(
         ttlMs,
         connectTimeoutMs,
         requestTimeoutMs,
-        Math.min(Math.max(ttlMs / 6, 400), 3000));
+        Math.min(Math.max(ttlMs / 6, 400), 3000),
+        followsLeader);
   }
 
   /** How long an attempt to connect may be without a response before the next one begins. */

@@ -39,6 +39,7 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
   volatile Predicate<ClientMessage> holdsBack = message -> false;
   volatile long term = 1;
   volatile long usableMs = 600_000;
+  volatile String leaderId = "";
   private final Server server;
 
   FakeService() throws IOException {
@@ -61,17 +62,19 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
     return calls(kind).get(number - 1);
   }
 
+  /** The id of this node is its endpoint. */
+  Lock.Welcome.Builder welcome() {
+    var welcome = Lock.Welcome.newBuilder().setNodeId(endpoint()).setTerm(term);
+    welcome.getLeaseBuilder().setLeaseId(LEASE).setUsableMs(usableMs);
+    return welcome;
+  }
+
   void respond(Call call) {
     var response = ServerMessage.newBuilder();
     switch (call.message().getMessageCase()) {
-      case HELLO ->
-          response
-              .getWelcomeBuilder()
-              .setTerm(term)
-              .getLeaseBuilder()
-              .setLeaseId(LEASE)
-              .setUsableMs(usableMs);
-      case RENEW -> response.getRenewedBuilder().setTerm(term).setUsableMs(usableMs);
+      case HELLO -> response.setWelcome(welcome());
+      case RENEW ->
+          response.getRenewedBuilder().setTerm(term).setUsableMs(usableMs).setLeaderId(leaderId);
       case ACQUIRE ->
           response.getAcquiredBuilder().setGranted(Types.Grant.newBuilder().setToken(1));
       case LIST_LEASE_WAITERS ->

@@ -70,7 +70,7 @@ class HolderTest {
               threads.add(thread);
               return thread;
             });
-    var settings = new Settings("holder", "", 300, 600_000, 600_000, 600_000);
+    var settings = new Settings("holder", "", 300, 600_000, 600_000, 600_000, true);
     keeper = new Keeper(settings, Directory.of(service.endpoint(), none), workers);
     client = Client.connect(keeper);
     return client;

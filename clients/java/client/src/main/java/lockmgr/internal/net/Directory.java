@@ -238,8 +238,13 @@ public final class Directory {
    */
   public Target next() {
     var next = targets().stream().min(Comparator.comparingLong(target -> target.attempt));
-    next.ifPresent(target -> target.attempt = ++attempts);
+    next.ifPresent(this::noteAttempt);
     return next.orElse(null);
+  }
+
+  /** Makes the target the last choice of {@link #next}. */
+  public void noteAttempt(Target target) {
+    target.attempt = ++attempts;
   }
 
   /** Returns the error message for a name that was missing from the latest {@link #targets}. */

@@ -14,6 +14,9 @@ public final class Target {
   /** Less than the 10 s after which Netty gives up on a proxy. */
   private static final Duration TUNNEL_TIMEOUT_MAX = Duration.ofMillis(9_500);
 
+  /** The node of its latest welcome, or null. Any thread may use it. */
+  public volatile String nodeId;
+
   final Endpoint endpoint;
   private final Credentials credentials;
 
