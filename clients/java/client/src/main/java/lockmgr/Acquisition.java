@@ -47,6 +47,11 @@ final class Acquisition implements Keeper.Waiter {
 
   private Queued queued = Queued.getDefaultInstance();
   private Loop.Step timer;
+
+  /** The call was not kept behind a release that the program has not waited for. */
+  private boolean mayOvertake;
+
+  private boolean isRepeated;
   private boolean isOverdue;
   private boolean isOver;
   private Grant grant;
@@ -141,8 +146,11 @@ final class Acquisition implements Keeper.Waiter {
     var next = new Calls.Call(message, lease.cluster, this::onEnd);
     next.claim = sent;
     next.onProgress = progress -> onQueued(progress.getQueued());
+    // A queue position cannot be taken back.
+    next.staysBehind = isRepeated || request.onQueued != null;
     keeper.calls.start(next);
     call = next;
+    mayOvertake = !next.staysBehind && keeper.calls.followsRelease(next);
   }
 
   private void onQueued(Queued latest) {
@@ -172,6 +180,12 @@ final class Acquisition implements Keeper.Waiter {
       end();
       result.complete(grant);
     } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT && !request.hasWaitLimit) {
+      call = null;
+      proceed();
+    } else if (mayOvertake
+        && (response.hasHeld() || response.hasDeadlock() || waitEnd == WaitEnd.WAIT_END_TIMEOUT)) {
+      // Also if the release has its response by now, because a retry gets a stored result.
+      isRepeated = true;
       call = null;
       proceed();
     } else {

@@ -15,7 +15,9 @@ import lockmgr.v1.Lock.ServerMessage;
 
 /**
  * The open calls to the service. A call is sent again, with the same request id, on every new
- * session and after errors that can pass. It belongs to the loop.
+ * session and after errors that can pass. The service does not keep the order of calls, so those
+ * that could show a lock as held stay behind the releases that the program has not waited for. It
+ * belongs to the loop.
  */
 final class Calls {
   /** With the limit of waits and watches, this leaves room for renewals in a session's 10,000. */
@@ -30,6 +32,12 @@ final class Calls {
 
     /** The program cannot repeat it, and without it a lock could stay held. */
     boolean isVital;
+
+    /** It is a release that the program does not wait for. */
+    boolean isUnawaited;
+
+    /** It is not sent until all earlier such releases have ended. */
+    boolean staysBehind;
 
     /** The request whose grant this call may bring or undo, or null. */
     AcquireRequest claim;
@@ -49,6 +57,7 @@ final class Calls {
     LockException lastError;
 
     private final BiConsumer<ServerMessage, LockException> onEnd;
+    private long number;
     private Loop.Step retry;
     private boolean isEnding;
 
@@ -68,6 +77,9 @@ final class Calls {
   private final Set<Call> open = new LinkedHashSet<>();
   private final Set<Call> backlog = new LinkedHashSet<>();
   private final Set<Call> vital = new HashSet<>();
+  private final Set<Call> unawaited = new LinkedHashSet<>();
+  private final Set<Call> behind = new LinkedHashSet<>();
+  private long started;
   private Session session;
   private Cluster cluster;
   private int shortCalls;
@@ -91,6 +103,11 @@ final class Calls {
     return !vital.isEmpty();
   }
 
+  /** Whether a release that the program has not waited for began before this call, and is open. */
+  boolean followsRelease(Call call) {
+    return !unawaited.isEmpty() && unawaited.iterator().next().number < call.number;
+  }
+
   List<Call> claimsUnder(Lease lease) {
     return open.stream()
         .filter(call -> call.claim != null && call.cluster == lease.cluster)
@@ -99,10 +116,14 @@ final class Calls {
   }
 
   void start(Call call) {
+    call.number = ++started;
     open.add(call);
     try {
       if (call.isVital) {
         vital.add(call);
+      }
+      if (call.isUnawaited) {
+        unawaited.add(call);
       }
       send(call);
     } catch (RuntimeException | Error defect) {
@@ -118,6 +139,8 @@ final class Calls {
     }
     vital.remove(call);
     backlog.remove(call);
+    unawaited.remove(call);
+    behind.remove(call);
     if (call.id != 0 && session != null) {
       session.forget(call.id);
     }
@@ -134,6 +157,7 @@ final class Calls {
   void detach(LockException why) {
     session = null;
     backlog.clear();
+    behind.clear();
     // A node ends the stream in this way if a request exceeds its REQUEST_BYTES_MAX.
     boolean isTooLarge = why.code() == Code.OVERLOADED && why.serviceReason.isEmpty();
     var suspects =
@@ -159,6 +183,8 @@ final class Calls {
     }
     if (call.cluster != null && call.cluster != cluster) {
       loop.post(() -> end(call, null, Errors.otherCluster()));
+    } else if (call.staysBehind && followsRelease(call)) {
+      behind.add(call);
     } else if (call.isShort() && shortCalls == SHORT_CALLS_MAX) {
       backlog.add(call);
     } else {
@@ -172,6 +198,11 @@ final class Calls {
     while (shortCalls < SHORT_CALLS_MAX && !backlog.isEmpty()) {
       var first = backlog.iterator().next();
       backlog.remove(first);
+      send(first);
+    }
+    while (!behind.isEmpty() && !followsRelease(behind.iterator().next())) {
+      var first = behind.iterator().next();
+      behind.remove(first);
       send(first);
     }
   }

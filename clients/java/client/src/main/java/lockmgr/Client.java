@@ -122,7 +122,7 @@ final class Client implements LockClient, RawCalls {
   public <T, E extends Exception> T callWithLock(LockRequest request, Call<T, E> call)
       throws E, InterruptedException {
     Checks.present("the function", call);
-    var grant = acquire(request);
+    var grant = acquire(asScoped(request));
     T result;
     Scope scope = null;
     try (var entered = Scope.enter(grant)) {
@@ -131,7 +131,7 @@ final class Client implements LockClient, RawCalls {
       grant.interruptOnLoss(scope);
       result = call.call(grant);
     } catch (Throwable failure) {
-      var lost = lostError(grant, grant.release(), failure);
+      var lost = lostError(grant, grant.leave(request.waitsForRelease).join(), failure);
       if (lost == null) {
         throw failure;
       }
@@ -140,7 +140,7 @@ final class Client implements LockClient, RawCalls {
       }
       throw lost;
     }
-    var lost = lostError(grant, grant.release(), null);
+    var lost = lostError(grant, grant.leave(request.waitsForRelease).join(), null);
     if (lost != null) {
       throw lost;
     }
@@ -151,7 +151,7 @@ final class Client implements LockClient, RawCalls {
   public <T> CompletableFuture<T> withLockAsync(
       LockRequest request, Function<? super HeldLock, ? extends CompletionStage<T>> function) {
     Checks.present("the function", function);
-    var acquisition = start(request, false);
+    var acquisition = start(asScoped(request), false);
     var future = new CompletableFuture<T>();
     // Either the function gets the grant, or the end of the future undoes it.
     var isDecided = new AtomicBoolean();
@@ -167,7 +167,9 @@ final class Client implements LockClient, RawCalls {
             future.completeExceptionally(Futures.unwrap(failure));
           } else if (!isDecided.getAndSet(true)) {
             apply(function, grant)
-                .whenComplete((value, thrown) -> releaseAndComplete(grant, future, value, thrown));
+                .whenComplete(
+                    (value, thrown) ->
+                        releaseAndComplete(grant, request.waitsForRelease, future, value, thrown));
           }
         },
         callbacks());
@@ -284,7 +286,10 @@ final class Client implements LockClient, RawCalls {
   }
 
   private Acquisition start(LockRequest request, boolean blocks) {
-    var acquisition = tasks.assign(keeper, Checks.present("the request", request), blocks);
+    if (!Checks.present("the request", request).waitsForRelease) {
+      throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
+    }
+    var acquisition = tasks.assign(keeper, request, blocks);
     loop.post(acquisition::start);
     return acquisition;
   }
@@ -340,6 +345,11 @@ final class Client implements LockClient, RawCalls {
     return future;
   }
 
+  /** Removes the option that concerns the scope, and not the acquisition. */
+  private static LockRequest asScoped(LockRequest request) {
+    return Checks.present("the request", request).waitForRelease(true);
+  }
+
   private static LockRequest asTry(LockRequest request) {
     if (Checks.present("the request", request).message.getWaitMs() > 0) {
       throw Checks.invalid("tryAcquire does not wait: use acquire for a request with waitAtMost");
@@ -379,11 +389,11 @@ final class Client implements LockClient, RawCalls {
     }
   }
 
-  private static <T> void releaseAndComplete(
-      Grant grant, CompletableFuture<T> future, T value, Throwable thrown) {
+  private <T> void releaseAndComplete(
+      Grant grant, boolean waits, CompletableFuture<T> future, T value, Throwable thrown) {
     grant
-        .releaseAsync()
-        .thenAccept(
+        .leave(waits)
+        .thenAcceptAsync(
             loss -> {
               var failure = Futures.causeOf(thrown);
               var lost = lostError(grant, loss, failure);
@@ -392,7 +402,8 @@ final class Client implements LockClient, RawCalls {
               } else {
                 future.completeExceptionally(lost == null ? failure : lost);
               }
-            });
+            },
+            callbacks());
   }
 
   /**

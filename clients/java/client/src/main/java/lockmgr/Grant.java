@@ -59,6 +59,14 @@ final class Grant implements Leadership {
   /** The result of the release. The service may report a loss that the client did not know of. */
   private final CompletableFuture<Optional<LossReason>> outcome = new CompletableFuture<>();
 
+  /**
+   * What {@code withLock} waits for: the outcome, or else what is known when the release is sent.
+   */
+  private final CompletableFuture<Optional<LossReason>> left = new CompletableFuture<>();
+
+  /** A loss that the release has revealed after that. */
+  private volatile Optional<LossReason> lateLoss = Optional.empty();
+
   private final CountDownLatch endLatch = new CountDownLatch(1);
   private final AtomicBoolean isReleaseCalled = new AtomicBoolean();
   private final Loop.Step followUp;
@@ -72,6 +80,7 @@ final class Grant implements Leadership {
 
   private volatile String lossDetail = "";
   private volatile String releaseTrace;
+  private volatile boolean isUnawaited;
   private boolean isLossLogged;
   private boolean isReleasing;
   private Calls.Call releaseCall;
@@ -121,7 +130,7 @@ final class Grant implements Leadership {
 
   @Override
   public Optional<LossReason> lossReason() {
-    return isHeld() ? Optional.empty() : outcome.getNow(ended.join());
+    return isHeld() || lateLoss.isPresent() ? lateLoss : outcome.getNow(ended.join());
   }
 
   @Override
@@ -150,7 +159,7 @@ final class Grant implements Leadership {
   @Override
   public void onLost(Consumer<? super LossReason> listener) {
     Checks.present("the listener", listener);
-    var job = new Job(() -> listener.accept(ended.join().orElseThrow()));
+    var job = new Job(() -> listener.accept(lossReason().orElseThrow()));
     synchronized (listeners) {
       listeners.add(job);
     }
@@ -202,19 +211,19 @@ final class Grant implements Leadership {
 
   @Override
   public Optional<LossReason> release() {
-    beginRelease();
+    beginRelease(true);
     return outcome.join();
   }
 
   @Override
   public CompletableFuture<Optional<LossReason>> releaseAsync() {
-    beginRelease();
+    beginRelease(true);
     return outcome.thenApplyAsync(loss -> loss, Tracing.withContext(keeper.workers::callBack));
   }
 
   @Override
   public void close() {
-    boolean isFirst = beginRelease();
+    boolean isFirst = beginRelease(true);
     var loss = outcome.join();
     if (isFirst && loss.isPresent()) {
       throw lostError(loss.get());
@@ -244,10 +253,17 @@ final class Grant implements Leadership {
     announce();
   }
 
-  private boolean beginRelease() {
+  /** Is the release at the end of {@code withLock}. The future completes on the loop. */
+  CompletableFuture<Optional<LossReason>> leave(boolean waits) {
+    beginRelease(waits);
+    return left;
+  }
+
+  private boolean beginRelease(boolean waits) {
     if (isReleaseCalled.getAndSet(true)) {
       return false;
     }
+    isUnawaited = !waits;
     try {
       lose(null);
       end(Optional.empty());
@@ -281,7 +297,7 @@ final class Grant implements Leadership {
   }
 
   private void announce() {
-    if (!ended.isDone() || ended.join().isEmpty()) {
+    if (!ended.isDone() || ended.join().isEmpty() && lateLoss.isEmpty()) {
       return;
     }
     Job first;
@@ -303,16 +319,22 @@ final class Grant implements Leadership {
   private void followUp() {
     enclosing = List.of();
     afterEnd.complete(null);
-    var loss = ended.join().filter(reason -> reason != LossReason.CLOSED);
-    if (loss.isPresent() && !isLossLogged) {
-      keeper.workers.log(Level.WARNING, lostError(loss.get()).getMessage() + ", token " + token);
-      isLossLogged = true;
-    }
+    ended.join().ifPresent(this::logLoss);
     if (isReleaseCalled.get()) {
       sendRelease();
     }
     if (isReleasing && !lease.isValid()) {
       settle(null);
+    }
+    if (releaseCall != null && releaseCall.isUnawaited) {
+      left.complete(ended.join());
+    }
+  }
+
+  private void logLoss(LossReason reason) {
+    if (reason != LossReason.CLOSED && !isLossLogged) {
+      keeper.workers.log(Level.WARNING, lostError(reason).getMessage() + ", token " + token);
+      isLossLogged = true;
     }
   }
 
@@ -407,6 +429,7 @@ final class Grant implements Leadership {
         keeper.deliver(
             lease,
             Calls.traced(ClientMessage.newBuilder().setRelease(release), releaseTrace),
+            isUnawaited,
             (response, error) -> {
               timer.cancel();
               if (error != null && lease.isValid()) {
@@ -435,6 +458,12 @@ final class Grant implements Leadership {
     afterEnd.complete(null);
     var late = taken == null && lease.loss() == LossReason.REVOKED ? LossReason.REVOKED : taken;
     outcome.complete(ended.join().or(() -> Optional.ofNullable(late)));
+    left.complete(outcome.join());
+    if (isUnawaited && late != null && left.join().isEmpty() && !isLossLogged) {
+      lateLoss = LOSSES.get(late.ordinal());
+      announce();
+      logLoss(late);
+    }
   }
 
   private void unregister() {

@@ -51,7 +51,8 @@ public interface HeldLock extends AutoCloseable {
 
   /**
    * Calls the listener once if the lock is lost before its release, also if it is lost already.
-   * Each call has a thread of its own, so a listener may block.
+   * Each call has a thread of its own, so a listener may block. See also {@link
+   * LockRequest#waitForRelease}.
    */
   void onLost(Consumer<? super LossReason> listener);
 

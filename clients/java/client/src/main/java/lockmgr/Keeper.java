@@ -221,6 +221,14 @@ final class Keeper {
    */
   Calls.Call deliver(
       Lease under, ClientMessage message, BiConsumer<ServerMessage, LockException> onEnd) {
+    return deliver(under, message, false, onEnd);
+  }
+
+  Calls.Call deliver(
+      Lease under,
+      ClientMessage message,
+      boolean isUnawaited,
+      BiConsumer<ServerMessage, LockException> onEnd) {
     var call =
         new Calls.Call(
             message,
@@ -233,6 +241,7 @@ final class Keeper {
               continueClosing();
             });
     call.isVital = true;
+    call.isUnawaited = isUnawaited;
     if (phase == Phase.CLOSED) {
       loop.post(() -> onEnd.accept(null, Errors.closed()));
     } else {

@@ -27,16 +27,19 @@ public final class LockRequest {
   static final long WAIT_MS_MAX = 86_400_000;
 
   private static final LockRequest EMPTY =
-      new LockRequest(AcquireRequest.getDefaultInstance(), false, null);
+      new LockRequest(AcquireRequest.getDefaultInstance(), false, null, true);
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
   final IntConsumer onQueued;
+  final boolean waitsForRelease;
 
-  private LockRequest(AcquireRequest message, boolean hasWaitLimit, IntConsumer onQueued) {
+  private LockRequest(
+      AcquireRequest message, boolean hasWaitLimit, IntConsumer onQueued, boolean waitsForRelease) {
     this.message = message;
     this.hasWaitLimit = hasWaitLimit;
     this.onQueued = onQueued;
+    this.waitsForRelease = waitsForRelease;
   }
 
   /** Requests exclusive locks. */
@@ -92,7 +95,8 @@ public final class LockRequest {
    */
   public LockRequest waitAtMost(Duration limit) {
     long waitMs = Checks.span("the wait", limit, 0, WAIT_MS_MAX);
-    return new LockRequest(message.toBuilder().setWaitMs(waitMs).build(), true, onQueued);
+    return new LockRequest(
+        message.toBuilder().setWaitMs(waitMs).build(), true, onQueued, waitsForRelease);
   }
 
   /** Serves the request before those with a lower priority: 0 (the default) to 9. */
@@ -137,7 +141,21 @@ public final class LockRequest {
 
   /** Reports the queue position, from 1, when the wait begins and after a change of the leader. */
   public LockRequest onQueued(IntConsumer listener) {
-    return new LockRequest(message, hasWaitLimit, Checks.present("the listener", listener));
+    return new LockRequest(
+        message, hasWaitLimit, Checks.present("the listener", listener), waitsForRelease);
+  }
+
+  /**
+   * Sets whether {@code withLock}, {@code callWithLock} and {@code withLockAsync} wait until the
+   * service has confirmed the release. The default is true. Other methods reject false.
+   *
+   * <p>With false, they return as soon as the release is sent, or queued in an outage. Later
+   * requests of this client come after it, and {@link LockClient#close} waits for it. Other clients
+   * may still see the locks as held. If the release reveals a loss, the client logs a warning and
+   * calls the listeners of {@link HeldLock#onLost}.
+   */
+  public LockRequest waitForRelease(boolean waits) {
+    return new LockRequest(message, hasWaitLimit, onQueued, waits);
   }
 
   /** Returns the names of the locks. */
@@ -156,7 +174,7 @@ public final class LockRequest {
   }
 
   LockRequest with(AcquireRequest.Builder changed) {
-    return new LockRequest(changed.build(), hasWaitLimit, onQueued);
+    return new LockRequest(changed.build(), hasWaitLimit, onQueued, waitsForRelease);
   }
 
   private static LockRequest all(Collection<String> names, Mode mode) {

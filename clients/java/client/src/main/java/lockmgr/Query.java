@@ -18,6 +18,7 @@ final class Query {
   Query(Keeper keeper, ClientMessage.Builder message) {
     this.keeper = keeper;
     call = new Calls.Call(Calls.traced(message, Tracing.traceparent()), null, this::onEnd);
+    call.staysBehind = true;
   }
 
   void start(Cluster origin) {

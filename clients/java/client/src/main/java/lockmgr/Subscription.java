@@ -110,6 +110,7 @@ final class Subscription implements Keeper.Waiter {
       attempt = 0;
       var next = new Calls.Call(message(request), origin, (response, error) -> onFailure(error));
       next.onProgress = progress -> onPage(progress.getEvents());
+      next.staysBehind = true;
       keeper.calls.start(next);
       call = next;
     }

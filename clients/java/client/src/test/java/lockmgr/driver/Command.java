@@ -49,6 +49,7 @@ record Command(JsonObject fields) {
     span("ttlMs").ifPresent(builder::ttl);
     span("connectTimeoutMs").ifPresent(builder::connectTimeout);
     span("requestTimeoutMs").ifPresent(builder::requestTimeout);
+    field("followLeader").map(JsonElement::getAsBoolean).ifPresent(builder::followLeader);
     path("caFile").ifPresent(builder::caFile);
     path("certFile").ifPresent(file -> builder.certificate(file, path("keyFile").orElse(null)));
     path("tokenFile").ifPresent(builder::tokenFile);
@@ -99,6 +100,9 @@ record Command(JsonObject fields) {
     request = span("lockDelayMs").map(request::lockDelay).orElse(request);
     request = span("holdAtLeastMs").map(request::holdAtLeast).orElse(request);
     request = field("priority").map(JsonElement::getAsInt).map(request::priority).orElse(request);
+    if (fields.has("waitForRelease")) {
+      request = request.waitForRelease(fields.get("waitForRelease").getAsBoolean());
+    }
     if (fields.has("hasBrokenCallbacks")) {
       request = request.onQueued(Driver::explode);
     }

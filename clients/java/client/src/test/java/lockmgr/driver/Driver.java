@@ -13,8 +13,10 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.logging.Logger;
 import java.util.stream.Stream;
 import lockmgr.HeldLock;
 import lockmgr.Leadership;
@@ -32,6 +34,8 @@ public final class Driver {
   private final Map<Long, HeldLock> locks = new ConcurrentHashMap<>();
   private final Map<Long, Block> blocks = new ConcurrentHashMap<>();
   private final Map<Long, Reader> readers = new ConcurrentHashMap<>();
+  private final Logger log = Logger.getLogger("lockmgr");
+  private final AtomicInteger disconnections = new AtomicInteger();
   private volatile LockClient client;
 
   /** The result of a block is the response to unlock. */
@@ -39,7 +43,16 @@ public final class Driver {
 
   private record Reader(Watch<?> watch, Supplier<JsonObject> next) {}
 
-  private Driver() {}
+  private Driver() {
+    // The client reports a disconnection only in its log.
+    log.setFilter(
+        line -> {
+          if (line.getMessage().startsWith("lockmgr: disconnected")) {
+            disconnections.incrementAndGet();
+          }
+          return true;
+        });
+  }
 
   /** Runs each line of the input on a thread of its own. */
   public static void main(String[] args) throws IOException {
@@ -104,6 +117,9 @@ public final class Driver {
               .ifPresent(Thread::interrupt);
       case "state" -> {
         return object("held", lockOf(command).isHeld());
+      }
+      case "disconnections" -> {
+        return object("disconnections", disconnections.get());
       }
       case "lost" -> {
         var loss = new CompletableFuture<LossReason>();

@@ -1,0 +1,110 @@
+package lockmgr;
+
+import static lockmgr.NodeTestBase.assertFails;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
+import lockmgr.LockException.Code;
+import lockmgr.internal.RawCalls;
+import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.VerifyRequest;
+import lockmgr.v1.Lock.WatchRequest;
+import lockmgr.v1.Types.Ending;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** What follows a release that the program has not waited for, while its response is held back. */
+@Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class UnawaitedReleaseTest {
+  private static final Predicate<ClientMessage> ACQUIRE = ClientMessage::hasAcquire;
+  private static final Predicate<ClientMessage> RELEASE = ClientMessage::hasRelease;
+  private static final LockRequest REQUEST = LockRequest.of("a").waitForRelease(false);
+
+  private FakeService service;
+  private LockClient client;
+
+  @BeforeEach
+  void connect() throws IOException {
+    service = new FakeService();
+    service.holdsBack = RELEASE;
+    client = NodeTestBase.patient(service.endpoint()).connect();
+  }
+
+  @AfterEach
+  void stop() {
+    service.holdsBack = message -> false;
+    service.calls(RELEASE).forEach(service::respond);
+    client.close();
+    service.close();
+  }
+
+  @Test
+  void acquireIsSentAtOnceWhileQueriesAndWatchesWait() throws Exception {
+    client.withLock(REQUEST, lock -> {});
+    var verify = ClientMessage.newBuilder().setVerify(VerifyRequest.getDefaultInstance()).build();
+    var verdict = ((RawCalls) client).call(verify, null, NodeTestBase.LONG, null);
+    ((RawCalls) client).startWatch(WatchRequest.getDefaultInstance());
+    client.acquire("a");
+    assertEquals(List.of(), service.calls(it -> it.hasVerify() || it.hasWatch()));
+    service.respond(service.await(RELEASE, 1));
+    assertTrue(verdict.get().message().hasVerified());
+    service.await(ClientMessage::hasWatch, 1);
+  }
+
+  @Test
+  void rejectedAcquireIsRepeatedOnceAfterTheRelease() throws Exception {
+    client.withLock(REQUEST, lock -> {});
+    service.holdsBack = RELEASE.or(ACQUIRE);
+    var attempt = client.tryAcquireAsync(LockRequest.of("a"));
+    var held = ServerMessage.newBuilder();
+    held.getAcquiredBuilder().getHeldBuilder().setLock("a");
+    var first = service.await(ACQUIRE, 2);
+    first.respond(held);
+    // The pong shows that the client has handled the rejection.
+    var ping = ServerMessage.newBuilder();
+    ping.getPingBuilder();
+    first.respond(ping);
+    service.await(ClientMessage::hasPong, 1);
+    assertEquals(2, service.calls(ACQUIRE).size());
+    service.respond(service.await(RELEASE, 1));
+    var second = service.await(ACQUIRE, 3);
+    assertNotEquals(
+        first.message().getAcquire().getRequestId(), second.message().getAcquire().getRequestId());
+    second.respond(held);
+    assertEquals(Optional.empty(), attempt.get());
+  }
+
+  @Test
+  void lossThatTheReleaseRevealsReachesTheListenersOfAnAsyncScope() throws Exception {
+    var lock = client.withLockAsync(REQUEST, CompletableFuture::completedFuture).get();
+    var told = new CompletableFuture<LossReason>();
+    lock.onLost(told::complete);
+    assertEquals(Optional.empty(), lock.lossReason());
+    var forced = ServerMessage.newBuilder();
+    forced.getReleasedBuilder().setHow(Ending.ENDING_FORCED);
+    service.await(RELEASE, 1).respond(forced);
+    assertEquals(LossReason.FORCED, told.get());
+    assertEquals(Optional.of(LossReason.FORCED), lock.lossReason());
+  }
+
+  @Test
+  void lossBeforeTheEndOfTheScopeIsStillThrown() {
+    assertFails(
+        Code.LOST, () -> client.withLock(REQUEST, lock -> ((Grant) lock).lose(LossReason.FORCED)));
+  }
+
+  @Test
+  void methodsWithoutAScopeRejectTheOption() {
+    assertFails(Code.INVALID, () -> client.acquire(REQUEST));
+    assertFails(Code.INVALID, () -> client.tryAcquireAsync(REQUEST));
+  }
+}
