@@ -36,7 +36,8 @@ export const connectClients = (
   count: number,
 ): Promise<Client[]> => {
   const addressOf = (number: number) => addresses[number % addresses.length] ?? "";
-  return withinLimit(Promise.all(Array.from({ length: count }, (_, number) => connect(addressOf(number), number))));
+  const clients = Array.from({ length: count }, (_, number) => connect(addressOf(number), number, addresses));
+  return withinLimit(Promise.all(clients));
 };
 
 export async function runLoad(

@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connectClients, type Measured, runLoad } from "./load.ts";
 import { type Limit, limitOf, watchUsage } from "./machine.ts";
 import { median, percentile, type Ratio, ratioOf } from "./statistics.ts";
-import { isOneLock, type System } from "./system.ts";
+import { type Client, isComparable, type RunningNode, type System } from "./system.ts";
 
 /** One measurement. Latencies are in milliseconds, CPU times in microseconds per pair of acquire and release. */
 export interface Row {
@@ -47,22 +47,30 @@ export async function measureRounds(
   const subjects = await Promise.all(
     [...new Set(wanted.map(({ system }) => system))].map(async (system) => {
       const running = await system.start(nodes);
-      const addresses = running.nodes.map(({ address }) => address);
       const counts = wanted.filter((load) => load.system === system).map(({ clients }) => clients);
-      const opened = await connectClients(system.connect, addresses, Math.max(...counts) + nodes - 1);
-      return { system, opened, running };
+      // The first client uses the leader. Otherwise chance would decide whether a single client's requests are forwarded.
+      const connect = (leader: RunningNode): Promise<Client[]> => {
+        const others = system.followsLeader ? [] : running.nodes.filter((node) => node !== leader);
+        const addresses = [leader, ...others].map(({ address }) => address);
+        return connectClients(system.connect, addresses, Math.max(...counts));
+      };
+      /** The clients, by the leader at the time when they were opened. */
+      const opened = new Map<RunningNode, Client[]>();
+      return { system, connect, opened, running };
     }),
   );
   const loads = wanted.flatMap(({ system, clients: count }) =>
     subjects.filter((subject) => subject.system === system).map((subject) => ({ ...subject, count })),
   );
   const allPids = [...new Set(subjects.flatMap(({ running }) => running.nodes.map(({ pid }) => pid)))];
-  const run = async ({ opened, running, count }: (typeof loads)[number], warmUpMs: number, measureMs: number) => {
-    // The first client uses the leader. Otherwise chance would decide whether a single client's requests are forwarded.
-    const first = running.nodes.indexOf(await running.leader());
+  const run = async (load: (typeof loads)[number], warmUpMs: number, measureMs: number) => {
+    const { connect, opened, running, count } = load;
+    const leader = await running.leader();
+    const clients = opened.get(leader) ?? (await connect(leader));
+    opened.set(leader, clients);
     const pids = running.nodes.map(({ pid }) => pid);
     const restingSince = watchUsage(allPids.filter((pid) => !pids.includes(pid)));
-    const measured = await runLoad(opened.slice(first, first + count), { warmUpMs, measureMs, rate, pids });
+    const measured = await runLoad(clients.slice(0, count), { warmUpMs, measureMs, rate, pids });
     const resting = restingSince();
     // The servers finish their work before the next system is measured.
     await pause(100);
@@ -79,6 +87,7 @@ export async function measureRounds(
       onRow(row);
     }
   }
+  await Promise.all(subjects.flatMap(({ opened }) => [...opened.values()].flat()).map((client) => client.close?.()));
   await Promise.all(subjects.map(({ running }) => running.stop()));
   return rows;
 }
@@ -137,8 +146,7 @@ export function comparisonsOf(rows: readonly Row[], others: readonly string[]): 
   const isOther = ([row]: Row[]): boolean => others.includes(row?.system ?? "");
   return groups.filter(isOther).flatMap((theirs) => {
     const [{ system, nodes, clients }] = theirs as [Row];
-    const isAlike = (row: Row) =>
-      row.nodes === nodes && row.clients === clients && isOneLock(row.system) === isOneLock(system);
+    const isAlike = (row: Row) => row.nodes === nodes && row.clients === clients && isComparable(row.system, system);
     return groups
       .filter((ours) => !isOther(ours) && ours.every(isAlike))
       .map((ours) => {

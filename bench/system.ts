@@ -7,10 +7,12 @@ export interface System {
   readonly nodesMax: 1 | 3;
   /** Default: no limit. */
   readonly clientsMax?: number;
+  /** Whether the leader serves all clients. Default: they are spread over the nodes. */
+  readonly followsLeader?: boolean;
   /** Starts nodes on this machine, and resolves when they accept requests. */
   readonly start: (nodes: number) => Promise<Running>;
-  /** Opens a client of the node at `address`. Its lock is its own, unless `isOneLock` holds for the system. */
-  readonly connect: (address: string, number: number) => Promise<Client>;
+  /** Opens a client of the node at `address`, one of `all`. Its lock is its own, except in a system of "one lock". */
+  readonly connect: (address: string, number: number, all: readonly string[]) => Promise<Client>;
 }
 
 export interface Running {
@@ -30,12 +32,19 @@ export interface RunningNode {
 export interface Client {
   readonly acquire: () => Promise<void>;
   readonly release: () => Promise<void>;
+  /** For a client that does not end with its connection. */
+  readonly close?: () => Promise<void>;
 }
 
 export const lockOf = (client: number): string => `own-${client}`;
 
-/** Whether all clients of the system with this name wait for the same lock. */
-export const isOneLock = (name: string): boolean => name.endsWith(", one lock");
+/** The name of a system can end with a kind of clients, after a comma. */
+const kindOf = (name: string): string | undefined => name.split(", ")[1];
+
+/** A system that names no kind is compared with all clients that have their own locks, unless it is a release. */
+export const isComparable = (own: string, other: string): boolean =>
+  kindOf(own) === kindOf(other) ||
+  (kindOf(other) === undefined && kindOf(own) !== "one lock" && !other.startsWith("release "));
 
 /** Lets several kinds of clients use the same nodes, because idle nodes need CPU time, too. */
 export function shareNodes(start: System["start"]): System["start"] {

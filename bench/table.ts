@@ -41,14 +41,14 @@ export interface Sample {
 }
 
 export function sampleTable(samples: readonly Sample[]): Table {
-  const rows = [...new Set(samples.map(({ question }) => question))].map((question) => {
+  const rows = [...new Set(samples.map(({ question }) => question))].flatMap((question) => {
     const all = samples.filter((sample) => sample.question === question);
-    const peer = all.find(({ side }) => side !== "lockmgr")?.side;
+    const peers = [...new Set(all.map(({ side }) => side))].filter((side) => side !== "lockmgr");
     const valuesOf = (name: string) => all.filter(({ side }) => side === name).map(({ value }) => value);
     const figureOf = (name: string) => figure(median(valuesOf(name)), all[0]?.unit ?? "");
     const own = [question, figureOf("lockmgr")];
-    if (peer === undefined) return own;
-    return [...own, peer, figureOf(peer), ratioText(ratioOf(valuesOf("lockmgr"), valuesOf(peer)))];
+    if (peers.length === 0) return [own];
+    return peers.map((peer) => [...own, peer, figureOf(peer), ratioText(ratioOf(valuesOf("lockmgr"), valuesOf(peer)))]);
   });
   return [["question", "lockmgr", "against", "", "ratio"], ...rows];
 }

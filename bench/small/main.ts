@@ -3,11 +3,12 @@
 
 import { machine } from "../machine.ts";
 import { parsed } from "../options.ts";
-import { lockmgr } from "../systems/lockmgr.ts";
-import { findPeers } from "../systems/peers.ts";
+import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
+import { findPeers, type Wanted } from "../systems/peers.ts";
+import { sdk } from "../systems/sdk.ts";
 import { figure, type Sample, sampleTable, textOf } from "../table.ts";
 import { measureIdle, measureMemory } from "./footprint.ts";
-import { help, type Run, readOptions } from "./options.ts";
+import { help, type Run, readOptions, type Side } from "./options.ts";
 import { measureRun, measureSdk, measureStart } from "./programs.ts";
 import { measureSpeed } from "./speed.ts";
 
@@ -20,13 +21,7 @@ for (const warning of warnings) console.log(`WARNING: ${warning}`);
 
 const run: Run = {
   ...options,
-  sides: () => {
-    const kinds = lockmgr({ profile: null, latencyMs: 0, threads: "separate" });
-    const [ownLocks, oneLock] = findPeers(options.against, Object.values(kinds)).found;
-    const own = { ownLocks: kinds["shared-session"], oneLock: kinds["one-lock"], unary: kinds.unary };
-    const peer = ownLocks && oneLock ? [{ name: "etcd", ownLocks, oneLock, unary: ownLocks }] : [];
-    return [{ name: "lockmgr", ...own }, ...peer];
-  },
+  sides: () => [ownSide(), ...options.against.flatMap(peerSide)],
   record: (sample) => {
     samples.push(sample);
     console.log(`${sample.question}, ${sample.side}: ${figure(sample.value, sample.unit)}`);
@@ -47,3 +42,19 @@ await Promise.all(waiting);
 console.log(`\nMedians of ${run.rounds} rounds, and in parentheses the lowest and the highest ratio of a round`);
 console.log(textOf(sampleTable(samples)));
 for (const warning of warnings) console.log(`WARNING: ${warning}`);
+
+function ownSide(): Side {
+  const { "shared-session": ownLocks, "one-lock": oneLock, unary } = lockmgr(defaultNodes);
+  const { start } = ownLocks;
+  return { name: "lockmgr", ownLocks, oneLock, unary, sdkClient: sdk(start, true), noWait: sdk(start, false) };
+}
+
+function peerSide(wanted: Wanted): Side[] {
+  const { found } = findPeers([wanted], []);
+  if (found.length === 0) return [];
+  const kind = (suffix: string) => found.find(({ name }) => name.endsWith(suffix));
+  // All calls of etcd are unary, and it has no sessions.
+  const etcd = kind("etcd");
+  const [ownLocks, unary] = [etcd ?? kind("shared sessions"), etcd ?? kind("unary")];
+  return [{ name: wanted.name, ownLocks, unary, oneLock: kind("one lock"), sdkClient: etcd }];
+}

@@ -13,6 +13,8 @@ const descriptions = {
   unary: "pairs per second of 256 clients with unary calls, on one node",
   "one-lock": "grants per second while 64 clients wait for one lock",
   "one-client": "p50 of a pair of a single client",
+  "sdk-client": "the same for a client of the SDK that knows all endpoints",
+  "no-wait": "its p50 in withLock with waitForRelease: false, against waiting",
   "load-memory": "memory of a node right after 256 clients have used it for two warm-ups, and later",
   "idle-memory": "memory of an idle node",
   "idle-cpu": "CPU time of three idle nodes",
@@ -33,16 +35,18 @@ export interface Options {
   readonly laterSeconds: number;
 }
 
-/** lockmgr or its peer, with its kinds of clients. They share their nodes. */
+/** lockmgr or a peer, with the kinds of clients that it has. They share their nodes. */
 export interface Side {
   readonly name: string;
-  readonly ownLocks: System;
-  readonly oneLock: System;
-  readonly unary: System;
+  readonly ownLocks?: System | undefined;
+  readonly oneLock?: System | undefined;
+  readonly unary?: System | undefined;
+  readonly sdkClient?: System | undefined;
+  readonly noWait?: System | undefined;
 }
 
 export interface Run extends Options {
-  /** lockmgr, and then etcd if it is compared. The sides of each call have their own nodes. */
+  /** lockmgr, and then its peers. The sides of each call have their own nodes. */
   readonly sides: () => readonly Side[];
   readonly record: (sample: Sample) => void;
   readonly warn: (warning: string) => void;
@@ -50,10 +54,11 @@ export interface Run extends Options {
 
 export const help = `npm run bench -- small [OPTIONS]
 
-  --against etcd     compares with etcd. etcd=PATH if the program is not in PATH
-  --rows NAMES       comma-separated (default: all, which takes about six minutes)
+  --against NAMES    comma-separated: etcd (etcd=PATH if the program is not in PATH), release (the last one of
+                     lockmgr), grpc-js (with constant responses, for the row unary)
+  --rows NAMES       comma-separated (default: all, which takes about eight minutes)
 ${rowNames.map((name) => `      ${name.padEnd(17)}${descriptions[name]}`).join("\n")}
-  --nodes NUMBERS    for shared-sessions, one-lock and one-client: 1, 3 or both, comma-separated (default: 1,3)
+  --nodes NUMBERS    for the rows of speed: 1, 3 or both, comma-separated (default: 1,3)
   --rounds N         how often everything is measured (default: 3)
   --seconds S        duration of each measurement under load (default: 1.2)
   --warm-up S        how long each load runs before it is measured (default: 5)
@@ -79,7 +84,7 @@ export function readOptions(args: readonly string[]): Options | "help" {
   if (values.help) return "help";
   return {
     rows: values.rows.split(",").map((name) => named(rowNames, name)),
-    against: values.against?.split(",").map((text) => wanted(["etcd"], text)) ?? [],
+    against: values.against?.split(",").map((text) => wanted(["etcd", "release", "grpc-js"], text)) ?? [],
     nodes: clusterSizes(values.nodes),
     rounds: wholeNumber("--rounds", values.rounds, { min: 1, max: 1_000 }),
     seconds: duration("--seconds", values.seconds),

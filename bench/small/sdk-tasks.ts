@@ -5,10 +5,9 @@ import type * as Sdk from "../../src/client/index.ts";
 import { runLoad } from "../load.ts";
 import { rowOf } from "../rounds.ts";
 import { type Client, lockOf } from "../system.ts";
+import { loadSdk } from "../systems/sdk.ts";
 
-// The name of the package leads to the bundle that users get, which does not exist yet when this file is compiled.
-const packageName: string = "lockmgr";
-const { connect } = (await import(packageName)) as typeof Sdk;
+const { connect } = await loadSdk();
 const [address = "", pid, warmUpMs, measureMs] = process.argv.slice(2);
 const client = await connect(address);
 const tasks = Array.from({ length: 256 }, (_, number): Client => {

@@ -1,5 +1,5 @@
-// Throughput and latency against etcd. The nodes of both sides run through all rounds: new nodes of lockmgr need many
-// seconds of load to reach their speed, and paused ones elect a leader. So the table shows what the resting side takes.
+// Throughput and latency against the peers. The nodes of all sides run through all rounds: new nodes of lockmgr need
+// many seconds of load to reach their speed, and paused ones elect a leader. So the table shows what resting sides take.
 
 import { measureRounds, type Row } from "../rounds.ts";
 import { nodesText } from "../table.ts";
@@ -11,6 +11,8 @@ const questions = [
   { row: "unary", text: "256 clients, unary", kind: "unary", clients: 256, unit: "pairs/s" },
   { row: "one-lock", text: "64 clients wait for one lock", kind: "oneLock", clients: 64, unit: "grants/s" },
   { row: "one-client", text: "one client, p50 of a pair", kind: "ownLocks", clients: 1, unit: "ms" },
+  { row: "sdk-client", text: "one client of the SDK, p50 of a pair", kind: "sdkClient", clients: 1, unit: "ms" },
+  { row: "no-wait", text: "withLock without waiting for the release, p50", kind: "noWait", clients: 1, unit: "ms" },
 ] as const;
 
 export async function measureSpeed(run: Run, nodes: number): Promise<void> {
@@ -18,8 +20,18 @@ export async function measureSpeed(run: Run, nodes: number): Promise<void> {
   const size = nodesText(nodes).toLowerCase();
   const asked = questions
     .filter(({ row }) => run.rows.includes(row) && (row !== "unary" || nodes === 1))
-    .flatMap((question) => sides.map((side) => ({ ...question, side: side.name, system: side[question.kind] })));
-  // All calls of etcd are unary, so one of its loads answers two questions.
+    .flatMap((question) =>
+      sides.flatMap((side) => {
+        const system = side[question.kind];
+        if (system === undefined || nodes > system.nodesMax) return [];
+        const load = { ...question, side: side.name, system };
+        // The other systems wait for their releases, so this row is compared only with lockmgr itself.
+        return system === side.noWait && side.sdkClient
+          ? [load, { ...load, side: "waiting", system: side.sdkClient }]
+          : [load];
+      }),
+    );
+  // One load can answer two questions.
   const loads = new Map(asked.map((load) => [`${load.system.name} ${load.clients}`, load]));
   const onRow = (row: Row): void => {
     for (const { text, side, system, clients, unit } of asked) {
@@ -31,8 +43,10 @@ export async function measureSpeed(run: Run, nodes: number): Promise<void> {
     }
   };
   const rows = await measureRounds([...loads.values()], { ...run, nodes, rate: null, onRow });
-  if (rows.length === 0 || sides.length === 1) return;
-  for (const { name } of sides) {
+  const running = sides.filter(({ name }) => asked.some(({ side }) => side === name));
+  // Of more sides, several rest at the same time.
+  if (running.length !== 2) return;
+  for (const { name } of running) {
     const shares = rows.filter(({ system }) => !system.startsWith(name)).map(({ restingShare }) => restingShare);
     const value = (100 * shares.reduce((sum, share) => sum + share, 0)) / shares.length;
     run.record({ question: `share of the machine while resting, ${size}`, side: name, unit: "%", value });

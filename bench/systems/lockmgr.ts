@@ -1,6 +1,7 @@
 // lockmgr itself: real nodes, with clients of its two native interfaces over gRPC. The SDK uses sessions, and programs
 // in other languages mostly use unary calls.
 
+import { join } from "node:path";
 import {
   AcquireRequest,
   AcquireResponse,
@@ -11,6 +12,7 @@ import {
 import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
 import { at, leaderOf, startCluster } from "../../test/cluster/nodes/cluster.ts";
 import { startLinked } from "../../test/cluster/nodes/links.ts";
+import { buildRelease, type Release } from "../../tools/releases.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { connectGrpc } from "./grpc.ts";
@@ -26,7 +28,11 @@ interface NodeOptions {
   readonly latencyMs: number;
   /** The setting THREADS. */
   readonly threads: string;
+  /** Runs a release with this Node.js. Default: the checkout, with the Node.js of this process. */
+  readonly release?: { readonly name: Release; readonly executable: string };
 }
+
+export const defaultNodes: NodeOptions = { profile: null, latencyMs: 0, threads: "separate" };
 
 export type LoadName = "session" | "shared-session" | "one-lock" | "unary";
 
@@ -38,11 +44,14 @@ export function lockmgr(options: NodeOptions): Readonly<Record<LoadName, System>
   /** Clients wait for each other in a queue. */
   const oneLock = async (address: string, number: number) =>
     openSessionClient(await openSession(`client-${number}`, address), "shared");
+  const name = options.release === undefined ? "lockmgr" : `release ${options.release.name}`;
+  // As the libraries do. They stay in their region, and at a node of a release, which names no leader.
+  const common = { nodesMax: 3, start, followsLeader: options.latencyMs === 0 && !options.release } as const;
   return {
-    session: { name: "lockmgr", nodesMax: 3, start, connect: session },
-    "shared-session": { name: "lockmgr, shared sessions", nodesMax: 3, start, connect: openSharedSessionClient },
-    "one-lock": { name: "lockmgr, one lock", nodesMax: 3, start, connect: oneLock },
-    unary: { name: "lockmgr, unary", nodesMax: 1, clientsMax: 256, start, connect: openUnaryClient },
+    session: { ...common, name, connect: session },
+    "shared-session": { ...common, name: `${name}, shared sessions`, connect: openSharedSessionClient },
+    "one-lock": { ...common, name: `${name}, one lock`, connect: oneLock },
+    unary: { name: `${name}, unary`, nodesMax: 1, clientsMax: 256, start, connect: openUnaryClient },
   };
 }
 
@@ -92,9 +101,13 @@ export async function openUnaryClient(address: string, number: number): Promise<
   };
 }
 
-async function startNodes(size: number, { profile, latencyMs, threads }: NodeOptions): Promise<Running> {
+async function startNodes(size: number, { profile, latencyMs, threads, release }: NodeOptions): Promise<Running> {
   const nodeArgs = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`];
-  const options = { nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
+  const build = release && {
+    program: join(await buildRelease(release.name), "dist/src/main.js"),
+    executable: release.executable,
+  };
+  const options = { ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
   const isSpread = latencyMs > 0 && size > 1;
   const cluster = isSpread
     ? (await startLinked({ ...options, size: 1, regions: size, latencyMs })).cluster

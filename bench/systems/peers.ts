@@ -1,7 +1,10 @@
-// The other lock services that lockmgr can be compared with, and where their programs come from.
+// The systems that lockmgr can be compared with, and where their programs come from.
 
-import { isOneLock, type System } from "../system.ts";
+import { compatibleReleases } from "../../tools/releases.ts";
+import { isComparable, type System } from "../system.ts";
 import { etcd } from "./etcd.ts";
+import { grpcJs } from "./grpc-js.ts";
+import { defaultNodes, lockmgr } from "./lockmgr.ts";
 import { findProgram } from "./programs.ts";
 import { redis } from "./redis.ts";
 import { zookeeper } from "./zookeeper.ts";
@@ -12,6 +15,11 @@ interface Peer {
   readonly programs: readonly string[];
   readonly install: string;
 }
+
+const lastRelease = (executable: string): System[] =>
+  compatibleReleases
+    .slice(-1)
+    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, release: { name, executable } })));
 
 export const peers: Readonly<Record<string, Peer>> = {
   etcd: { open: etcd, programs: ["etcd"], install: "a release of etcd, or the package etcd of conda-forge" },
@@ -25,6 +33,8 @@ export const peers: Readonly<Record<string, Peer>> = {
     programs: ["zkServer.sh", "zkServer"],
     install: "Java and a release of ZooKeeper; zkServer.sh is in its folder bin",
   },
+  release: { open: lastRelease, programs: [process.execPath], install: "Node.js" },
+  "grpc-js": { open: grpcJs, programs: [process.execPath], install: "Node.js" },
 };
 
 /** A system to compare with: a name, optionally with the path of its program. */
@@ -35,7 +45,7 @@ export interface Wanted {
 
 /** The kinds of clients that can be compared with one of `own`. If there is none, all of them. */
 function comparable(kinds: System[], own: readonly System[]): System[] {
-  const alike = kinds.filter((kind) => own.some(({ name }) => isOneLock(name) === isOneLock(kind.name)));
+  const alike = kinds.filter((kind) => own.some(({ name }) => isComparable(name, kind.name)));
   return alike.length > 0 ? alike : kinds;
 }
 

@@ -20,8 +20,8 @@ async function runBench(...options: readonly string[]): Promise<{ output: string
 }
 
 test("a run measures every installed system, reports the others, and writes a page that loads nothing", async () => {
-  const { output, page } = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper");
-  for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary"]) {
+  const { output, page } = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
+  for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+", "grpc-js, unary"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
   for (const name of ["etcd", "Redis", "ZooKeeper"]) {
@@ -51,8 +51,8 @@ test("small prints a figure for every row, and a ratio if the peer is installed"
   const { stdout } = await promisify(execFile)(process.execPath, args);
   const table = stdout.slice(stdout.indexOf("\nquestion ")).split("\n");
   const count = (pattern: RegExp) => table.filter((line) => !line.includes("resting") && pattern.test(line)).length;
-  assert.is(count(/ {2}\d[\d. ]* (ms|ms\/s|µs|MiB|pairs\/s|grants\/s)( {2}|$)/), 14, stdout);
-  assert.is(count(/ \(\d.* – \d.*\)$/), stdout.includes("etcd is not compared") ? 3 : 14, stdout);
+  assert.is(count(/ {2}\d[\d. ]* (ms|ms\/s|µs|MiB|pairs\/s|grants\/s)( {2}|$)/), 18, stdout);
+  assert.is(count(/ \(\d.* – \d.*\)$/), stdout.includes("etcd is not compared") ? 5 : 18, stdout);
 });
 
 test.run();
