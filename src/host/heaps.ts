@@ -1,6 +1,6 @@
-// How V8 sizes the heaps of the threads, and collects their garbage. This changes only speed and memory.
+// How V8 sizes the heaps of the threads, and collects their garbage. This changes only speed and memory. Under
+// load, V8 decides how far a heap grows. give-back.ts shrinks it when its thread is calm.
 
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import type { HostedActor } from "./placement.ts";
 
 /**
@@ -16,23 +16,4 @@ export const collectorFlags = "--no-allocation-site-pretenuring --no-parallel-sc
  * On a small machine it is the share of the whole heap that Node.js 20 chooses.
  */
 export const youngHeapMebibytes = (actors: readonly HostedActor[], heapBytes: number): number =>
-  Math.min(actors.includes("clients") ? 48 : 24, 3 * Math.ceil(heapBytes / 2 ** 27));
-
-/**
- * How far a heap may grow beyond its live objects, in percent. With 0, V8 decides, and allows up to 300. That wastes
- * memory, but a large lock table would otherwise be collected too often, above all while it is restored.
- */
-export const growthPercent = (lockHeapBytes: number): number => (lockHeapBytes < 160 * 2 ** 20 ? 50 : 0);
-
-/** Long enough for a large table to show when a node starts. */
-const growthCheckMs = 3_000;
-
-/** Called in the thread of the lock table. The flag applies to all threads, from their next full collection on. */
-export function limitHeapGrowth(): void {
-  let current: number | null = null;
-  setInterval(() => {
-    const percent = growthPercent(getHeapStatistics().used_heap_size);
-    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
-    current = percent;
-  }, growthCheckMs).unref();
-}
+  Math.min(actors.includes("clients") ? 96 : 24, 3 * Math.ceil(heapBytes / 2 ** 27));

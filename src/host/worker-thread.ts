@@ -8,7 +8,6 @@ import { withPorts } from "../config/addresses.ts";
 import type { Ports, Settings } from "../config/settings.ts";
 import { type NodeControl, reachControl, type StartProblem, serveControl, type WorkerInit } from "./control.ts";
 import { giveBackMemory } from "./give-back.ts";
-import { limitHeapGrowth } from "./heaps.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
 import { type ActorRegistry, type Failure, type HostedThread, hostThread } from "./thread.ts";
@@ -49,7 +48,6 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
     try {
       const ports = await host.start();
       giveBackMemory(actors, settings.config.node.electionMsMin);
-      if (actors.includes("lock")) limitHeapGrowth();
       return ports;
     } catch (error) {
       if (error instanceof StartError) return { message: error.message, exitCode: error.exitCode };

@@ -3,7 +3,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { newMemoryCheck } from "../../src/host/give-back.ts";
-import { growthPercent, youngHeapMebibytes } from "../../src/host/heaps.ts";
+import { youngHeapMebibytes } from "../../src/host/heaps.ts";
 
 const test = suite("host/heaps");
 
@@ -12,13 +12,9 @@ test("the young heap is largest where clients are served, and small on a small m
     [["lock"] as const, ["clients", "gateway"] as const].map((actors) =>
       youngHeapMebibytes(actors, heapMebibytes * 2 ** 20),
     );
-  assert.equal(sizesAt(4_096), [24, 48]);
+  assert.equal(sizesAt(4_096), [24, 96]);
   assert.equal(sizesAt(1_024), [24, 24]);
   assert.equal(sizesAt(256), [6, 6]);
-});
-
-test("the growth of heaps is limited unless the lock table is large", () => {
-  assert.equal([growthPercent(100 * 2 ** 20), growthPercent(400 * 2 ** 20)], [50, 0]);
 });
 
 /** What each check does: `c` collects and trims, `t` only trims. The thread was busy before a check marked with `#`. */
