@@ -10,15 +10,16 @@ export type HostedActor = Exclude<ActorName, "supervisor">;
 /** Actor → thread. */
 type Placement = Readonly<Record<HostedActor, string>>;
 
-// Threads start in this order. A node can serve clients only when it has restored its lock table.
+// Threads and actors start in this order. A node can serve clients only when it has restored its lock table. `peers`
+// starts before `storage`, because Raft tells it the members as soon as the log is loaded.
 const separate: Placement = {
+  peers: "consensus",
+  founding: "consensus",
   raft: "consensus",
   storage: "consensus",
   lock: "lock",
   lease: "lease",
   region: "region",
-  peers: "peers",
-  founding: "peers",
   clients: "clients",
   gateway: "clients",
 };

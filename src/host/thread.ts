@@ -12,6 +12,7 @@ import { mayLinger } from "../actors/core/topology.ts";
 import { withPorts } from "../config/addresses.ts";
 import type { Ports, Settings } from "../config/settings.ts";
 import { codecOf } from "./codec/channels.ts";
+import { type Codec, decode, encode } from "./codec/schema.ts";
 import type { ActorContext, IoActor, IoMessage, StartIoActor } from "./io-actor.ts";
 import { openOutbox, type Post, takeMessages } from "./outbox.ts";
 import type { HostedActor } from "./placement.ts";
@@ -116,6 +117,8 @@ const messagesPerTurnMax = 4096;
 export function hostThread(options: ThreadOptions): HostedThread {
   const { actors, clockwork, settings } = options;
   const outbox = openOutbox();
+  // Only the lock actor reads commands.
+  const isSealed = !actors.includes("lock");
   const hosted = new Map<ActorName, Hosted>();
   /** Receivers and messages alternate in one array, which avoids an allocation per message. */
   let queue: (Hosted | AnyMessage)[] = [];
@@ -172,8 +175,10 @@ export function hostThread(options: ThreadOptions): HostedThread {
   function channelsFrom(sender: HostedActor): Record<string, Post<AnyMessage>> {
     const posts: { readonly to: string; readonly post: Post<AnyMessage> }[] = [];
     for (const receiver of hosted.values()) {
+      // `peers` opens commands to validate them. Raft compares them with the sealed ones from the disk.
+      const codec = isSealed && sender === "peers" && receiver.name === "raft" ? codecOf("peers", "raft") : null;
       const post = (message: AnyMessage): void => {
-        enqueue(receiver, message);
+        enqueue(receiver, codec === null ? message : withSealedCommands(codec, message));
         readSoon(queueMicrotask);
       };
       posts.push({ to: receiver.name, post });
@@ -243,8 +248,6 @@ export function hostThread(options: ThreadOptions): HostedThread {
         implementation.start(settings.config, options.batchTimes) as unknown as PureActor<"raft">,
       );
     }
-    // Only the lock actor reads commands.
-    const isSealed = !hosted.has("lock");
     for (const { from, to, isSender, port } of options.channels) {
       const receiver = hosted.get(to);
       if (receiver !== undefined && !isSender) {
@@ -269,6 +272,9 @@ export function hostThread(options: ThreadOptions): HostedThread {
     messagesRead: () => messagesRead,
   };
 }
+
+const withSealedCommands = (codec: Codec<AnyMessage>, message: AnyMessage): AnyMessage =>
+  decode(codec, encode(codec, message), "message", true);
 
 function notStarted(name: HostedActor): Hosted {
   return { name, read: () => undefined, inspect: () => ({}), stop: async () => undefined };

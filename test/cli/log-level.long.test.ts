@@ -29,7 +29,7 @@ test("an operator changes the level in all threads of one node, and that is audi
 
     await post(node, { level: "silent" });
     await post(node, {});
-    // The main thread and that of `peers` would log these.
+    // The main thread and `peers` would log these.
     await cluster.kill(1);
     node.signal("SIGTERM");
     await node.ended;

@@ -1,6 +1,6 @@
 // The entry point of the thread `consensus`.
 
 import { serveThread } from "../../host/worker-thread.ts";
-import { raft, storage } from "../actor-registry.ts";
+import { founding, peers, raft, storage } from "../actor-registry.ts";
 
-serveThread({ raft, storage });
+serveThread({ founding, peers, raft, storage });
