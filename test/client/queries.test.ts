@@ -50,7 +50,13 @@ function scriptedAcquire(options: LockOptions) {
     post: () => undefined,
   };
   const closed = new AbortController();
-  const parts = { link: link as never, heldLocks: new HeldLocks(), log: () => undefined, warn: () => undefined, closed };
+  const parts = {
+    link: link as never,
+    heldLocks: new HeldLocks(),
+    log: () => undefined,
+    warn: () => undefined,
+    closed,
+  };
   const again = () => acquire(parts, { demands: [] } as never, options);
   return { closed, again, pending: again(), receive: (message: CallMessage) => onMessage(message) };
 }
