@@ -41,7 +41,7 @@ final class Dialer implements Runnable {
     final Target target;
 
     /** Null unless it is to replace a session. Then its failure has no effect. */
-    final LeaderSearch.Goal goal;
+    volatile LeaderSearch.Goal goal;
 
     Connection connection;
     private long startedAt = Clock.now();
@@ -163,6 +163,9 @@ final class Dialer implements Runnable {
                 : attempt.goal != null;
         if (!isPartOfMove) {
           account(attempt);
+        } else if (attempt.hasSession) {
+          // Otherwise each session would keep all earlier ones in memory.
+          attempt.goal = null;
         }
         return 0;
       }
@@ -287,6 +290,10 @@ final class Dialer implements Runnable {
     if (attempt.hasSession) {
       failures = 0;
       ends.clear();
+      if (attempt.goal != null) {
+        // A leader that welcomes sessions and then fails them would draw this one back each time.
+        search.avoid(attempt.goal.leaderId(), Clock.now());
+      }
     }
     ends.put(attempt.target, attempt.end);
     publish(attempt.end.error());

@@ -313,7 +313,7 @@ final class Keeper {
             }
           } else if (message.hasError()) {
             next.end(Errors.of(message.getError()));
-          } else {
+          } else if (!isMove || next == session) {
             message.getEvents().getEventsList().forEach(this::onEvent);
           }
         });

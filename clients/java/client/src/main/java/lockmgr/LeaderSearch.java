@@ -25,7 +25,7 @@ final class LeaderSearch {
   private final long delayMsMax;
   private final Set<Target> tried = new HashSet<>();
 
-  /** When the search for each of these leaders has failed. */
+  /** When the search for each of these leaders, or the session with it, has failed. */
   private final Map<String, Long> failedAt = new HashMap<>();
 
   /** Null unless a search is in progress. */
@@ -48,8 +48,7 @@ final class LeaderSearch {
       return null;
     }
     if (!latest.equals(goal)) {
-      // The leader may have restarted with another address.
-      directory.refresh();
+      refresh();
       tried.clear();
       dueAt = now + ThreadLocalRandom.current().nextLong(delayMsMax);
       goal = latest;
@@ -67,9 +66,22 @@ final class LeaderSearch {
       tried.add(next);
       directory.noteAttempt(next);
     } else if (directory.unresolved().isEmpty()) {
-      failedAt.put(leaderId, now);
-      goal = null;
+      avoid(leaderId, now);
     }
     return next;
+  }
+
+  void avoid(String leaderId, long now) {
+    failedAt.put(leaderId, now);
+    goal = null;
+  }
+
+  /** The leader may have restarted with another address. */
+  private void refresh() {
+    try {
+      directory.refresh();
+    } catch (OutOfMemoryError noThread) {
+      // The search uses the known addresses. An error would end the session.
+    }
   }
 }

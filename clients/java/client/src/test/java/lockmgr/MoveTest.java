@@ -10,6 +10,7 @@ import lockmgr.internal.net.Credentials;
 import lockmgr.internal.net.Directory;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Types.EventKind;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -74,9 +75,26 @@ class MoveTest {
     until(() -> follower.endedSessions.get() > 0);
   }
 
+  @Test
+  void leaderThatFailsTheSessionDoesNotDrawTheClientBack() throws Exception {
+    leader.holdsBack = RESUME.or(RENEW);
+    leader.respond(hello);
+    var error = ServerMessage.newBuilder();
+    error.getErrorBuilder().setCode(Status.Code.UNAVAILABLE.value());
+    leader.await(RENEW, 1).respond(error);
+    follower.await(RESUME, 1);
+    awaitRenewals(6);
+    // The fail-over may try the leader as well, but closes that connection.
+    until(() -> leader.endedSessions.get() >= leader.calls(ClientMessage::hasHello).size());
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"other node", "other cluster", "other leader", "unknown lease"})
   void wrongResponseHasNoEffectAndEndsTheSearch(String fault) throws Exception {
+    var events = ServerMessage.newBuilder();
+    var event = events.getEventsBuilder().addEventsBuilder();
+    event.setKind(EventKind.EVENT_KIND_REVOKED).setLeaseId(FakeService.LEASE);
+    hello.respond(events);
     var response = ServerMessage.newBuilder();
     switch (fault) {
       case "other node" -> response.setWelcome(leader.welcome().setNodeId("other"));
