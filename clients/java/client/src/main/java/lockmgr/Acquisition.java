@@ -167,6 +167,11 @@ final class Acquisition implements Keeper.Waiter {
       // It cannot have expired before its deadline, which the lease checks first.
       lease.lose(LossReason.REVOKED);
       proceed();
+    } else if (mayOvertake && isRejection(response, error)) {
+      // Also if the release has its response by now, because a retry gets a stored result.
+      isRepeated = true;
+      call = null;
+      proceed();
     } else if (error != null) {
       giveUp(error);
     } else if (response.hasGranted() && !lease.isValid()) {
@@ -182,15 +187,22 @@ final class Acquisition implements Keeper.Waiter {
     } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT && !request.hasWaitLimit) {
       call = null;
       proceed();
-    } else if (mayOvertake
-        && (response.hasHeld() || response.hasDeadlock() || waitEnd == WaitEnd.WAIT_END_TIMEOUT)) {
-      // Also if the release has its response by now, because a retry gets a stored result.
-      isRepeated = true;
-      call = null;
-      proceed();
     } else {
       fail(Errors.refusal(request, response, queued.getObstacle()));
     }
+  }
+
+  /** Whether the request has left nothing behind, and a held lock may be the cause. */
+  private boolean isRejection(AcquireResponse response, LockException error) {
+    if (error != null) {
+      // An error says nothing about earlier attempts.
+      return call != null
+          && call.attempts == 1
+          && List.of("quota", "limit-differs").contains(error.serviceReason);
+    }
+    return response.hasHeld()
+        || response.hasDeadlock()
+        || response.getWaitEnded().getReason() == WaitEnd.WAIT_END_TIMEOUT;
   }
 
   /** The service ends the wait itself. While there is a session, its response may be on the way. */

@@ -450,13 +450,20 @@ final class Grant implements Leadership {
       return LossReason.FORCED;
     }
     var how = response.getHow();
-    return how == Ending.ENDING_FORCED || how == Ending.ENDING_REVOKED ? Errors.lossOf(how) : null;
+    boolean isTaken = how == Ending.ENDING_FORCED || how == Ending.ENDING_REVOKED;
+    return isTaken || isUnawaited && how == Ending.ENDING_EXPIRED ? Errors.lossOf(how) : null;
   }
 
-  /** A lease that only expires during the release does no harm, because the work is done. */
+  /**
+   * A lease that only expires during the release does no harm, because the work is done. It counts
+   * if the program has not waited, and has gone on as if the lock were released.
+   */
   private void settle(LossReason taken) {
     afterEnd.complete(null);
-    var late = taken == null && lease.loss() == LossReason.REVOKED ? LossReason.REVOKED : taken;
+    var ofLease = lease.loss();
+    boolean counts =
+        ofLease == LossReason.REVOKED || isUnawaited && !isGone && ofLease != LossReason.CLOSED;
+    var late = taken == null && counts ? ofLease : taken;
     outcome.complete(ended.join().or(() -> Optional.ofNullable(late)));
     left.complete(outcome.join());
     if (isUnawaited && late != null && left.join().isEmpty() && !isLossLogged) {

@@ -18,7 +18,8 @@ final class Query {
   Query(Keeper keeper, ClientMessage.Builder message) {
     this.keeper = keeper;
     call = new Calls.Call(Calls.traced(message, Tracing.traceparent()), null, this::onEnd);
-    call.staysBehind = true;
+    // A slow release must not let the lease of an adapter expire.
+    call.staysBehind = !message.hasRenew();
   }
 
   void start(Cluster origin) {

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.grpc.Status;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
@@ -17,10 +18,13 @@ import lockmgr.v1.Lock.ServerMessage;
 import lockmgr.v1.Lock.VerifyRequest;
 import lockmgr.v1.Lock.WatchRequest;
 import lockmgr.v1.Types.Ending;
+import lockmgr.v1.Types.EventKind;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** What follows a release that the program has not waited for, while its response is held back. */
 @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -61,6 +65,31 @@ class UnawaitedReleaseTest {
   }
 
   @Test
+  void renewalOfAnAdapterDoesNotWait() throws Exception {
+    client.withLock(REQUEST, lock -> {});
+    var renew = ClientMessage.newBuilder();
+    renew.getRenewBuilder().setLeaseId(FakeService.LEASE + 1);
+    ((RawCalls) client).call(renew.build(), null, NodeTestBase.LONG, null);
+    client.acquire("b");
+    service.await(ACQUIRE, 2);
+    assertEquals(1, service.calls(it -> it.getRenew().equals(renew.getRenew())).size());
+  }
+
+  @Test
+  void acquireThatExceedsAQuotaIsRepeatedAfterTheRelease() throws Exception {
+    client.withLock(REQUEST, lock -> {});
+    service.holdsBack = RELEASE.or(ACQUIRE);
+    var attempt = client.acquireAsync("b");
+    var quota = ServerMessage.newBuilder();
+    quota.getErrorBuilder().setCode(Status.Code.RESOURCE_EXHAUSTED.value()).setReason("quota");
+    var first = service.await(ACQUIRE, 2);
+    service.holdsBack = RELEASE;
+    first.respond(quota);
+    service.respond(service.await(RELEASE, 1));
+    assertTrue(attempt.get().isHeld());
+  }
+
+  @Test
   void rejectedAcquireIsRepeatedOnceAfterTheRelease() throws Exception {
     client.withLock(REQUEST, lock -> {});
     service.holdsBack = RELEASE.or(ACQUIRE);
@@ -83,17 +112,29 @@ class UnawaitedReleaseTest {
     assertEquals(Optional.empty(), attempt.get());
   }
 
-  @Test
-  void lossThatTheReleaseRevealsReachesTheListenersOfAnAsyncScope() throws Exception {
+  @ParameterizedTest
+  @CsvSource({"ENDING_FORCED, FORCED", "ENDING_EXPIRED, EXPIRED"})
+  void lateLossReachesTheListenersOfAnAsyncScope(Ending how, LossReason reason) throws Exception {
     var lock = client.withLockAsync(REQUEST, CompletableFuture::completedFuture).get();
     var told = new CompletableFuture<LossReason>();
     lock.onLost(told::complete);
     assertEquals(Optional.empty(), lock.lossReason());
-    var forced = ServerMessage.newBuilder();
-    forced.getReleasedBuilder().setHow(Ending.ENDING_FORCED);
-    service.await(RELEASE, 1).respond(forced);
-    assertEquals(LossReason.FORCED, told.get());
-    assertEquals(Optional.of(LossReason.FORCED), lock.lossReason());
+    var released = ServerMessage.newBuilder();
+    released.getReleasedBuilder().setHow(how);
+    service.await(RELEASE, 1).respond(released);
+    assertEquals(reason, told.get());
+    assertEquals(Optional.of(reason), lock.lossReason());
+  }
+
+  @Test
+  void expiryOfTheLeaseBeforeTheResponseIsALateLoss() throws Exception {
+    var told = new CompletableFuture<LossReason>();
+    client.withLock(REQUEST, lock -> lock.onLost(told::complete));
+    var events = ServerMessage.newBuilder();
+    var event = events.getEventsBuilder().addEventsBuilder();
+    event.setKind(EventKind.EVENT_KIND_EXPIRED).setLeaseId(FakeService.LEASE);
+    service.await(ClientMessage::hasHello, 1).respond(events);
+    assertEquals(LossReason.EXPIRED, told.get());
   }
 
   @Test
