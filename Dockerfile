@@ -1,7 +1,7 @@
 # One node of lockmgr. All stages use the official image of a long-term support version of Node. To use another image
 # with node, npm and a shell, set --build-arg NODE_IMAGE=… (runtime) and --build-arg BUILD_IMAGE=… (build).
 
-ARG NODE_IMAGE=node:24-bookworm-slim
+ARG NODE_IMAGE=node:26-bookworm-slim
 ARG BUILD_IMAGE=${NODE_IMAGE}
 
 # Compiles the sources. The dependencies are in their own layer, so a changed source does not reinstall them.
@@ -39,7 +39,7 @@ LABEL org.opencontainers.image.title="lockmgr" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.licenses="MIT" \
-      org.opencontainers.image.base.name="docker.io/library/node:24-bookworm-slim"
+      org.opencontainers.image.base.name="docker.io/library/node:26-bookworm-slim"
 
 # A container has its own network, and the published ports decide who can reach a node. So OPEN_ACCESS=true lets a node
 # without ACCESS_FILE and TLS_CERT serve other machines, too: everyone who can reach its ports may do everything.

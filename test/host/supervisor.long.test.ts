@@ -174,7 +174,7 @@ test("an unhandled rejection stops the node", async () => {
   assert.is((await node.end).code, 70);
   assert.equal(
     logged(node, fatal).map(({ actors, err }) => [actors, err.message]),
-    [[["peers", "founding"], "a socket broke"]],
+    [[["peers", "founding", "raft", "storage"], "a socket broke"]],
   );
 });
 
@@ -183,7 +183,7 @@ test("the unexpected end of a thread stops the node", async () => {
   assert.is((await node.end).code, 70);
   assert.equal(
     logged(node, fatal).map(({ thread, threadExitCode }) => [thread, threadExitCode]),
-    [["peers", 3]],
+    [["consensus", 3]],
   );
 });
 
