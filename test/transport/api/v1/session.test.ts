@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { leaseId, logIndex, millis, term } from "../../../../src/actors/core/scalars.ts";
+import { leaseId, logIndex, millis, nodeId, term } from "../../../../src/actors/core/scalars.ts";
 import { openMax } from "../../../../src/transport/api/v1/session/session.ts";
 import { until } from "../../../cluster/nodes/cluster.ts";
 import { clusterStatus } from "../scripted-gateway.ts";
@@ -39,7 +39,7 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   const [welcome, ...others] = harness.takeFrames().flat();
   assert.equal(others, []);
   const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_850n };
-  const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined, term: 0n };
+  const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined, term: 0n, leaderId: undefined };
   assert.equal(welcome, { id: 1n, message: { $case: "welcome", value } });
   assert.is(harness.pipe.resumed, 1);
   harness.watched(22, [event(21, { kind: "forced", text: "why" })]);
@@ -84,6 +84,21 @@ test("the welcome and every renewal name the term, so that a connected client le
     .flat()
     .map(({ message }) => (message?.value as { term?: bigint } | undefined)?.term);
   assert.equal(terms, [3n, 4n]);
+});
+
+test("a welcome names the leader only if that is another node of this region, and can be reached", () => {
+  const namedFor = (leader: string, leaderReachable = true) => {
+    const harness = newTestSession({ clusterStatus: () => clusterStatus({ leader: nodeId(leader), leaderReachable }) });
+    harness.send(hello());
+    harness.result(opened);
+    harness.watched(20);
+    const welcome = harness.takeFrames().flat()[0]?.message;
+    return welcome?.$case === "welcome" ? welcome.value.leaderId : "no welcome";
+  };
+  assert.equal(
+    [namedFor("b"), namedFor("a"), namedFor("b", false), namedFor("far/b")],
+    ["b", undefined, undefined, undefined],
+  );
 });
 
 test("a lease of another cluster is not renewed, also if this node learns of its cluster only later", async () => {
