@@ -138,7 +138,6 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	defer context.AfterFunc(l.ctx, cancel)()
 
 	response, err := c.call(leased, l.cluster, r.message(l, id), givesUp)
-	hasOvertaken := r.earlierReleases.isOpen()
 	if (err == nil || err.mayBeCausedByOwnLock()) && !r.earlierReleases.wait(leased) {
 		response, err = nil, errOvertaken
 	}
@@ -150,8 +149,8 @@ func (c *Client) acquireUnderLease(ctx, parent context.Context, r *request) (*Lo
 	} else if err == nil {
 		if err = r.refusal(response.GetAcquired()); err != errLeaseEnded {
 			l.removeRequest(id)
-			if hasOvertaken && err.Code == ErrWaitTimeout {
-				err = errOvertaken
+			if r.earlierReleases != nil && err.Code == ErrWaitTimeout {
+				r.earlierReleases, err = nil, errOvertaken
 			}
 			return nil, err
 		}

@@ -34,6 +34,20 @@ func TestRequestThatOvertakesAReleaseIsRepeatedOnce(t *testing.T) {
 	}
 }
 
+// After a move, the service repeats its responses in any order.
+func TestTimeoutThatArrivesAfterAReleaseIsStillRepeated(t *testing.T) {
+	timeout := &pb.WaitEnded{Reason: pb.WaitEnd_WAIT_END_TIMEOUT}
+	n, c, release := startWithOpenRelease(t, nil)
+	result := make(chan error, 1)
+	go func() { result <- c.WithLock(t.Context(), "a", nothing, Wait(time.Hour)) }()
+	call := n.next("acquire")
+	release.reply(&pb.ReleaseResponse{})
+	c.unsettled().wait(t.Context())
+	call.reply(&pb.AcquireResponse{Result: &pb.AcquireResponse_WaitEnded{WaitEnded: timeout}})
+	n.next("acquire").reply(&pb.AcquireResponse{Result: &pb.AcquireResponse_WaitEnded{WaitEnded: timeout}})
+	want(t, <-result, ErrWaitTimeout)
+}
+
 func TestQueryWaitsForAReleaseWhoseLossIsReportedLate(t *testing.T) {
 	lost := make(chan error, 1)
 	n, c, release := startWithOpenRelease(t, func(err error) { lost <- err; panic("broken") })

@@ -375,6 +375,17 @@ class Processes(Case):
 
 
 class Blocks(Case):
+    def test_a_loss_that_an_unawaited_release_reveals_is_no_error_however_early_the_response_is(self) -> None:
+        def respond(**_: object) -> None:
+            lock._call.receive({"type": "sent"})
+            lock._call.receive({"type": "done", "ending": "forced"})
+
+        client = self.connect()
+        with patch.object(client._link, "send", wraps=client._link.send) as send:
+            with client.lock(self.name, wait_for_release=False) as lock:
+                send.side_effect = respond
+            self.assertEqual(lock.loss_reason, "forced")
+
     def test_a_wait_for_a_request_to_yield_ends_with_the_timeout_the_request_or_the_lock(self) -> None:
         client = self.connect()
         with client.lock(self.name) as lock:

@@ -114,10 +114,10 @@ class Case(unittest.IsolatedAsyncioTestCase):
         await self.until(lambda: len(self.service.all(kind)) >= goal)
         return self.service.all(kind)[-1]
 
-    async def request(self, *names: str) -> wire.ClientMessage:
+    async def request(self, *names: str, wait: float | None = None) -> wire.ClientMessage:
         number, request = len(self.service.all("acquire")), request_in(names, {}, "task")
         self.requests.receive(
-            {"type": "acquire", "number": number, "request": request, "wait": None, "traceparent": None}
+            {"type": "acquire", "number": number, "request": request, "wait": wait, "traceparent": None}
         )
         return await self.until_more("acquire")
 
@@ -212,6 +212,15 @@ class DetachedReleases(Case):
         self.assertNotEqual(first.acquire.request_id, second.acquire.request_id)
         await self.until(lambda: "error" in self.posted[-1])
         self.assertEqual(self.posted[-1]["error"][0], "LOCKED")
+
+    async def test_a_timeout_is_repeated_even_if_it_arrives_after_the_response_to_the_release(self) -> None:
+        request = await self.request("a", wait=PATIENCE)
+        self.service.respond(self.release, released={})
+        await self.until(lambda: not self.session.detached_releases)
+        self.service.responses["acquire"] = lambda _: {"acquired": {"granted": {"token": 2}}}
+        self.service.respond(request, acquired={"wait_ended": {"reason": "WAIT_END_TIMEOUT"}})
+        await self.until(lambda: self.posted[-1]["number"] == 1)
+        self.assertEqual(self.posted[-1].get("token"), 2)
 
     async def test_a_query_waits_for_the_release_whose_loss_is_a_warning(self) -> None:
         self.requests.receive({"type": "verify", "number": 1, "lock": "a", "token": 1, "traceparent": None})

@@ -105,6 +105,11 @@ class BaseLock:
         self._call.end(traceparent())
         return remaining
 
+    def _raise_after_block(self) -> None:
+        """A loss that an unawaited release reveals is no error of the block, even if the response is already here."""
+        if self.lost and self._call.sent.message.get("type") != "sent":
+            self.raise_if_lost()
+
     def _proclamation(self, value: Metadata) -> dict[str, Any]:
         text = metadata_in(value, "value")
         self.raise_if_lost()
@@ -150,8 +155,8 @@ class Lock(BaseLock):
             self.release()
         elif seconds := self._begin_release(is_detached=True):
             self._call.sent.wait(seconds)
-        if self.lost and error_type is None:
-            self.raise_if_lost()
+        if error_type is None:
+            self._raise_after_block()
 
 
 class AsyncLock(BaseLock):
@@ -216,8 +221,7 @@ class AsyncLock(BaseLock):
                 await self.release()
             elif seconds := self._begin_release(is_detached=True):
                 await self._call.sent.wait_async(seconds)
-        if self.lost:
-            self.raise_if_lost()
+        self._raise_after_block()
 
     async def _expire_when_lost(self, scope: asyncio.Timeout) -> None:
         while True:

@@ -27,7 +27,7 @@ _WAITING_MAX = 9_000
 """Leaves room for renewals and releases within the limit of calls per session."""
 _WAIT_MARGIN = 0.25
 """The service ends a wait. If its response is later than this, the keeper looks for the reason."""
-_OWN_LOCK_ERRORS = ("LOCKED", "LOCK_DELAYED", "DEADLOCK", "QUOTA_EXCEEDED", "INVALID")
+_OWN_LOCK_ERRORS = ("LOCKED", "LOCK_DELAYED", "WAIT_TIMEOUT", "DEADLOCK", "QUOTA_EXCEEDED", "INVALID")
 """A request can fail in these ways because it has overtaken a release."""
 _LOSSES: dict[int, LossReason] = {
     types.ENDING_EXPIRED: "expired", types.ENDING_REVOKED: "revoked", types.ENDING_FORCED: "forced"
@@ -54,8 +54,6 @@ class Request:
     traceparent: str | None
     earlier_releases: list[asyncio.Task[bool]]
     """The detached releases that were open when it began. It is sent behind them, but a retry can change that order."""
-    has_overtaken: bool = False
-    """Whether its response has arrived before one of theirs."""
     started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
 
@@ -206,8 +204,7 @@ class Requests:
         try:
             return await self._attempts(request)
         except LockError as error:
-            is_doubted = request.has_overtaken if error.code == "WAIT_TIMEOUT" else error.code in _OWN_LOCK_ERRORS
-            if not (is_doubted and request.earlier_releases):
+            if not (request.earlier_releases and error.code in _OWN_LOCK_ERRORS):
                 raise
         return await self._attempts(request)
 
@@ -240,7 +237,6 @@ class Requests:
         )
         try:
             await first(call, lease.lost)
-            request.has_overtaken = not all(release.done() for release in request.earlier_releases)
             await every(request.earlier_releases)
             if lease.is_alive():
                 response = call.result().acquired
