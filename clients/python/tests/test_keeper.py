@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import patch
 
 import grpc
+import psutil
 
 from lockmgr._deadlines import Deadlines
 from lockmgr._keeper.comparison import CALLS_MAX
@@ -171,8 +172,12 @@ class Moves(Case):
         self.service.responses["verify"] = lambda _: {"verified": {"current": True}}
         [self.first] = self.service.streams
 
+    def sockets(self) -> int:
+        ports = {int(endpoint.rpartition(":")[2]) for endpoint in self.session.settings.endpoints}
+        return sum(bool(each.raddr and each.raddr.port in ports) for each in psutil.Process().net_connections())
+
     async def assert_stays(self, hellos: int) -> None:
-        await self.until(lambda: len(self.service.streams) == 1)
+        await self.until(lambda: len(self.service.streams) == 1 and self.sockets() == 1)
         await self.until_more("renew", 10)
         self.assertEqual((len(self.service.all("hello")), len(self.service.streams), self.loss()), (hellos, 1, None))
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import gc
 import itertools
 import random
 import socket
@@ -218,8 +219,8 @@ class Session:
                 self._outbox = asyncio.Queue()
                 self._welcome(found, lease)
                 attempt.route, attempt.has_connected = found.route, True
-                channels.remove(current.channel)
-                await current.channel.close()
+                del current.stream  # The caller still has `current`.
+                await _discard(current.channel, channels)
                 current = found
         finally:
             for channel in channels:
@@ -245,8 +246,7 @@ class Session:
         except Exception as error:
             logger.debug("no session with the leader at %s: %r", route, error)
         if channel:
-            channels.remove(channel)
-            await channel.close()
+            await _discard(channel, channels)
         return None
 
     @contextmanager
@@ -343,6 +343,13 @@ class Session:
             lease.extend(sent + renewed.usable_ms / 1000)
             self.comparison.on_renewal(renewed.term)
             self._search.note_leader(renewed.leader_id, renewed.term)
+
+
+async def _discard(channel: grpc.aio.Channel, channels: set[grpc.aio.Channel]) -> None:
+    """gRPC keeps the socket until the stream is freed, but cancelled tasks leave the stream in a reference cycle."""
+    channels.remove(channel)
+    await channel.close()
+    asyncio.get_running_loop().call_later(1, gc.collect)
 
 
 async def _send(stream: Stream, message: wire.ClientMessage) -> None:
