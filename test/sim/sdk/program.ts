@@ -89,9 +89,8 @@ export class Program {
     this.host.post({ type: "abandon", call });
   }
 
-  release(holding: Holding, done: () => void): void {
-    // The rules are the same for a release that later calls must not overtake.
-    this.host.post({ type: "release", call: holding.call, isUnawaited: holding.token % 2 === 0 });
+  release(holding: Holding, done: () => void, isUnawaited = holding.token % 2 === 0): void {
+    this.host.post({ type: "release", call: holding.call, isUnawaited });
     if (this.#all.holdings.delete(holding)) this.#begin(holding.call, done);
     else done();
   }

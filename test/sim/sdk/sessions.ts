@@ -3,7 +3,7 @@
 
 import { status } from "@grpc/grpc-js";
 import type { GatewayToClients } from "../../../src/actors/core/messages.ts";
-import { memberName } from "../../../src/actors/core/scalars.ts";
+import { memberName, regionId } from "../../../src/actors/core/scalars.ts";
 import type { FromStream } from "../../../src/client/keeper/state.ts";
 import { newAdmission } from "../../../src/transport/api/admission/admission.ts";
 import type { Reads } from "../../../src/transport/api/admission/large-reads.ts";
@@ -37,7 +37,10 @@ export interface SessionServer {
 
 export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   const { epoch } = node;
-  const settings = { ...settingsOf([]), nodeName: memberName(node.id), config: configOf(cluster, node) };
+  const own = configOf(cluster, node);
+  // Simulated ids have no region, like those of this one. So a session names every leader, and clients move.
+  const config = { ...own, cluster: { ...own.cluster, regionId: regionId("default") } };
+  const settings = { ...settingsOf([]), nodeName: memberName(node.id), config };
   const soon = (run: () => void): void => void scheduleIn(cluster.timetable, 0, () => node.epoch === epoch && run());
   const toGateway: RequestContext["post"] = (message) => {
     if (node.epoch === epoch) post(node, "clients", "gateway", message);

@@ -91,10 +91,15 @@ function runTask(work: Work, program: Program): void {
     ttlMs: random.chance(0.3) ? 1_000 + random.below(2_000) : null,
     lockDelayMs: random.pick([0, 0, 0, 100]),
   };
-  const call = program.acquire(wanted, (result) => {
-    if (typeof result !== "string") return hold(work, result, again);
-    // After the loss of a lease, the request can meet its own earlier grant.
-    const isAlone = isPrivate && (wanted.ttlMs ?? program.ttlMs) === longTtlMs;
+  // After the loss of a lease, the request can meet its own earlier grant.
+  const isAlone = isPrivate && (wanted.ttlMs ?? program.ttlMs) === longTtlMs;
+  const onResult = (result: Holding | string): void => {
+    if (typeof result !== "string") {
+      if (!isAlone || wanted.lockDelayMs > 0 || !isFaulty(work) || random.chance(0.1)) return hold(work, result, again);
+      // The next request follows the release at once.
+      program.release(result, () => undefined, true);
+      return void program.acquire({ ...wanted, waitMs: 0 }, onResult);
+    }
     const isBlocked = ["WAIT_TIMEOUT", "held", "deadlock"].includes(result) && !work.cluster.plan.tokensOnly;
     check(
       !isAlone || !isBlocked,
@@ -102,7 +107,8 @@ function runTask(work: Work, program: Program): void {
       () => `${program.name}: ${result}`,
     );
     again();
-  });
+  };
+  const call = program.acquire(wanted, onResult);
   if (random.chance(0.2)) later(work, program, random.pick([10, 500]), () => program.abandon(call));
 }
 
