@@ -221,14 +221,15 @@ func (l *Lock) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Erro
 	case <-timeout:
 		l.client.log(slog.LevelWarn, "release not confirmed yet", "locks", l.request.names)
 	}
-	// A lease that only expires during the release does no harm, because the work is done.
-	switch {
+	// An expiry after the work does no harm, unless the program has gone on as if the lock were released.
+	isPending := l.isDetached.Load() && !l.hasEnded.Load()
+	switch ofLease := l.lease.check(); {
 	case l.loss.Load() != nil:
 		return l.loss.Load()
 	case reason != "":
 		return lostError(l.request.names, reason)
-	case l.lease.check() == Revoked:
-		return lostError(l.request.names, Revoked)
+	case ofLease == Revoked, isPending && (ofLease == Expired || ofLease == Unreachable):
+		return lostError(l.request.names, ofLease)
 	}
 	return nil
 }

@@ -94,6 +94,25 @@ export const moveScenarios: readonly Scenario[] = [
     },
   },
   {
+    rule: "a client stays at a follower after the leader has dropped the session that it had moved there",
+    nodes: 3,
+    connect: null,
+    run: async (context) => {
+      const roles = await rolesIn(context);
+      const { leader, node } = roles;
+      await connectToFollower(context, roles);
+      leader.treat("back", passes);
+      await untilOnlyAt(leader, context, node);
+      leader.cut(true);
+      const lock = await context.hold();
+      leader.cut(false);
+      await sleep(1_200);
+      await expect(lock.unlock());
+      if ((await leaderOf(context.cluster)) !== node) throw new Stall("another node leads");
+      assert.equal(leader.connections().open, 0);
+    },
+  },
+  {
     rule: "a client stays at a follower if it is told to",
     nodes: 3,
     connect: null,

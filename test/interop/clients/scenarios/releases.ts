@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
-import { expect, type Scenario } from "../scenario.ts";
+import { brief, expect, type Scenario } from "../scenario.ts";
 
 export const releaseScenarios: readonly Scenario[] = [
   {
@@ -44,6 +44,16 @@ export const releaseScenarios: readonly Scenario[] = [
       await expect(lock.unlock());
       proxy.treat("back", passes);
       await expect(lock.lost(), { reason: "forced" });
+    },
+  },
+  {
+    rule: "an expiry before an unawaited release has arrived is still signalled",
+    connect: brief,
+    run: async ({ hold, proxy }) => {
+      const lock = await hold({ waitForRelease: false });
+      proxy.treat("there", { type: "hold" });
+      await expect(lock.unlock());
+      assert.match((await lock.lost()).reason ?? "", /^(unreachable|expired)$/);
     },
   },
 ];

@@ -291,7 +291,7 @@ class Requests:
             self._session.detached_releases.add(settled)
             settled.add_done_callback(self._session.detached_releases.remove)
         await first(release, lease.lost)
-        ending = _ending_of(grant, lease, release)
+        ending = _ending_of(grant, lease, release, is_detached)
         if is_detached and ending != "released":
             logger.warning("%r was lost (%s)", names[0], ending)
         outcome = release.result() if release.done() else None
@@ -329,11 +329,14 @@ async def _until(ended: Ended) -> NoReturn:
     raise LockError("CLOSED", "the client is closed")
 
 
-def _ending_of(grant: Grant, lease: Lease, release: asyncio.Task[wire.ServerMessage | LockError]) -> str:
+def _ending_of(
+    grant: Grant, lease: Lease, release: asyncio.Task[wire.ServerMessage | LockError], is_detached: bool
+) -> str:
     if grant.lost.done():
         return grant.lost.result()
     if not release.done():
-        return "revoked" if lease.lost.result() == "revoked" else "released"
+        # An expiry after the work does no harm, unless the program has gone on as if the lock were released.
+        return lease.lost.result() if is_detached or lease.lost.result() == "revoked" else "released"
     if isinstance(response := release.result(), LockError):
         return "forced" if response.code == "STALE_TOKEN" else "expired"
     return "forced" if response.released.already_released else _LOSSES.get(response.released.how, "released")

@@ -346,7 +346,10 @@ class Session:
 
 
 async def _discard(channel: grpc.aio.Channel, channels: set[grpc.aio.Channel]) -> None:
-    """gRPC keeps the socket until the stream is freed, but cancelled tasks leave the stream in a reference cycle."""
+    """gRPC keeps the socket until the stream is freed, but cancelled tasks leave the stream in a reference cycle.
+
+    The keeper has its own process, so the collection does not pause the program.
+    """
     channels.remove(channel)
     await channel.close()
     asyncio.get_running_loop().call_later(1, gc.collect)
