@@ -6,10 +6,9 @@ import type { HostedActor } from "./placement.ts";
 /**
  * - V8 would allocate a kind of object in the heap for old objects once many of them have survived a collection. That
  *   happens to requests in a burst. From then on, each would keep its parts alive until the next full collection.
- * - The threads of a node already use all cores, so helper threads for minor collections only add work.
  * - give-back.ts calls the collector.
  */
-export const collectorFlags = "--no-allocation-site-pretenuring --no-parallel-scavenge --expose-gc";
+export const collectorFlags = "--no-allocation-site-pretenuring --expose-gc";
 
 /**
  * The limit of a thread's heap for young objects. Calls of clients live long, so their thread gains from a larger one.
