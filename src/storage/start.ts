@@ -13,7 +13,7 @@ import { openCatalog } from "./snapshot/catalog.ts";
 import { openCompressor } from "./snapshot/compression.ts";
 import { sendToLock } from "./snapshot/store.ts";
 import { runStorage } from "./storage.ts";
-import { createLog, openLog, readLog, type WriteAheadLog } from "./write-ahead-log.ts";
+import { createLog, openLog, readLogInTurns, type WriteAheadLog } from "./write-ahead-log.ts";
 
 /** Resolves when all data on disk has been read and verified. */
 export async function startStorage(context: ActorContext<"storage">): Promise<IoActor<"storage">> {
@@ -57,7 +57,7 @@ async function loadLog(
   inDatabase: StoredSnapshot,
   keepSealed: boolean,
 ): Promise<Pick<Loaded, "stored" | "entries"> & { readonly wal: WriteAheadLog }> {
-  const log = readLog(path, keepSealed);
+  const log = await readLogInTurns(path, keepSealed);
   const { stored, entries, mustRestartLog } = withLog(inDatabase, log);
   const wal = openLog(path, log);
   if (mustRestartLog) {

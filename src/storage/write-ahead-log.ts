@@ -15,6 +15,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { invariant } from "../actors/core/invariant.ts";
 import type { Entry, HardState } from "../actors/core/messages.ts";
 import { type LogIndex, logIndex } from "../actors/core/scalars.ts";
@@ -109,6 +110,23 @@ export async function createLog(directory: string, initial: HardState): Promise<
  * stay encoded, because another thread applies them.
  */
 export function readLog(directory: string, isSealed = false): StoredLog {
+  const steps = readInSteps(directory, isSealed);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
+
+/** The same, but `peers` keeps responding in this thread. To a node that asks, silence would mean: no cluster here. */
+export async function readLogInTurns(directory: string, isSealed: boolean): Promise<StoredLog> {
+  const steps = readInSteps(directory, isSealed);
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value;
+    await setImmediate();
+  }
+}
+
+const stepBytes = 2 ** 18;
+
+function* readInSteps(directory: string, isSealed: boolean): Generator<void, StoredLog> {
+  let bytes = 0;
   const files: StoredFile[] = [];
   const entries: Entry[] = [];
   let newest: HardState | null = null;
@@ -130,6 +148,9 @@ export function readLog(directory: string, isSealed = false): StoredLog {
       last = batch.last;
       if (batch.isRestart) entries.length = 0;
       replaceFrom(entries, batch.entries);
+      bytes += body.length;
+      if (bytes >= stepBytes) yield;
+      bytes %= stepBytes;
     }
     // Files that were created in advance are empty.
     if (bodies.length > 0 || file.isTorn) files.push({ ...file, number, last });

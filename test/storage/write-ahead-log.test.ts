@@ -12,7 +12,14 @@ import { encode } from "../../src/host/codec/schema.ts";
 import { newHardState } from "../../src/storage/load.ts";
 import { firstBatchAt, logFileBytes, readLogFile, sectorsOf } from "../../src/storage/log-file.ts";
 import { startStorage } from "../../src/storage/start.ts";
-import { createLog, type LogBatch, logBatch, openLog, readLog } from "../../src/storage/write-ahead-log.ts";
+import {
+  createLog,
+  type LogBatch,
+  logBatch,
+  openLog,
+  readLog,
+  readLogInTurns,
+} from "../../src/storage/write-ahead-log.ts";
 import { createRandom, type Random } from "../sim/plans/random.ts";
 import { freshDirectory, settingsOf, testContext } from "../transport/actor-context.ts";
 
@@ -187,6 +194,25 @@ test("a log of several files is read in order, also with batches that are larger
     rmSync(join(copy, names[at] as string));
     assert.throws(() => readLog(copy), /log file \d+ is missing/);
   }
+});
+
+test("while a long log is read in turns, other work of the thread goes on", async () => {
+  const log = newPath();
+  await createLog(log, newHardState);
+  const running = openLog(log, readLog(log));
+  for (let index = 1; index <= 4; index += 1) {
+    const entries = [entry(index, 1, 300_000)];
+    await running.write({ hardState: newHardState, isRestart: false, entries, last: logIndex(index) });
+  }
+  await running.close();
+  let turns = 0;
+  let other = setImmediate(function count() {
+    turns += 1;
+    other = setImmediate(count);
+  });
+  const { entries } = await readLogInTurns(log, false);
+  clearImmediate(other);
+  assert.equal([entries.length, turns], [4, 4]);
 });
 
 test("a log that was cut short is damage: within a file, within a large batch, and by whole files", async () => {
