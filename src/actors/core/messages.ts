@@ -595,7 +595,8 @@ const contact = record({
   toNode: nullable(node),
   /** Whether the node that it expects has never run in its cluster. */
   isTargetNew: flag,
-  hasLeader: flag,
+  /** Whether both nodes know a leader, so that both clusters can grant locks. */
+  bothServe: flag,
   /** Whether its settings would create its cluster. */
   mayHaveFounded: flag,
   /** Whether it is known to be a node, or could do the same harm as a client. */

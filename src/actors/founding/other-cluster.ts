@@ -38,12 +38,14 @@ function isSecond(config: Config, membership: Membership, theirs: Contact, uid: 
   const hasMoved = !theirs.isTargetNew;
   // No node has been in both. Removed founders still know the address of this one, for example.
   if (!hasMoved && !isNamedIn(membership, theirs.node)) return false;
-  // A caller without a leader grants nothing, and may be left from a cluster that was replaced on purpose.
-  if (!theirs.hasLeader || isRestoreId(membership.uid)) return !hasCallerMoved && isOlder(uid, membership.uid);
-  // A node that has run in one cluster and then founded another shows their order, whatever the clocks showed.
-  if (hasMoved && !hasCallerMoved && mayHaveFounded(config, membership)) return true;
+  // A cluster without a leader grants nothing, and may be left from one that was replaced on purpose.
+  if (!theirs.bothServe || isRestoreId(membership.uid)) return !hasCallerMoved && isOlder(uid, membership.uid);
+  if (isRestoreId(uid)) return true;
+  // A node that has run in one cluster and then founded another shows their order, whatever the clocks showed. A caller
+  // that knows only the region may mean another node.
+  if (hasMoved && !hasCallerMoved && theirs.toNode !== null && mayHaveFounded(config, membership)) return true;
   if (hasCallerMoved && !hasMoved && theirs.mayHaveFounded) return false;
-  return isRestoreId(uid) || comesBefore(uid, membership.uid);
+  return comesBefore(uid, membership.uid);
 }
 
 /** Who must stop serving because of this contact: this node, all nodes of its cluster, or nobody. */
@@ -61,7 +63,7 @@ export function isStray({ config, phase, membership }: FoundingState, theirs: Co
   if (phase.type !== "member" || membership === null || theirs.uid === null) return false;
   if (theirs.clusterId !== config.cluster.clusterId) return false;
   const hasMoved = namesThisNode(theirs, config) && !theirs.isTargetNew;
-  if (theirs.hasLeader && (hasMoved || hasRunIn(membership, theirs.node))) return true;
+  if (theirs.bothServe && (hasMoved || hasRunIn(membership, theirs.node))) return true;
   const isKnown = isNamedIn(membership, theirs.node) || config.cluster.voters.includes(theirs.node);
   return isKnown && isOlder(membership.uid, theirs.uid);
 }

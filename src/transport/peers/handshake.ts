@@ -128,7 +128,10 @@ export const introductionOf = ({
   ...(avoidsLeading && { avoidsLeading }),
 });
 
-export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
+export const contactOf = (
+  theirs: Hello,
+  { isProven, hasLeader }: Record<"isProven" | "hasLeader", boolean>,
+): Contact => ({
   // It becomes part of messages for people.
   node: theirs.nodeId.slice(0, 200).replace(/\p{C}/gu, "?") as NodeId,
   clusterId: theirs.clusterId,
@@ -137,7 +140,7 @@ export const contactOf = (theirs: Hello, isProven: boolean): Contact => ({
   toRegion: theirs.toRegionId,
   toNode: theirs.toNodeId,
   isTargetNew: theirs.isTargetNew === true,
-  hasLeader: theirs.hasLeader === true,
+  bothServe: hasLeader && theirs.hasLeader === true,
   mayHaveFounded: theirs.mayHaveFounded === true,
   isProven,
 });

@@ -147,7 +147,8 @@ export async function startPeers(
   const notice = newNotices(log);
   const isProven = (theirs: Hello, chain: Chain): boolean =>
     hostsFor(chain) === null ? trustsEveryCaller(settings) : !hostProblem(theirs, chain) || isOfNode(chain);
-  const contact = (theirs: Hello, chain: Chain): Contact => contactOf(theirs, isProven(theirs, chain));
+  const contact = (theirs: Hello, chain: Chain): Contact =>
+    contactOf(theirs, { isProven: isProven(theirs, chain), hasLeader });
 
   /** The founding actor answers inquiries, and the members of other clusters. */
   function intercept(theirs: Hello, chain: Chain): Promise<Answer | null> | null {

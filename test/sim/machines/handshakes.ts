@@ -83,7 +83,11 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
     const ours = helloOf(one, one.identity as Identity, other.settings.config);
     const ticket = isCalled && areOfTwoClusters(theirs, ours) ? ++tickets : null;
     if (ticket !== null) shows.set(ticket, () => other.isRunning && greet(other, one));
-    tell(ours.nodeId, "founding", { type: "met", contact: contactOf(theirs, true), ticket });
+    tell(ours.nodeId, "founding", {
+      type: "met",
+      contact: contactOf(theirs, { isProven: true, hasLeader: one.hasLeader }),
+      ticket,
+    });
     one.agreed.delete(other);
     one.introduced.delete(other);
     return accepts(one, other);

@@ -44,7 +44,8 @@ export const foundingMutants: Mutants = {
   "early-clocks-believed": {
     bug: "a second cluster gives way only if its clocks were right",
     file: rules,
-    search: "if (hasMoved && !hasCallerMoved && mayHaveFounded(config, membership)) return true;",
+    search: "hasMoved && !hasCallerMoved && theirs.toNode !== null",
+    replace: "false",
     hunts: [{ by: "foundersWithEarlyClocks", ...goesOn }],
   },
   "healed-node-gives-way": {
@@ -89,8 +90,7 @@ export const foundingMutants: Mutants = {
   "older-cluster-gives-way": {
     bug: "a cluster gives way to a younger one that names one of its nodes",
     file: rules,
-    search: "isRestoreId(uid) || comesBefore(uid, membership.uid)",
-    replace: "true",
+    search: " && isOlder(uid, membership.uid)",
     hunts: [{ by: "lateFounderStrays", at: 2, seeds: 10, says: /the first cluster stays/ }],
   },
   "stranger-stops-cluster": {

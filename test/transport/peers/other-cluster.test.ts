@@ -46,6 +46,7 @@ interface Scene {
   readonly node?: Partial<NodeConfig>;
   readonly isBlank?: boolean;
   readonly tellMs?: number;
+  readonly hasLeader?: boolean;
 }
 
 /** The node a, by default as the only member of its cluster. */
@@ -65,6 +66,7 @@ async function startA(scene: Scene) {
   const load = (list: Membership | null) =>
     peers.receive({ type: "members", membership: list, since: list ? since : noEntry, directory: "of a" });
   if (membership !== undefined) load(membership);
+  peers.receive({ type: "led", hasLeader: scene.hasLeader ?? membership != null });
   const discoveries = () => room.posted.filter(({ to }) => to === "supervisor").map(({ message }) => message);
   return { room, peers, load, port, discoveries };
 }
@@ -185,6 +187,14 @@ const calls: [string, Scene, Partial<Hello>, boolean][] = [
     false,
   ],
   ["an older one that its member has joined", asFounded, { uid: "other@1", ...namesake, isTargetNew: true }, true],
+  ["a serving cluster that knows only its region", asFounded, { uid: "other@3", ...serving, toNodeId: null }, false],
+  ["a namesake, if its own has no leader", { ...founders, hasLeader: false }, { uid: "other@1", ...namesake }, false],
+  [
+    "a serving cluster that was restored to replace its own",
+    founders,
+    { uid: "0123456789abcdef", ...namesake, isTargetNew: true, mayHaveFounded: true },
+    true,
+  ],
 ];
 for (const [caller, scene, changes, givesWay] of calls) {
   test(`a node ${givesWay ? "gives" : "does not give"} way to ${caller}`, async () => {
