@@ -73,7 +73,9 @@ export function pausedDuringRenewal(seed: number): void {
     const sent = message as GatewayToClients;
     if (from !== "gateway" || to !== "clients" || sent.type !== "responded") return;
     const holding = sent.result.type === "leaseRenewed" ? holdings.get(sent.result.lease) : undefined;
-    if (holding !== undefined) holding.program.host.pausedUntil = all.cluster.timetable.now + 2_500;
+    if (holding === undefined) return;
+    const { host } = holding.program;
+    host.pausedUntil = all.cluster.timetable.now + (holding.lease.deadline - host.now()) + 500;
   };
   const all = beginSdk(seed, { handed });
   for (let count = 0; count < 20; count += 1) {
