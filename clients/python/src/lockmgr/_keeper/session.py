@@ -94,6 +94,7 @@ class Session:
         self._ids = itertools.count(1)
         self._calls: dict[int, Inbox] = {}
         self._outbox: asyncio.Queue[wire.ClientMessage] = asyncio.Queue()
+        self._collection: asyncio.TimerHandle | None = None
 
     async def live_lease(self) -> Lease:
         while not (self._up.is_set() and self.lease and self.lease.is_alive()):
@@ -175,6 +176,8 @@ class Session:
                     self.lease.revision = 0
                 else:
                     return error
+            finally:
+                self._free_sockets()
 
     async def _serve(self, attempt: Attempt, channel: grpc.aio.Channel, hello: wire.Hello, sent: float) -> None:
         """Runs one session. Returns when the lease is lost, and raises when the stream fails."""
@@ -220,7 +223,7 @@ class Session:
                 self._welcome(found, lease)
                 attempt.route, attempt.has_connected = found.route, True
                 del current.stream  # The caller still has `current`.
-                await _discard(current.channel, channels)
+                await self._discard(current.channel, channels)
                 current = found
         finally:
             for channel in channels:
@@ -246,8 +249,22 @@ class Session:
         except Exception as error:
             logger.debug("no session with the leader at %s: %r", route, error)
         if channel:
-            await _discard(channel, channels)
+            await self._discard(channel, channels)
         return None
+
+    async def _discard(self, channel: grpc.aio.Channel, channels: set[grpc.aio.Channel]) -> None:
+        channels.remove(channel)
+        await channel.close()
+        self._free_sockets()
+
+    def _free_sockets(self) -> None:
+        """gRPC keeps the socket of a closed channel until its stream is freed, but cancelled tasks leave it in a cycle.
+
+        The keeper has its own process, so the collection does not pause the program.
+        """
+        if self._collection:
+            self._collection.cancel()
+        self._collection = asyncio.get_running_loop().call_later(1, gc.collect)
 
     @contextmanager
     def _serving(self, attempt: Attempt) -> Iterator[None]:
@@ -343,16 +360,6 @@ class Session:
             lease.extend(sent + renewed.usable_ms / 1000)
             self.comparison.on_renewal(renewed.term)
             self._search.note_leader(renewed.leader_id, renewed.term)
-
-
-async def _discard(channel: grpc.aio.Channel, channels: set[grpc.aio.Channel]) -> None:
-    """gRPC keeps the socket until the stream is freed, but cancelled tasks leave the stream in a reference cycle.
-
-    The keeper has its own process, so the collection does not pause the program.
-    """
-    channels.remove(channel)
-    await channel.close()
-    asyncio.get_running_loop().call_later(1, gc.collect)
 
 
 async def _send(stream: Stream, message: wire.ClientMessage) -> None:
