@@ -1,5 +1,8 @@
 // Finds a request whose attempts arrive through nodes with and without an access file. It has two ids: the plain one,
 // and that of its principal (see formats/request-ids.ts). The table stores it under the id of its first attempt.
+// A principal's write carries its plain id. For a plain write, the table computes the id for the principal of its
+// lease, or else for every principal that has records; without principals that costs nothing. A `queued` comes with
+// the stored id (`waitsAs`), so that the leader's gateway recognizes the end of the wait.
 
 import type { RememberedOutcome } from "../../core/messages.ts";
 import { isGatewayRequestId, type LeaseId, type RequestId } from "../../core/scalars.ts";
