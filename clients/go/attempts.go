@@ -28,7 +28,7 @@ type attempt struct {
 	sent    time.Time // The deadline of the lease counts from here.
 	welcome *pb.Welcome
 	err     *Error
-	isProbe atomic.Bool // Until it becomes the session. It may lead to another cluster, so its events do not count.
+	isScout atomic.Bool // Until it becomes the session. It may lead to another cluster, so its events do not count.
 }
 
 // An opening is the request for a new lease. Attempts share its id, so that they open only one.
@@ -105,13 +105,13 @@ func (k *keeper) nextTarget(d *directory) *target {
 	return nil
 }
 
-// startAttempt without a request starts a probe, which neither opens nor ends a lease.
+// startAttempt without a request starts a scout, which neither opens nor ends a lease.
 func (k *keeper) startAttempt(to *target, request *opening, ended chan<- *attempt) *attempt {
 	ctx, cancel := context.WithCancelCause(k.ctx)
 	a, l := &attempt{to: to, route: *to, cancel: cancel, hello: &pb.Hello{ClusterUid: new(k.clusterUID)}}, k.lease
-	a.isProbe.Store(request == nil)
+	a.isScout.Store(request == nil)
 	onEvent := func(event *pb.Event) {
-		if !a.isProbe.Load() {
+		if !a.isScout.Load() {
 			k.onEvent(event)
 		}
 	}

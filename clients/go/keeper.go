@@ -86,7 +86,7 @@ func (k *keeper) begin(d *directory, a *attempt) {
 	welcome := a.welcome
 	d.choose(a.to)
 	a.to.nodeID = welcome.GetNodeId()
-	a.isProbe.Store(false)
+	a.isScout.Store(false)
 	// A node of release 9e4d005c does not name its cluster.
 	if uid := welcome.GetClusterUid(); uid != "" {
 		if k.clusterUID != "" && k.clusterUID != uid {
@@ -101,7 +101,7 @@ func (k *keeper) begin(d *directory, a *attempt) {
 		k.origins.noteOwn(k.cluster, leaseID(l.id))
 		k.goroutines.start(func() { k.keepComparing(l) })
 	} else {
-		if !a.sent.Before(k.renewed) { // A renewal may have overtaken a probe.
+		if !a.sent.Before(k.renewed) { // A renewal may have overtaken a scout.
 			k.renewed = a.sent
 			k.lease.extend(deadline)
 		}
@@ -112,7 +112,7 @@ func (k *keeper) begin(d *directory, a *attempt) {
 	k.noteLeader(d, welcome.GetLeaderId())
 }
 
-// renew returns a probe that has reached the leader, or why the session or the lease is no longer usable. Like the
+// renew returns a scout that has reached the leader, or why the session or the lease is no longer usable. Like the
 // deadline, the first renewal counts from the hello, whose welcome may have been late.
 func (k *keeper) renew(d *directory, s *session) (*attempt, *Error) {
 	defer k.stopSearch()
@@ -124,9 +124,9 @@ func (k *keeper) renew(d *directory, s *session) (*attempt, *Error) {
 		case <-s.ctx.Done():
 			return nil, s.err()
 		case <-k.search.due:
-			k.probeNext(d)
+			k.scoutNext(d)
 		case a := <-k.search.ended:
-			if k.lease.check() == "" && k.endProbe(d, a) {
+			if k.lease.check() == "" && k.endScout(d, a) {
 				return a, nil
 			}
 		case <-k.lease.ctx.Done():
@@ -155,7 +155,7 @@ func (k *keeper) renew(d *directory, s *session) (*attempt, *Error) {
 	}
 }
 
-// callOnce gives the node one response timeout. The latest lease l is nil before the first session, and for a probe.
+// callOnce gives the node one response timeout. The latest lease l is nil before the first session, and for a scout.
 func (c *Client) callOnce(s *session, l *lease, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.responseTimeout)
 	defer cancel()

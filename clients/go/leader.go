@@ -1,5 +1,5 @@
-// How the keeper finds the leader of the cluster, where a call needs no forwarding. It probes only the addresses of the
-// program's endpoints, one at a time, while the current session continues. A probe that fails has no effect.
+// How the keeper finds the leader of the cluster, where a call needs no forwarding. It scouts only the addresses of the
+// program's endpoints, one at a time, while the current session continues. A scout that fails has no effect.
 
 package lockmgr
 
@@ -16,8 +16,8 @@ const searchPause = time.Minute
 // A search for one leader. The zero value is no search.
 type search struct {
 	goal
-	due   <-chan time.Time // Of the first probe.
-	probe *attempt
+	due   <-chan time.Time // Of the first scout.
+	scout *attempt
 	ended chan *attempt
 	tried map[*target]bool
 }
@@ -46,20 +46,20 @@ func (k *keeper) noteLeader(d *directory, leader string) {
 }
 
 func (k *keeper) stopSearch() {
-	if k.search.probe != nil {
-		k.search.probe.cancel(errNoResponse)
+	if k.search.scout != nil {
+		k.search.scout.cancel(errNoResponse)
 	}
 	k.search = search{}
 }
 
-// probeNext prefers the address at which the leader was last seen. Those of other nodes are left out.
-func (k *keeper) probeNext(d *directory) {
+// scoutNext prefers the address at which the leader was last seen. Those of other nodes are left out.
+func (k *keeper) scoutNext(d *directory) {
 	d.collect()
 	s, targets := &k.search, d.targets()
 	for _, nodeID := range []string{s.leader, ""} {
 		if i := slices.IndexFunc(targets, func(t *target) bool { return t.nodeID == nodeID && !s.tried[t] }); i >= 0 {
 			s.tried[targets[i]] = true
-			s.probe = k.startAttempt(targets[i], nil, s.ended)
+			s.scout = k.startAttempt(targets[i], nil, s.ended)
 			return
 		}
 	}
@@ -70,14 +70,14 @@ func (k *keeper) probeNext(d *directory) {
 	k.stopSearch()
 }
 
-// endProbe reports whether the probe becomes the session. Otherwise the search continues.
-func (k *keeper) endProbe(d *directory, a *attempt) bool {
-	k.search.probe = nil
+// endScout reports whether the scout becomes the session. Otherwise the search continues.
+func (k *keeper) endScout(d *directory, a *attempt) bool {
+	k.search.scout = nil
 	a.to.nodeID = cmp.Or(a.welcome.GetNodeId(), a.to.nodeID)
 	isLeader := a.welcome.GetNodeId() == k.search.leader && a.welcome.GetClusterUid() == k.clusterUID
 	if !isLeader || a.session.err() != nil {
 		a.cancel(errNoResponse)
-		k.probeNext(d)
+		k.scoutNext(d)
 		return false
 	}
 	// Two nodes may name each other, and a leader may drop each session. Neither makes the client go back and forth.

@@ -1,4 +1,4 @@
-// Probes for the leader, with responses that real nodes rarely give.
+// Scouts for the leader, with responses that real nodes rarely give.
 
 package lockmgr
 
@@ -25,7 +25,7 @@ func startAtFollower(t *testing.T) (*fakeNode, *Client, fakeCall) {
 	return n, c, hello
 }
 
-func (n *fakeNode) nextProbe() fakeCall {
+func (n *fakeNode) nextScout() fakeCall {
 	for {
 		if hello := n.next("hello"); hello.GetHello().LeaseId != 0 { // The others are of attempts that have lost.
 			return hello
@@ -33,7 +33,7 @@ func (n *fakeNode) nextProbe() fakeCall {
 	}
 }
 
-func (n *fakeNode) wantNoProbe() {
+func (n *fakeNode) wantNoScout() {
 	for range 3 {
 		<-n.renewals
 	}
@@ -44,7 +44,7 @@ func (n *fakeNode) wantNoProbe() {
 	}
 }
 
-func TestFailedProbeHasNoEffectAndIsNotRepeated(t *testing.T) {
+func TestFailedScoutHasNoEffectAndIsNotRepeated(t *testing.T) {
 	for name, response := range map[string]any{
 		"another node":    welcomeOf("c", "own"),
 		"another cluster": welcomeOf("b", "other"),
@@ -53,11 +53,11 @@ func TestFailedProbeHasNoEffectAndIsNotRepeated(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, c, _ := startAtFollower(t)
-			before, probe := c.state.Load(), n.nextProbe()
-			probe.reply(&pb.WatchResponse{Events: []*pb.Event{{Kind: pb.EventKind_EVENT_KIND_REVOKED, LeaseId: 1}}})
-			probe.reply(response)
-			<-probe.stream.Done()
-			n.wantNoProbe()
+			before, scout := c.state.Load(), n.nextScout()
+			scout.reply(&pb.WatchResponse{Events: []*pb.Event{{Kind: pb.EventKind_EVENT_KIND_REVOKED, LeaseId: 1}}})
+			scout.reply(response)
+			<-scout.stream.Done()
+			n.wantNoScout()
 			if loss := before.lease.check(); loss != "" || c.state.Load() != before {
 				t.Fatalf("got the loss %q and the state %v", loss, c.state.Load())
 			}
@@ -68,15 +68,15 @@ func TestFailedProbeHasNoEffectAndIsNotRepeated(t *testing.T) {
 func TestNodesThatNameEachOtherDoNotMoveTheClientForEver(t *testing.T) {
 	n, _, current := startAtFollower(t)
 	for _, nodes := range [][2]string{{"b", "a"}, {"a", "b"}} {
-		probe := n.nextProbe()
+		scout := n.nextScout()
 		want(t, current.stream.Err(), nil)
-		probe.reply(welcomeOf(nodes[0], "own"))
+		scout.reply(welcomeOf(nodes[0], "own"))
 		<-current.stream.Done()
-		if current = probe; nodes[0] == "b" {
+		if current = scout; nodes[0] == "b" {
 			n.next("list_lease_waiters").reply(codes.Unimplemented)
 			n.next("list_locks").reply(codes.Unimplemented)
 		}
 		n.leader.Store(&nodes[1])
 	}
-	n.wantNoProbe()
+	n.wantNoScout()
 }

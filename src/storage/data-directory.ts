@@ -41,7 +41,7 @@ const isIgnored = (name: string): boolean =>
   name === `${identityFile}.new`;
 
 /** The node that a directory belongs to. */
-export interface Identity {
+export interface DirectoryIdentity {
   readonly clusterId: string;
   readonly regionId: RegionId;
   /** NODE_ID as configured. */
@@ -50,7 +50,7 @@ export interface Identity {
   readonly restoreId: string | null;
 }
 
-interface StoredIdentity extends Identity {
+interface StoredIdentity extends DirectoryIdentity {
   readonly format: number;
   /** A random id of the directory. The cluster rejects a member that returns with another one. */
   readonly directoryId: string;
@@ -88,7 +88,7 @@ export interface StoppedDirectory {
  */
 export async function openDataDirectory(
   directory: string,
-  identity: Identity,
+  identity: DirectoryIdentity,
   onLost: (error: Error) => void,
 ): Promise<DataDirectory> {
   const path = resolve(directory);
@@ -185,7 +185,7 @@ export function regionIn(directory: string): RegionId | null {
 /** Locks the directory of a stopped node for reading. Throws a `StartError` if it has no data, or is in use. */
 export async function openStoppedDirectory(
   directory: string,
-): Promise<StoppedDirectory & Pick<Identity, "clusterId" | "restoreId">> {
+): Promise<StoppedDirectory & Pick<DirectoryIdentity, "clusterId" | "restoreId">> {
   const path = resolve(directory);
   const stored = readIdentity(path);
   if (stored === null || !stored.inUse) throw new StartError(`${path} contains no data of a node`, exitCodes.usage);
@@ -259,7 +259,7 @@ function isOpenToOthers(path: string): boolean {
 }
 
 /** Verifies that the directory belongs to this node. Returns its identity, or null if the directory is empty. */
-function checkIdentity(path: string, identity: Identity): StoredIdentity | null {
+function checkIdentity(path: string, identity: DirectoryIdentity): StoredIdentity | null {
   const stored = readIdentity(path);
   if (stored === null) {
     const foreign = listing(path).find((name) => !isIgnored(name));

@@ -64,7 +64,7 @@ export function runStorage(
       context.log.warn(
         { isLow },
         isLow
-          ? "disk space is low: as the leader, this node hands over, or rejects new locks and leases"
+          ? "disk space is low: as the leader, this node transfers its leadership, or rejects new locks and leases"
           : "disk space is sufficient again",
       );
       post("gateway", { type: "limit", limit: "disk-full", isReached: isLow });

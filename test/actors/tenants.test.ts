@@ -24,7 +24,7 @@ import { lock } from "../../src/actors/lock/receive.ts";
 import { payerOfEvent } from "../../src/actors/lock/rules/event-shares.ts";
 import { noWatching } from "../../src/actors/lock/watch/watches.ts";
 import { type Identity, identityOf, rights } from "../../src/transport/security/access-file.ts";
-import { isMissing, permit } from "../../src/transport/security/permits.ts";
+import { isMissing, permit } from "../../src/transport/security/rights.ts";
 import { fc } from "../fast-check.ts";
 import { valuesByRow } from "../host/codec/arbitraries.ts";
 import { configOf } from "./config.ts";

@@ -484,8 +484,8 @@ const welcomeAt = (nodeId: string, leaderId?: string, clusterUid = "ours"): Serv
   value: { lease, nodeId, leaderId, revision: 1n, clusterUid },
 });
 
-/** A holder at node "a", whose renewal has named "c" as the leader, and which has sent a probe to "b". */
-function probing() {
+/** A holder at node "a", whose renewal has named "c" as the leader, and which has sent a scout to "b". */
+function scouting() {
   const client = acquiring();
   const { keeper, step, respond, last } = client;
   keeper.routes = [...keeper.routes, { endpoint: "b:1" }, { endpoint: "c:1" }];
@@ -503,29 +503,29 @@ function probing() {
   return { ...client, renew, onNewest, greet };
 }
 
-const failedProbes: Readonly<Record<string, (client: ReturnType<typeof probing>) => string[]>> = {
+const failedScouts: Readonly<Record<string, (client: ReturnType<typeof scouting>) => string[]>> = {
   breaks: ({ onNewest }) => onNewest(broken),
   "times out": ({ step }) => step({ type: "timeout", timer: "move", id: 0 }),
   "finds no lease": ({ greet }) => greet(error(5, "lease-ended")),
   "reaches another node": ({ greet }) => greet(welcomeAt("b", "c")),
   "reaches another cluster": ({ greet }) => greet(welcomeAt("c", undefined, "theirs")),
 };
-for (const [name, fail] of Object.entries(failedProbes)) {
-  test(`a probe that ${name} has no effect, and the search pauses for a minute after the last route`, () => {
-    const client = probing();
+for (const [name, fail] of Object.entries(failedScouts)) {
+  test(`a scout that ${name} has no effect, and the search pauses for a minute after the last route`, () => {
+    const client = scouting();
     assert.equal([fail(client), client.onNewest(broken)], [["close", "open", "hello"], ["close"]]);
     assert.equal([client.renew(30_000), client.renew(60_099), client.renew(60_100)], [[], [], ["open", "hello"]]);
   });
 }
 
 test("the welcome of the leader replaces the session without a disconnection, and calls are sent again", () => {
-  const { step, greet } = probing();
+  const { step, greet } = scouting();
   assert.equal(step({ type: "release", call: 1 }), ["release"]);
   assert.equal(greet(welcomeAt("c")), ["close", "release", "connected", "listLeaseWaiters"]);
 });
 
-test("a request to yield that arrives on the session and on the probe is reported once", () => {
-  const { keeper, step, greet } = probing();
+test("a request to yield that arrives on the session and on the scout is reported once", () => {
+  const { keeper, step, greet } = scouting();
   const asked = (revision: bigint): ServerPayload => {
     const event = { ...Event.decode(Buffer.of()), kind: EventKind.EVENT_KIND_YIELD_ASKED, token: 3n, revision };
     return { $case: "events", value: { revision, events: [event] } };
@@ -537,13 +537,13 @@ test("a request to yield that arrives on the session and on the probe is reporte
   assert.equal([greet(asked(2n)), greet(asked(3n))], [[], ["yieldAsked"]]);
 });
 
-test("a probe ends with the session", () => {
-  const { step, greet } = probing();
+test("a scout ends with the session", () => {
+  const { step, greet } = scouting();
   assert.equal([step(broken), greet(welcomeAt("c"))], [["close", "close", "disconnected"], []]);
 });
 
 test("a client does not return at once to a leader at which its session has failed", () => {
-  const { step, greet, onNewest, renew } = probing();
+  const { step, greet, onNewest, renew } = scouting();
   greet(welcomeAt("c"));
   onNewest(broken);
   step({ type: "timeout", timer: "session", id: 0 });

@@ -9,7 +9,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, nodeId, regionId, term } from "../../src/actors/core/scalars.ts";
 import { exitCodes, StartError } from "../../src/host/io-actor.ts";
-import { type Identity, openDataDirectory, recordOtherCluster } from "../../src/storage/data-directory.ts";
+import { type DirectoryIdentity, openDataDirectory, recordOtherCluster } from "../../src/storage/data-directory.ts";
 import { createLog, openLog, readLog } from "../../src/storage/write-ahead-log.ts";
 import { patienceMs } from "../patience.ts";
 import { freshDirectory } from "../transport/actor-context.ts";
@@ -17,7 +17,7 @@ import { freshDirectory } from "../transport/actor-context.ts";
 const test = suite("transport/data-directory");
 
 const region = regionId("default");
-const ours: Identity = { clusterId: "test", regionId: region, nodeId: "a", restoreId: null };
+const ours: DirectoryIdentity = { clusterId: "test", regionId: region, nodeId: "a", restoreId: null };
 const notLost = (error: Error): void => {
   throw error;
 };

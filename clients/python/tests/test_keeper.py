@@ -159,7 +159,7 @@ class Moves(Case):
     def welcome(self, node: str, cluster: str = "own") -> dict[str, Any]:
         return {"welcome": {"lease": LEASE, "node_id": node, "cluster_uid": cluster, "term": 1}}
 
-    async def probe_after_naming(self, leader: str) -> wire.ClientMessage:
+    async def scout_after_naming(self, leader: str) -> wire.ClientMessage:
         self.service.responses["renew"] = lambda _: {"renewed": {"usable_ms": 300_000, "term": 1, "leader_id": leader}}
         return await self.until_more("hello")
 
@@ -181,17 +181,17 @@ class Moves(Case):
         await self.until_more("renew", 10)
         self.assertEqual((len(self.service.all("hello")), len(self.service.streams), self.loss()), (hellos, 1, None))
 
-    async def test_a_probe_that_reaches_another_cluster_has_no_effect_and_is_not_repeated(self) -> None:
-        probe = await self.probe_after_naming("b")
+    async def test_a_scout_that_reaches_another_cluster_has_no_effect_and_is_not_repeated(self) -> None:
+        scout = await self.scout_after_naming("b")
         await self.until_more("renew", 2)
-        self.service.respond(probe, **self.welcome("b", "other"))
+        self.service.respond(scout, **self.welcome("b", "other"))
         await self.assert_stays(hellos=2)
         self.assertEqual(([*self.service.streams], self.session.cluster), ([self.first], 0))
 
     async def test_nodes_that_name_each_other_do_not_move_the_client_for_ever(self) -> None:
         request = await self.request("b")
         for leader in "ba":
-            self.service.respond(await self.probe_after_naming(leader), **self.welcome(leader))
+            self.service.respond(await self.scout_after_naming(leader), **self.welcome(leader))
             self.assertEqual((await self.until_more("acquire")).acquire, request.acquire)
         self.service.responses["renew"] = lambda _: {"renewed": {"usable_ms": 300_000, "term": 1, "leader_id": "b"}}
         await self.assert_stays(hellos=3)

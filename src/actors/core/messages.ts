@@ -204,8 +204,8 @@ export type GatewayToClients = KindOf<typeof gatewayToClients>;
 const query = kinds("query", {
   check: { requestId: request, lock: text },
   view: { requestId: request, view: viewQuery },
-  /** What a release would free. The response is `probed`. */
-  probe: { requestId: request, attempt: integer, write },
+  /** What a release would free. The response is `previewed`. */
+  preview: { requestId: request, attempt: integer, write },
   /** The state of a lease that the lease actor does not know, or that has no principal. It is unknown if `by` may not use it. */
   lease: { requestId: request, lease, by: optional(principal) },
   /**
@@ -486,11 +486,11 @@ export type LockToRaft = KindOf<typeof lockToRaft>;
  * from it.
  */
 /** `frees` is a name for what the release would free; null if nothing. */
-const probed = { probed: { requestId: request, attempt: integer, frees: nullable(text) } };
-export type Probed = KindOf<typeof probed>;
+const previewed = { previewed: { requestId: request, attempt: integer, frees: nullable(text) } };
+export type Previewed = KindOf<typeof previewed>;
 
 const lockToGateway = {
-  ...probed,
+  ...previewed,
   results: { applied: index, results: list(requestResult) },
   /** Grants of requests that have waited. They also come through the lease actor, behind their `queued`. */
   handedOver: { results: list(requestResult) },

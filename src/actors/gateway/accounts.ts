@@ -39,7 +39,7 @@ interface Bucket {
   at: Instant;
 }
 
-export interface Account {
+export interface GatewayAccount {
   /** Empty without an access file. */
   readonly name: string;
   perSecond: number | null;
@@ -59,7 +59,7 @@ export interface Account {
 
 export interface Accounts {
   /** There are only as many principals as access files have defined. */
-  readonly byName: Map<string, Account>;
+  readonly byName: Map<string, GatewayAccount>;
   /** The sums over all accounts. */
   readonly loads: Loads;
   recentLogBytes: number;
@@ -79,7 +79,7 @@ export const noAccounts = (): Accounts => ({
 
 const fullBucket = (): Bucket => ({ available: Number.POSITIVE_INFINITY, at: instant(0) });
 
-export function accountOf({ byName }: Accounts, name: string): Account {
+export function accountOf({ byName }: Accounts, name: string): GatewayAccount {
   let account = byName.get(name);
   if (account === undefined) {
     account = {
@@ -99,7 +99,7 @@ export function accountOf({ byName }: Accounts, name: string): Account {
 }
 
 /** The account of a client of this node, with the limits that its request states. */
-export function accountFor(accounts: Accounts, quotas: LocalQuotas | undefined): Account {
+export function accountFor(accounts: Accounts, quotas: LocalQuotas | undefined): GatewayAccount {
   const account = accountOf(accounts, quotas?.principal ?? "");
   account.perSecond = quotas?.perSecond ?? null;
   return account;
@@ -116,7 +116,7 @@ function take(bucket: Bucket, perSecond: number, now: Instant): boolean {
 }
 
 /** Counts a request of a client. Returns the exceeded quota if it must be rejected, otherwise null. */
-export const countRequest = ({ requests, perSecond }: Account, now: Instant): Outcome | null =>
+export const countRequest = ({ requests, perSecond }: GatewayAccount, now: Instant): Outcome | null =>
   perSecond === null || take(requests, perSecond, now) ? null : { type: "rateLimited", limit: perSecond };
 
 /** Whether a release or renewal has had no effect. A cancel that has ended a wait has the same outcome as one that has not. */
@@ -146,7 +146,7 @@ export function settle(
     account,
     operation,
     hadWaiter,
-  }: { readonly account: Account; readonly operation: Operation; readonly hadWaiter: boolean },
+  }: { readonly account: GatewayAccount; readonly operation: Operation; readonly hadWaiter: boolean },
   result: Result,
   now: Instant,
 ): Result {
@@ -162,7 +162,12 @@ export function settle(
 const logReservePart = 1 / 8;
 const fewEntriesPart = 1 / 32;
 
-export function countEntry(accounts: Accounts, account: Account, bytes: number, { logBytesMax }: NodeConfig): void {
+export function countEntry(
+  accounts: Accounts,
+  account: GatewayAccount,
+  bytes: number,
+  { logBytesMax }: NodeConfig,
+): void {
   account.logged.count += 1;
   account.logged.bytes += bytes;
   account.recentLogBytes += bytes;
@@ -174,7 +179,7 @@ export function countEntry(accounts: Accounts, account: Account, bytes: number, 
 }
 
 /** Whether a principal may write although the log is full, because others have filled it. */
-export const mayUseLogReserve = (accounts: Accounts, account: Account, { logBytesMax }: NodeConfig): boolean =>
+export const mayUseLogReserve = (accounts: Accounts, account: GatewayAccount, { logBytesMax }: NodeConfig): boolean =>
   account.name !== "" &&
   account.recentLogBytes < Math.min(fewEntriesPart * logBytesMax, accounts.recentLogBytes / 4) &&
   accounts.logBytesOverLimit < logReservePart * logBytesMax;
@@ -185,14 +190,14 @@ export const mayUseLogReserve = (accounts: Accounts, account: Account, { logByte
 const allowanceAtLimit = 10;
 
 /** Must be called with the outcome of every write that this node has proposed. */
-export function addCredit(account: Account, operation: Operation, { type }: Result): void {
+export function addCredit(account: GatewayAccount, operation: Operation, { type }: Result): void {
   const hasAdded = type === "granted" || type === "leaseOpened" || type === "queued";
   if (!hasAdded || !addsState(operation)) return;
   account.credits = Math.min(account.credits + 1, account.perSecond ?? allowanceAtLimit);
 }
 
 /** Whether the leader proposes a release without asking the lock table. */
-export function isTrusted(account: Account, isAtLimit: boolean, now: Instant): boolean {
+export function takeCredit(account: GatewayAccount, isAtLimit: boolean, now: Instant): boolean {
   const perSecond = isAtLimit ? Math.min(allowanceAtLimit, account.perSecond ?? allowanceAtLimit) : account.perSecond;
   if (perSecond === null) return true;
   if (account.credits === 0) return take(account.allowance, perSecond, now);

@@ -31,7 +31,7 @@ import {
   mayWait,
   type Operation,
 } from "../formats/operations.ts";
-import { type Account, accountFor, accountOf, countRequest } from "./accounts.ts";
+import { accountFor, accountOf, countRequest, type GatewayAccount } from "./accounts.ts";
 import {
   countRefusal,
   failOverdue,
@@ -46,7 +46,7 @@ import {
 } from "./responses.ts";
 import {
   onLevel,
-  onProbed,
+  onPreviewed,
   proposeElapsed,
   reportStatus,
   rerouteAll,
@@ -99,8 +99,8 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       const overQuota = countRequest(accountFor(state.accounts, message.quotas), now);
       return [rejectCall(message.call, overQuota ?? { type: "forbidden", lock: "" })];
     }
-    case "probed":
-      return onProbed(state, message, now);
+    case "previewed":
+      return onPreviewed(state, message, now);
     case "count":
       return [send("lock", { type: "count", call: message.call })];
     case "catchUp":
@@ -212,7 +212,7 @@ type NewCaller = Pick<Caller, "from" | "deadline" | "receivedAt" | "trace">;
 function admit(
   state: GatewayState,
   request: Pick<Pending, "requestId" | "operation" | "committedAtArrival" | "bytes" | "sendBy">,
-  account: Account,
+  account: GatewayAccount,
   caller: NewCaller,
 ): Pending {
   state.admitted += 1;
@@ -224,7 +224,7 @@ function admit(
     account,
     hadWaiter: cancelledBy(state, request.operation) !== undefined,
     waitsAs: undefined,
-    probe: null,
+    preview: null,
     committedAtArrival: request.committedAtArrival,
     callers: [],
     progress: held,
@@ -362,7 +362,7 @@ function onForwarded(
 }
 
 /** A forwarded read does not name its principal. Where there are principals, the reads of each node have an account. */
-function forwardedAccount({ accounts }: GatewayState, operation: Operation, from: NodeId): Account {
+function forwardedAccount({ accounts }: GatewayState, operation: Operation, from: NodeId): GatewayAccount {
   if ("by" in operation && operation.by !== undefined) return accountOf(accounts, operation.by.name);
   const hasPrincipals = accounts.byName.size > (accounts.byName.has("") ? 1 : 0);
   return accountOf(accounts, hasPrincipals && !isWrite(operation) ? `node ${from}` : "");

@@ -12,7 +12,7 @@ import { addCredit, settle } from "./accounts.ts";
 import {
   type Caller,
   dropIfAbandoned,
-  endProbe,
+  endPreview,
   endResuming,
   type GatewayEffect,
   type GatewayState,
@@ -155,7 +155,7 @@ function isExpected({ progress, attempt: last }: Pending, response: Response): b
 function proceed(state: GatewayState, pending: Pending, { result, attempt }: Response): void {
   const { progress, callers } = pending;
   endResuming(state, pending);
-  endProbe(state, pending);
+  endPreview(state, pending);
   if (result.type !== "queued" || progress.type !== "sent" || callers.some(({ isWaiting }) => !isWaiting)) {
     pending.progress = held;
     return;

@@ -3,7 +3,7 @@
 // Resending is safe, because the lock table deduplicates by request id.
 
 import { both, send } from "../core/actor.ts";
-import type { Command, ForwardedRequest, Probed, Query, Renewal } from "../core/messages.ts";
+import type { Command, ForwardedRequest, Previewed, Query, Renewal } from "../core/messages.ts";
 import { between, type Instant, instant, type LogIndex, millis, type NodeId, type RequestId } from "../core/scalars.ts";
 import { aliasLevel, chargeLevel } from "../formats/members.ts";
 import {
@@ -18,7 +18,7 @@ import {
   type Result,
   type Write,
 } from "../formats/operations.ts";
-import { countEntry, isTrusted, mayBeginBackup } from "./accounts.ts";
+import { countEntry, mayBeginBackup, takeCredit } from "./accounts.ts";
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import {
   type Caller,
@@ -150,9 +150,9 @@ function submit(state: GatewayState, requests: readonly Pending[], now: Instant)
     if (refuseAtLimit(state, outgoing, pending)) continue;
     const { requestId, account, bytes } = pending;
     const operation = forLevel(pending.operation, state.level);
-    const isProbed = isWrite(operation) && startProbe(state, pending, now);
+    const isPreviewed = isWrite(operation) && startPreview(state, pending, now);
     recordAttempt(state, pending, state.node.nodeId, now);
-    if (isProbed) queries.push({ type: "probe", requestId, attempt: pending.attempt, write: operation });
+    if (isPreviewed) queries.push({ type: "preview", requestId, attempt: pending.attempt, write: operation });
     else if (isWrite(operation)) {
       countEntry(state.accounts, account, bytes + entryBytes, state.node);
       commands.push(writeCommand(state, pending, operation));
@@ -205,17 +205,17 @@ function refuseAtLimit(state: GatewayState, outgoing: Outgoing, pending: Pending
 }
 
 /** Whether the lock table must first say that this write frees something. */
-function startProbe(state: GatewayState, pending: Pending, now: Instant): boolean {
-  const { requestId, operation, account, probe } = pending;
-  if (probe !== null) return probe.type === "asked";
+function startPreview(state: GatewayState, pending: Pending, now: Instant): boolean {
+  const { requestId, operation, account, preview } = pending;
+  if (preview !== null) return preview.type === "asked";
   if (!isReleaseOrRenewal(operation)) return false;
   const limit = reachedLimit(state, account);
-  if (mayBeginBackup(state.accounts, requestId, operation, now) || isTrusted(account, limit !== null, now)) {
-    pending.probe = unasked;
+  if (mayBeginBackup(state.accounts, requestId, operation, now) || takeCredit(account, limit !== null, now)) {
+    pending.preview = unasked;
     return false;
   }
   const refusal: Result = limit === null ? { type: "rateLimited", limit: account.perSecond ?? 0 } : refused(limit);
-  pending.probe = { type: "asked", refusal };
+  pending.preview = { type: "asked", refusal };
   return true;
 }
 
@@ -223,15 +223,19 @@ function startProbe(state: GatewayState, pending: Pending, now: Instant): boolea
  * Proposes a release that frees something, and refuses one that does not. Of several that free the same, one is proposed.
  * The others are asked for again, until it has been applied.
  */
-export function onProbed(state: GatewayState, { requestId, attempt, frees }: Probed, now: Instant): GatewayEffect[] {
+export function onPreviewed(
+  state: GatewayState,
+  { requestId, attempt, frees }: Previewed,
+  now: Instant,
+): GatewayEffect[] {
   const pending = state.pending.get(requestId);
-  if (pending?.probe?.type !== "asked" || pending.attempt !== attempt) return [];
+  if (pending?.preview?.type !== "asked" || pending.attempt !== attempt) return [];
   const { operation } = pending;
   // The request that a cancel names may be on its way to the lock table.
   const named = cancelledBy(state, operation);
   if (frees === null && !(named?.progress.type === "sent" && addsState(named.operation))) {
     const outgoing = nothingOutgoing(now);
-    respond(state, outgoing, { requestId, result: pending.probe.refusal, attempt });
+    respond(state, outgoing, { requestId, result: pending.preview.refusal, attempt });
     // A caller that has joined since then needs an answer of its own.
     return [...messagesOf(outgoing), ...route(state, pending.callers.length > 0 ? [pending] : [], now)];
   }
@@ -242,7 +246,7 @@ export function onProbed(state: GatewayState, { requestId, attempt, frees }: Pro
   }
   if (frees !== null && !state.freeing.has(frees)) {
     state.freeing.add(frees);
-    pending.probe = { type: "passed", frees };
+    pending.preview = { type: "passed", frees };
   }
   return route(state, [pending], now);
 }
@@ -274,7 +278,7 @@ function forward(state: GatewayState, to: NodeId, requests: readonly Pending[], 
       schedule(state, "resend", pending);
     } else recordAttempt(state, pending, to, now);
     // Another leader may execute it, so it must not be refused as one that was never proposed.
-    if (pending.probe?.type !== "passed") pending.probe = unasked;
+    if (pending.preview?.type !== "passed") pending.preview = unasked;
     const attempt = progress.type === "queued" ? progress.attempt : pending.attempt;
     const committedAtArrival = arrivalIndex(state, pending);
     const request = {

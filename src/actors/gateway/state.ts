@@ -21,7 +21,7 @@ import {
   type Result,
 } from "../formats/operations.ts";
 import { isWithinShare } from "../rules/limits.ts";
-import { type Account, type Accounts, type Load, type Loads, mayUseLogReserve, noAccounts } from "./accounts.ts";
+import { type Accounts, type GatewayAccount, type Load, type Loads, mayUseLogReserve, noAccounts } from "./accounts.ts";
 
 /** The maximum number of calls whose requests wait in queues. */
 export const waitingMax = 200_000;
@@ -68,7 +68,7 @@ export type Progress =
    */
   | { readonly type: "queued"; readonly to: NodeId; readonly at: Instant; readonly attempt: number };
 
-type Probe =
+type Preview =
   /** The lock table has been asked. If the release frees nothing, it gets `refusal`. */
   | { readonly type: "asked"; readonly refusal: Result }
   /** It may be proposed, also again to another leader. `frees` is null if the lock table was not asked. */
@@ -82,13 +82,13 @@ export interface Pending {
   readonly operation: Operation;
   readonly bytes: number;
   /** The principal that it counts for. */
-  readonly account: Account;
+  readonly account: GatewayAccount;
   /** For a cancel: whether the request that it names was in progress on this node. */
   readonly hadWaiter: boolean;
   /** The id under which it waits in the lock table, if that is not `requestId`. */
   waitsAs: RequestId | undefined;
   /** For a release that the leader does not propose unless it frees something. */
-  probe: Probe | null;
+  preview: Preview | null;
   /** The commit index when the request was first sent; null until then. */
   committedAtArrival: LogIndex | null;
   callers: Caller[];
@@ -135,7 +135,7 @@ export interface GatewayState {
   waiting: number;
   waitingBytes: number;
   /** The calls of active watches and backups, each with the account whose quota it counts against. */
-  readonly watches: Map<CallId, Account | null>;
+  readonly watches: Map<CallId, GatewayAccount | null>;
   readonly accounts: Accounts;
   /** What the releases in progress will free, as far as the lock table has been asked. */
   readonly freeing: Set<string>;
@@ -216,7 +216,12 @@ export const needsUpgrade = ({ level }: GatewayState, { operation }: Pick<Pendin
   levelOf(operation) > level;
 
 /** Why a call of this size is not admitted; null if it is. The limits are twice as high for releases and renewals. */
-export function overload(state: GatewayState, account: Account, bytes: number, operation: Operation): Refusal | null {
+export function overload(
+  state: GatewayState,
+  account: GatewayAccount,
+  bytes: number,
+  operation: Operation,
+): Refusal | null {
   if (account.name !== "") return overShare(state, account, bytes, operation);
   const share = isReleaseOrRenewal(operation) ? 2 : 1;
   const isOverloaded =
@@ -231,7 +236,7 @@ export function overload(state: GatewayState, account: Account, bytes: number, o
 /** As `overload`, for a principal. Releases and renewals have limits of their own, so that they displace nothing. */
 function overShare(
   { node, accounts }: GatewayState,
-  account: Account,
+  account: GatewayAccount,
   bytes: number,
   operation: Operation,
 ): Refusal | null {
@@ -254,11 +259,11 @@ const mayBeWaiting = ({ waiting }: Loads): Load => ({
 });
 
 /** The limit at which the leader refuses this operation; null if it does not. */
-export const limitFor = (state: GatewayState, account: Account, operation: Operation): Limit | null =>
+export const limitFor = (state: GatewayState, account: GatewayAccount, operation: Operation): Limit | null =>
   addsState(operation) ? reachedLimit(state, account) : null;
 
 /** The first limit that the node has reached, and that applies to the account. */
-export function reachedLimit({ limits, accounts, node }: GatewayState, account: Account): Limit | null {
+export function reachedLimit({ limits, accounts, node }: GatewayState, account: GatewayAccount): Limit | null {
   if (limits.size === 0) return null;
   return [...limits].find((limit) => limit !== "log-full" || !mayUseLogReserve(accounts, account, node)) ?? null;
 }
@@ -299,12 +304,12 @@ function addLoad(load: Load, count: number, bytes: number): void {
 /** Whether `caller` is the gateway of `node`. */
 export const isPeer = ({ from }: Caller, node: NodeId): boolean => "node" in from && from.node === node;
 
-export const unasked: Probe = { type: "passed", frees: null };
+export const unasked: Preview = { type: "passed", frees: null };
 
 /** The request has its response. A retry that has joined it in the meantime is judged again. */
-export function endProbe({ freeing }: GatewayState, pending: Pending): void {
-  if (pending.probe?.type === "passed" && pending.probe.frees !== null) freeing.delete(pending.probe.frees);
-  pending.probe = null;
+export function endPreview({ freeing }: GatewayState, pending: Pending): void {
+  if (pending.preview?.type === "passed" && pending.preview.frees !== null) freeing.delete(pending.preview.frees);
+  pending.preview = null;
 }
 
 /** The request in progress that a cancel names, by either of its ids. */
@@ -335,7 +340,7 @@ export function dropIfAbandoned(state: GatewayState, pending: Pending): void {
   if (callers.length > 0 || isProposed) return recount(state, pending);
   state.pending.delete(pending.requestId);
   setWaitsAs(state, pending, undefined);
-  endProbe(state, pending);
+  endPreview(state, pending);
   endResuming(state, pending);
   count(state, pending, 0, 0);
 }

@@ -218,10 +218,10 @@ function onRead(state: LockState, queries: readonly Query[], now: Instant): Effe
           result: evaluateView(table, query.view, paceOf(state.paces), sinceWaitOf(state.waitEnds, now)),
         });
         break;
-      case "probe": {
+      case "preview": {
         const { requestId, attempt, write } = query;
         confirmed.push(
-          send("gateway", { type: "probed", requestId, attempt, frees: freedBy(table, write, requestId) }),
+          send("gateway", { type: "previewed", requestId, attempt, frees: freedBy(table, write, requestId) }),
         );
         break;
       }

@@ -17,7 +17,7 @@ import { beginRoundIfDue, settleRounds } from "./reads.ts";
 import { announce, appendCommands, appendMembership, replicate, sendHeartbeats } from "./replication.ts";
 import { beginSnapshot, keepSendingSnapshot, onChunkStored } from "./snapshot-transfer.ts";
 import { countsFromOne, type Leader, mayLeadWith, ownRegion, type RaftEffect, type RaftState } from "./state.ts";
-import { handOverAtLimit, transferIfReady } from "./transfer.ts";
+import { transferAtLimit, transferIfReady } from "./transfer.ts";
 
 type Message<Type extends RaftMessage["type"]> = Extract<RaftMessage, { type: Type }>;
 
@@ -32,7 +32,7 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
     followers: new Map(),
     firstIndex: next,
     electedAt: now,
-    handedOverAt: now,
+    transferredAt: now,
     sendsHeartbeats: false,
     isIdle: false,
     forgetful: new Set(),
@@ -142,7 +142,7 @@ export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instan
     effects.push(...replicate(state, leader, to, follower), ...keepSendingSnapshot(state, to, follower, now));
   }
   noteAbsences(state, leader, now);
-  effects.push(...maintainMembership(state, leader, now), ...handOverAtLimit(state, leader, now));
+  effects.push(...maintainMembership(state, leader, now), ...transferAtLimit(state, leader, now));
   return effects;
 }
 

@@ -61,8 +61,8 @@ export interface Leader {
   /** The index of the first entry of this term. No query is executed before it is committed (thesis §6.4). */
   readonly firstIndex: LogIndex;
   readonly electedAt: Instant;
-  /** When it last tried to hand over because of a limit, or else when it was elected. */
-  handedOverAt: Instant;
+  /** When it last began a transfer because of a limit, or else when it was elected. */
+  transferredAt: Instant;
   /** False while this node has been the only member. */
   sendsHeartbeats: boolean;
   /** Whether the next heartbeat is due after `idleHeartbeatMs`. */

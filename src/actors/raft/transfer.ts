@@ -57,7 +57,7 @@ export function reportTransfer(state: RaftState): RaftEffect[] {
 }
 
 /**
- * The region actor wants the leader among `preferred`. It does not go to a node that would have to hand over again, or
+ * The region actor wants the leader among `preferred`. It does not go to a node that would have to give it up again, or
  * that would need the vote of a slow disk in its region.
  */
 export function moveLeadership(
@@ -76,21 +76,21 @@ export function moveLeadership(
 /** A limit that all replicas have, such as a full lock table, is known from all of them by then. */
 const limitMsMin = 1_000;
 /** A transfer suspends all requests, so one that has failed is not repeated at once. */
-const handOverIntervalMs = 5_000;
+const transferIntervalMs = 5_000;
 
 /**
- * A leader at a limit of its disk or memory rejects all new work. So it hands over to a voter that has room. A leader
- * whose slow disk never catches up can take no snapshot, so it hands over before it reaches the limit of its log.
+ * A leader at a limit of its disk or memory rejects all new work. So it transfers the leadership to a voter with room.
+ * A leader whose slow disk never catches up can take no snapshot, so it does that before its log is at the limit.
  */
-export function handOverAtLimit(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
-  if (!isImpaired(state) || between(leader.handedOverAt, now) < handOverIntervalMs) return [];
+export function transferAtLimit(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
+  if (!isImpaired(state) || between(leader.transferredAt, now) < transferIntervalMs) return [];
   const isAtLimit = [...state.limits.values()].some((since) => between(since, now) >= limitMsMin);
   if (!isAtLimit && !(state.isDiskSlow && isSnapshotBlocked(state))) return [];
   // An older version offers to lead although its disk may be just as slow.
   const isBetter = (node: NodeId): boolean => isAtLimit || (state.introductions.get(node)?.level ?? 0) >= slowDiskLevel;
   const withRoom = state.peers.filter((node) => leader.followers.get(node)?.canLead && isBetter(node));
   const effects = beginTransfer(state, leader, withRoom, now);
-  if (effects.length > 0) leader.handedOverAt = now;
+  if (effects.length > 0) leader.transferredAt = now;
   return effects;
 }
 

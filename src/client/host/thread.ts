@@ -93,14 +93,14 @@ function toStream(message: ToStream): void {
   if (opened !== undefined && message.hasTimedOut) queueMicrotask(opened.attempt.onTimeout);
 }
 
-function open({ stream: id, route, isProbe }: ToStream & { type: "open" }): void {
+function open({ stream: id, route, isScout }: ToStream & { type: "open" }): void {
   const attempt = routes.begin(route);
   if (attempt === undefined) return;
   const stream = openStream(route, attempt.proxy, security, (message) => {
     // The keeper must know the next way before the failure, or it would report that all routes refuse.
-    // A probe changes no way.
-    if (message.type === "accepted" && !isProbe) attempt.onAccepted();
-    else if (message.type === "broken" && !isProbe) attempt.onBroken(message.error);
+    // A scout changes no way.
+    if (message.type === "accepted" && !isScout) attempt.onAccepted();
+    else if (message.type === "broken" && !isScout) attempt.onBroken(message.error);
     deliver(Object.assign(message, { stream: id }));
   });
   streams.set(id, { stream, attempt });

@@ -1,5 +1,5 @@
 // Looks for the leader among the routes, because a call through a follower takes one more hop. The session serves until
-// the leader has welcomed a second stream, the probe. A probe that fails has no effect.
+// the leader has welcomed a second stream, the scout. A scout that fails has no effect.
 
 import type { ServerMessage, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { write } from "./calls.ts";
@@ -17,29 +17,29 @@ export function onLeaderNamed(keeper: Keeper, leaderId: string | undefined): voi
   endMove(keeper);
   if (!leaderId || config.staysAtNode || config.withoutLease || routes.length < 2 || phase !== "running") return;
   if (now < (avoidedUntil.get(leaderId) ?? now)) return;
-  keeper.move = { leaderId, tried: [], probe: null };
+  keeper.move = { leaderId, tried: [], scout: null };
   setTimer(keeper, "move", 0, 0, Math.min(config.ttlMs / 3, spreadMsMax));
 }
 
-/** Closes the probe, if there is one, and sends the next. */
-export function probeNext(keeper: Keeper, move: Move): void {
+/** Closes the scout, if there is one, and sends the next. */
+export function scoutNext(keeper: Keeper, move: Move): void {
   const untried = keeper.routes.filter((route) => route.problem === undefined && !move.tried.includes(route));
   const route = untried.find(({ nodeId }) => nodeId === move.leaderId) ?? untried.find(({ nodeId }) => !nodeId);
   endMove(keeper);
   if (route === undefined) return avoidNode(keeper, move.leaderId);
   const stream = ++keeper.lastId;
-  keeper.move = { ...move, tried: [...move.tried, route], probe: { stream, route } };
-  toStream(keeper, { type: "open", stream, route, isProbe: true });
+  keeper.move = { ...move, tried: [...move.tried, route], scout: { stream, route } };
+  toStream(keeper, { type: "open", stream, route, isScout: true });
   write(keeper, stream, stream, { $case: "hello", value: hello(keeper).hello });
   setTimer(keeper, "move", 0, responseMs(keeper) + (route.isProxied ? keeper.tunnelMs : 0));
 }
 
-/** Handles a message of the probe. Returns the welcome of the leader, after which the probe must become the session. */
-export function onProbed(keeper: Keeper, move: Move, { message }: ServerMessage): Welcome | null {
-  if (message?.$case === "welcome" && move.probe !== null && (message.value.clusterUid ?? "") === keeper.clusterUid) {
-    move.probe.route.nodeId = message.value.nodeId;
+/** Handles a message of the scout. Returns the welcome of the leader, after which the scout must become the session. */
+export function onScouted(keeper: Keeper, move: Move, { message }: ServerMessage): Welcome | null {
+  if (message?.$case === "welcome" && move.scout !== null && (message.value.clusterUid ?? "") === keeper.clusterUid) {
+    move.scout.route.nodeId = message.value.nodeId;
     if (message.value.nodeId === move.leaderId) return message.value;
   }
-  if (message?.$case !== "ping") probeNext(keeper, move);
+  if (message?.$case !== "ping") scoutNext(keeper, move);
   return null;
 }

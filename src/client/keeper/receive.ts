@@ -13,7 +13,7 @@ import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
 import { onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
 import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
-import { onLeaderNamed, onProbed, probeNext } from "./moves.ts";
+import { onLeaderNamed, onScouted, scoutNext } from "./moves.ts";
 import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
 import * as session from "./session.ts";
@@ -26,7 +26,7 @@ import {
   type Move,
   notify,
   type Opening,
-  type Probe,
+  type Scout,
   setTimer,
   type Timer,
 } from "./state.ts";
@@ -89,10 +89,10 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "accepted":
       return ifPresent(keeper, keeper.attempts.get(message.stream), session.onAccepted);
     case "received":
-      if (keeper.move?.probe?.stream !== message.stream) return onMessage(keeper, message.stream, message.message);
-      return onProbeMessage(keeper, keeper.move, message.message);
+      if (keeper.move?.scout?.stream !== message.stream) return onMessage(keeper, message.stream, message.message);
+      return onScoutMessage(keeper, keeper.move, message.message);
     case "broken":
-      if (keeper.move?.probe?.stream === message.stream) return probeNext(keeper, keeper.move);
+      if (keeper.move?.scout?.stream === message.stream) return scoutNext(keeper, keeper.move);
       return onBroken(keeper, message.stream, message.error);
     case "timeout":
       return onTimeout(keeper, message);
@@ -112,7 +112,7 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
     case "attempt":
       return ifPresent(keeper, keeper.attempts.get(id), session.onAttemptTimeout);
     case "move":
-      return ifPresent(keeper, keeper.move ?? undefined, probeNext);
+      return ifPresent(keeper, keeper.move ?? undefined, scoutNext);
     case "retry":
       return ifPresent(keeper, keeper.calls.get(id), sendCall);
     case "call":
@@ -156,13 +156,13 @@ function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessag
   if (call.purpose.type !== "compare") session.checkResponse(keeper, message);
 }
 
-function onProbeMessage(keeper: Keeper, move: Move, message: ServerMessage): void {
-  const welcome = onProbed(keeper, move, message);
-  if (welcome !== null) onWelcome(keeper, move.probe as Probe, null, welcome);
+function onScoutMessage(keeper: Keeper, move: Move, message: ServerMessage): void {
+  const welcome = onScouted(keeper, move, message);
+  if (welcome !== null) onWelcome(keeper, move.scout as Scout, null, welcome);
 }
 
-/** The loss of its lease ends all attempts and probes, so a welcome that resumes a lease is about the current one. */
-function onWelcome(keeper: Keeper, attempt: Probe, opening: Opening | null, welcome: Welcome): void {
+/** The loss of its lease ends all attempts and scouts, so a welcome that resumes a lease is about the current one. */
+function onWelcome(keeper: Keeper, attempt: Scout, opening: Opening | null, welcome: Welcome): void {
   const { lease: opened, revision, clusterUid, term } = welcome;
   const isMove = keeper.session.type === "up";
   // A node of release 9e4d005c does not name its cluster.

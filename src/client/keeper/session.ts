@@ -13,9 +13,9 @@ import {
   type Keeper,
   notify,
   type Opening,
-  type Probe,
   type Resolved,
   type Route,
+  type Scout,
   type Session,
   setTimer,
   toStream,
@@ -109,19 +109,19 @@ export function closeAttempts(keeper: Keeper, kept?: number): void {
 }
 
 /** Stops looking for the leader. */
-export function endMove(keeper: Keeper, kept?: Probe): void {
+export function endMove(keeper: Keeper, kept?: Scout): void {
   if (keeper.move === null) return;
-  const { probe } = keeper.move;
+  const { scout } = keeper.move;
   keeper.move = null;
   cancelTimer(keeper, "move", 0);
-  if (probe !== null && probe !== kept) closeStream(keeper, probe.stream);
+  if (scout !== null && scout !== kept) closeStream(keeper, scout.stream);
 }
 
 export const avoidNode = ({ avoidedUntil, now }: Keeper, nodeId = ""): void =>
   void avoidedUntil.set(nodeId, now + avoidMs);
 
 /** Replaces the session, if there is one. */
-export function setSessionUp(keeper: Keeper, opened: Probe): void {
+export function setSessionUp(keeper: Keeper, opened: Scout): void {
   const { stream, route } = opened;
   const { session: former, routes } = keeper;
   const hasMoved = former.type === "up";

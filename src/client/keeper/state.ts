@@ -61,7 +61,7 @@ export type FromStream =
 
 /** A stream has the id of its hello. */
 export type ToStream =
-  | { readonly type: "open"; readonly stream: number; readonly route: Route; readonly isProbe?: true }
+  | { readonly type: "open"; readonly stream: number; readonly route: Route; readonly isScout?: true }
   | { readonly type: "write"; readonly stream: number; readonly message: ClientMessage }
   | { readonly type: "close"; readonly stream: number; readonly hasTimedOut: boolean };
 
@@ -157,10 +157,10 @@ export interface Attempt {
 export interface Move {
   readonly leaderId: string;
   readonly tried: readonly Route[];
-  readonly probe: Probe | null;
+  readonly scout: Scout | null;
 }
 
-export type Probe = Pick<Attempt, "stream" | "route">;
+export type Scout = Pick<Attempt, "stream" | "route">;
 
 export interface Failure {
   readonly stream: number;
@@ -214,7 +214,7 @@ export interface Lease {
   renewal: Call | null;
   /** All events up to this revision have arrived. 0: events may have been missed. */
   revision: bigint;
-  /** The revision at the last move. The probe repeats the events that the session has received since its hello. */
+  /** The revision at the last move. The scout repeats the events that the session has received since its hello. */
   movedAt: bigint;
   /** The term in which the lease was opened, or which has last caused a comparison. */
   term: bigint | undefined;

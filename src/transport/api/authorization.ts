@@ -8,7 +8,7 @@ import { isWithin, type LocalQuotas } from "../../actors/formats/principals.ts";
 import { principalRequestId } from "../../actors/formats/request-ids.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
-import { isMissing, type Missing, permit, permitWatch, redact } from "../security/permits.ts";
+import { isMissing, type Missing, permit, permitWatch, redact } from "../security/rights.ts";
 import { missingRight } from "./error-messages.ts";
 import type { Arrival } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";

@@ -28,7 +28,7 @@ export interface HandshakeSettings {
 }
 
 /** What this node knows about its cluster from its data directory and its log. */
-export interface Identity {
+export interface PeerIdentity {
   readonly membership: Membership | null;
   readonly since: Hello["since"];
   readonly directory: string | null;
@@ -49,7 +49,7 @@ export function helloTo(
     httpAddress,
     tls,
   }: HandshakeSettings,
-  { membership, since, directory, hasLeader }: Identity,
+  { membership, since, directory, hasLeader }: PeerIdentity,
 ): Hello {
   const { cluster, node } = config;
   const hasRunThere = ({ node: id, region, directory: recorded }: Member): boolean =>
@@ -198,7 +198,7 @@ export const isNewer = (theirs: Pick<Hello, "since">, ours: Pick<Hello, "since">
 function memberProblem(
   { level, members }: Membership,
   theirs: Hello,
-  onReturned: AdmissionListener["onReturned"],
+  onReturned: VettingListener["onReturned"],
 ): string | null {
   const { nodeId, regionId, directory } = theirs;
   if (theirs.level < level) return `${nodeId} has an older version than the other members: upgrade it`;
@@ -223,23 +223,23 @@ function strangerProblem(theirs: Hello, ours: Hello): string | null {
   return `${nodeId} was not restored from the backup of ${ours.nodeId}: restore all nodes from the same backup`;
 }
 
-export interface Admission {
+export interface Vetting {
   /** Returns why the two nodes must not exchange messages, or null. */
   readonly check: (theirs: Hello, ours: Hello) => string | null;
 }
 
-export interface AdmissionListener {
+export interface VettingListener {
   /** The members of another region. The first valid handshake determines them until this node stops. */
   readonly onFounders: (region: RegionId, members: readonly NodeId[]) => void;
   /** A member is rejected only because it has another data directory. */
   readonly onReturned: (node: NodeId, directory: string) => void;
 }
 
-export function newAdmission(
+export function newVetting(
   { config, peers }: HandshakeSettings,
-  identity: () => Identity,
-  { onFounders, onReturned }: AdmissionListener,
-): Admission {
+  identity: () => PeerIdentity,
+  { onFounders, onReturned }: VettingListener,
+): Vetting {
   const { regionId, regions, voters } = config.cluster;
   const known = new Map([[regionId, voters]]);
 

@@ -16,9 +16,9 @@ import {
   contactOf,
   differingSetting,
   helloTo,
-  type Identity,
   introductionOf,
-  newAdmission,
+  newVetting,
+  type PeerIdentity,
 } from "./handshake.ts";
 import { type HostCheck, newHostCheck } from "./hosts.ts";
 import { hostCalledBy, newOwnAddress, type OwnAddress } from "./own-address.ts";
@@ -29,7 +29,7 @@ import { openServer, type PeerServer } from "./server.ts";
 import { defaultTimeouts } from "./stream.ts";
 
 /** The addresses of the other members: those of the settings, and those in the log. */
-function targetsOf({ peers, config }: Settings, { membership }: Identity): readonly Target[] {
+function targetsOf({ peers, config }: Settings, { membership }: PeerIdentity): readonly Target[] {
   if (membership === null) return peers;
   const { members } = membership;
   const configured = peers.filter(({ nodeId }) => nodeId === null || members.some(({ node }) => node === nodeId));
@@ -114,11 +114,11 @@ export async function startPeers(
   // Only a node that joins needs gRPC in this thread.
   const joining = settings.join.length > 0 ? await import("./join.ts") : null;
   /** Null until raft has loaded the log. */
-  let identity: Identity | null = null;
+  let identity: PeerIdentity | null = null;
   let hasLeader = false;
-  const membership = (): Identity["membership"] => identity?.membership ?? null;
+  const membership = (): PeerIdentity["membership"] => identity?.membership ?? null;
 
-  const admission = newAdmission(settings, () => identity as Identity, {
+  const vetting = newVetting(settings, () => identity as PeerIdentity, {
     onFounders: founderReport(context),
     onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
   });
@@ -131,7 +131,7 @@ export async function startPeers(
   const hostsFor = (chain: Chain): HostCheck | null => (isTlsOptional && chain.length === 0 ? null : hosts);
   const hostProblem = (theirs: Hello, chain: Chain): string | null => hostsFor(chain)?.problemOf(theirs, chain) ?? null;
   const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => ({
-    ...helloTo(target, settings, { ...(identity as Identity), hasLeader }),
+    ...helloTo(target, settings, { ...(identity as PeerIdentity), hasLeader }),
     address: ownAddress.get(),
   });
   const ownAddress: OwnAddress = newOwnAddress({
@@ -163,7 +163,7 @@ export async function startPeers(
       .then((answer) => {
         // The caller may also be left from the cluster before a restore. It then keeps running, and only this says why.
         if (answer.code === "showCluster")
-          log.warn({ peer: theirs.nodeId, reason: admission.check(theirs, ours) }, "peer connection rejected");
+          log.warn({ peer: theirs.nodeId, reason: vetting.check(theirs, ours) }, "peer connection rejected");
         return lastAnswer(answer, ours);
       });
   }
@@ -178,7 +178,7 @@ export async function startPeers(
   function check(theirs: Hello, chain: Chain, target: Pick<Target, "regionId" | "nodeId"> = theirs): string | null {
     // Before the host is checked: an empty node may know no hosts, and this only prevents a second cluster.
     post("founding", { type: "met", contact: contact(theirs, chain), ticket: null });
-    const problem = hostProblem(theirs, chain) ?? admission.check(theirs, hello(target));
+    const problem = hostProblem(theirs, chain) ?? vetting.check(theirs, hello(target));
     if (problem !== null) return problem;
     hostsFor(chain)?.learn(theirs);
     isTracing.set(theirs.nodeId, theirs.isTracing);
@@ -222,7 +222,7 @@ export async function startPeers(
   let leaving: NodeJS.Timeout | undefined;
   let told: Promise<unknown> = Promise.resolve();
 
-  function onMembers(next: Identity): void {
+  function onMembers(next: PeerIdentity): void {
     if (identity === null) warnAboutStrangers(next);
     const former = identity === null ? [] : targetsOf(settings, identity);
     identity = next;
@@ -232,12 +232,12 @@ export async function startPeers(
     leaving = setTimeout(disconnectOthers, timeouts.closeMs, next);
   }
 
-  function disconnectOthers(current: Identity): void {
+  function disconnectOthers(current: PeerIdentity): void {
     connections.connectTo(targetsOf(settings, current));
-    server.recheck((theirs, chain) => hostProblem(theirs, chain) ?? admission.check(theirs, hello(theirs)));
+    server.recheck((theirs, chain) => hostProblem(theirs, chain) ?? vetting.check(theirs, hello(theirs)));
   }
 
-  function warnAboutStrangers({ membership }: Identity): void {
+  function warnAboutStrangers({ membership }: PeerIdentity): void {
     if (membership === null) return;
     const peers = settings.peers.flatMap(({ nodeId }) => nodeId ?? []);
     const strangers = peers.filter((peer) => !membership.members.some(({ node }) => node === peer));

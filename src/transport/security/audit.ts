@@ -7,7 +7,7 @@ import { isSuccess, isWrite, type Operation, outcomeName, type Result } from "..
 import type { Settings } from "../../config/settings.ts";
 import { limitLines, withOwnLevel } from "../../host/logger.ts";
 import type { Caller } from "./access.ts";
-import { isManagement, locksOf } from "./permits.ts";
+import { isManagement, locksOf } from "./rights.ts";
 
 export interface Audit {
   /** Logs a call that was refused before it had an operation, or that has none. */

@@ -7,7 +7,7 @@ import { outcomeName } from "../../actors/formats/operations.ts";
 import { batchTimesOf } from "../../host/batch-times.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";
-import { locksOf } from "../security/permits.ts";
+import { locksOf } from "../security/rights.ts";
 import type { TraceCarrier } from "./spans.ts";
 import { type Stage, stagesOf } from "./stages.ts";
 

@@ -24,7 +24,7 @@ import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";
 import { wallOffset } from "../../host/timers.ts";
 import type { ClientMessage } from "../generated/lockmgr/v1/lock.ts";
-import { locksOf } from "../security/permits.ts";
+import { locksOf } from "../security/rights.ts";
 import type { Stage } from "./stages.ts";
 
 /** What may contain a W3C trace context: gRPC metadata, HTTP headers, or a message of a session. */

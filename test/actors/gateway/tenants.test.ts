@@ -49,7 +49,7 @@ function openLeader(node: Partial<NodeConfig> = {}) {
     while (steps.length > 0) {
       for (const effect of steps.splice(0).flatMap((step) => step())) {
         const sent = effect.type === "send" ? effect.message : null;
-        if (sent?.type === "probed") receive(sent);
+        if (sent?.type === "previewed") receive(sent);
         if (sent?.type === "results" || sent?.type === "addRemainingTime")
           receive({ type: "results", applied: replica.table.index, results: sent.results });
       }

@@ -150,7 +150,7 @@ export function leader(
     ),
     firstIndex: logIndex(options.firstIndex ?? 1),
     electedAt: at(0),
-    handedOverAt: at(0),
+    transferredAt: at(0),
     sendsHeartbeats: state.peers.length > 0,
     isIdle: false,
     forgetful: new Set(),

@@ -10,9 +10,9 @@ import {
   contactOf,
   type HandshakeSettings,
   helloTo,
-  type Identity,
   introductionOf,
-  newAdmission,
+  newVetting,
+  type PeerIdentity,
 } from "../../../src/transport/peers/handshake.ts";
 import type { Hello } from "../../../src/transport/peers/protocol.ts";
 import { post, type SimNode } from "./node.ts";
@@ -43,11 +43,11 @@ interface Process {
   readonly check: (theirs: Hello, ours: Hello) => string | null;
   /** The processes that raft has been told of. */
   readonly introduced: Set<Process>;
-  identity: Identity | null;
+  identity: PeerIdentity | null;
   hasLeader: boolean;
   isRunning: boolean;
   /** The results of the handshakes with the current identities, by process. */
-  readonly agreed: Map<Process, { readonly identity: Identity; readonly isAccepted: boolean }>;
+  readonly agreed: Map<Process, { readonly identity: PeerIdentity; readonly isAccepted: boolean }>;
 }
 
 export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshakes {
@@ -59,7 +59,7 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
   const tell = <To extends "raft" | "founding">(node: NodeId, to: To, message: Channels["peers"][To]): void =>
     post(nodes.get(node) as SimNode, "peers", to, message);
 
-  const helloOf = ({ settings, hasLeader }: Process, identity: Identity, { cluster, node }: Config): Hello =>
+  const helloOf = ({ settings, hasLeader }: Process, identity: PeerIdentity, { cluster, node }: Config): Hello =>
     helloTo({ regionId: cluster.regionId, nodeId: node.nodeId }, settings, { ...identity, hasLeader });
 
   function accepts(one: Process, other: Process): boolean {
@@ -79,8 +79,8 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
 
   /** The handshake of `other` arrives on a new connection. No simulated caller lies. */
   function greet(one: Process, other: Process, isCalled = false): boolean {
-    const theirs = helloOf(other, other.identity as Identity, one.settings.config);
-    const ours = helloOf(one, one.identity as Identity, other.settings.config);
+    const theirs = helloOf(other, other.identity as PeerIdentity, one.settings.config);
+    const ours = helloOf(one, one.identity as PeerIdentity, other.settings.config);
     const ticket = isCalled && areOfTwoClusters(theirs, ours) ? ++tickets : null;
     if (ticket !== null) shows.set(ticket, () => other.isRunning && greet(other, one));
     tell(ours.nodeId, "founding", {
@@ -104,8 +104,8 @@ export function createHandshakes(nodes: ReadonlyMap<NodeId, SimNode>): Handshake
         restoreId: restoreIdOf(config),
         grpcAddress: { port: 1 },
       };
-      const identity = (): Identity => (processes.get(node) as Process).identity as Identity;
-      const { check } = newAdmission(settings, identity, {
+      const identity = (): PeerIdentity => (processes.get(node) as Process).identity as PeerIdentity;
+      const { check } = newVetting(settings, identity, {
         onFounders: (region, members) => tell(node, "raft", { type: "founders", region, members }),
         onReturned: (member, directory) => tell(node, "raft", { type: "returned", node: member, directory }),
       });

@@ -6,7 +6,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { openLink } from "../../../src/transport/peers/connection.ts";
-import { helloTo, type Identity, newAdmission } from "../../../src/transport/peers/handshake.ts";
+import { helloTo, newVetting, type PeerIdentity } from "../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeAnswer, type Hello, messageBytesMax } from "../../../src/transport/peers/protocol.ts";
 import { readMessages } from "../../../src/transport/peers/stream.ts";
 import { freePort } from "../../cluster/nodes/ports.ts";
@@ -17,14 +17,14 @@ const test = suite("transport/peers connection");
 
 const region = regionId("default");
 const ofA = settingsOf({ node: "a", voters: ["a", "b"] });
-const identity: Identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
+const identity: PeerIdentity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
 const ours = helloTo({ regionId: region, nodeId: nodeId("b") }, ofA, identity);
 const theirs = helloTo(
   { regionId: region, nodeId: nodeId("a") },
   settingsOf({ node: "b", voters: ["a", "b"] }),
   identity,
 );
-const admission = newAdmission(ofA, () => identity, { onFounders: () => undefined, onReturned: () => undefined });
+const vetting = newVetting(ofA, () => identity, { onFounders: () => undefined, onReturned: () => undefined });
 
 /** A server that responds to every handshake with `response`, and reads everything else. */
 async function listen(response: Hello, port = 0) {
@@ -63,7 +63,7 @@ function dial(port: number) {
     name: "b",
     certificates: null,
     hello: () => ours,
-    check: (hello) => admission.check(hello, ours),
+    check: (hello) => vetting.check(hello, ours),
     onItems: () => undefined,
     onAsked: () => undefined,
     timeouts: longTimeouts,

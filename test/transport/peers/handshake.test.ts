@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scalars.ts";
 import { firstLevel, type Member, type Membership } from "../../../src/actors/formats/members.ts";
-import { helloTo, type Identity, newAdmission } from "../../../src/transport/peers/handshake.ts";
+import { helloTo, newVetting, type PeerIdentity } from "../../../src/transport/peers/handshake.ts";
 import { settingsOf } from "../actor-context.ts";
 
 const test = suite("transport/peers handshake");
@@ -23,20 +23,24 @@ const membership = (members: readonly string[], changes: Partial<Membership> = {
   ...changes,
 });
 
-const identity = (known: Membership | null, [index, at]: readonly [number, number], directory: string): Identity => ({
+const identity = (
+  known: Membership | null,
+  [index, at]: readonly [number, number],
+  directory: string,
+): PeerIdentity => ({
   membership: known,
   since: { index: logIndex(index), term: term(at) },
   directory,
 });
 
 /** What `a` has against `b`, and `b` against `a`. */
-function problems(a: Identity, b: Identity): readonly (string | null)[] {
+function problems(a: PeerIdentity, b: PeerIdentity): readonly (string | null)[] {
   const ofA = settingsOf({ node: "a", voters: ["a", "b", "c"] });
   const ofB = settingsOf({ node: "b", voters: ["a", "b", "c"] });
   const fromA = helloTo({ regionId: region, nodeId: nodeId("b") }, ofA, a);
   const fromB = helloTo({ regionId: region, nodeId: nodeId("a") }, ofB, b);
-  const check = (settings: typeof ofA, own: Identity) =>
-    newAdmission(settings, () => own, { onFounders: () => undefined, onReturned: () => undefined }).check;
+  const check = (settings: typeof ofA, own: PeerIdentity) =>
+    newVetting(settings, () => own, { onFounders: () => undefined, onReturned: () => undefined }).check;
   return [check(ofA, a)(fromB, fromA), check(ofB, b)(fromA, fromB)];
 }
 
@@ -81,7 +85,7 @@ test("a node that has joined accepts the first nodes of an awaited region", () =
   const theirs = helloTo({ regionId: region, nodeId: nodeId("d") }, founder, blank);
   const ours = helloTo({ regionId: there, nodeId: nodeId("e") }, joined, own);
   const founders: string[] = [];
-  const { check } = newAdmission(joined, () => own, {
+  const { check } = newVetting(joined, () => own, {
     onFounders: (_, members) => founders.push(...members),
     onReturned: () => undefined,
   });

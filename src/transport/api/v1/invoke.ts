@@ -12,7 +12,7 @@ import {
 } from "../../../actors/formats/operations.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
-import { redactEvent } from "../../security/permits.ts";
+import { redactEvent } from "../../security/rights.ts";
 import { watchesMax } from "../admission/admission.ts";
 import { noMemory } from "../admission/large-reads.ts";
 import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";

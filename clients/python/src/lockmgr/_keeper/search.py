@@ -1,6 +1,6 @@
 """Finds the leader of the cluster, where a call needs no forwarding.
 
-It probes only the routes of the program's endpoints, one at a time, while the current session continues.
+It scouts only the routes of the program's endpoints, one at a time, while the current session continues.
 """
 
 import asyncio
@@ -34,8 +34,8 @@ class LeaderSearch:
         if leader and self._settings.follow_leader:
             self._is_named.set()
 
-    async def run(self, probe: Callable[[Route, str], Awaitable[Result | None]]) -> Result:
-        """Returns the result of the first probe that has reached the leader."""
+    async def run(self, scout: Callable[[Route, str], Awaitable[Result | None]]) -> Result:
+        """Returns the result of the first scout that has reached the leader."""
         while True:
             await self._is_named.wait()
             self._is_named.clear()
@@ -47,7 +47,7 @@ class LeaderSearch:
             await asyncio.sleep(random.uniform(0, min(self._settings.ttl / 3, 1)))  # Clients must not all move at once.
             routes = self._routes.current()
             for route in [one for node_id in (leader, None) for one in routes if self._node_ids.get(one) == node_id]:
-                if self._leader == leader and (found := await probe(route, leader)):
+                if self._leader == leader and (found := await scout(route, leader)):
                     # Two nodes may name each other, and a leader may drop each session. The client then stays.
                     self._searched[leader, term] = now()
                     return found

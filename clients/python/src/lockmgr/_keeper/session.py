@@ -214,7 +214,7 @@ class Session:
                     self._read(current.stream, current.hello_id, lease, current.further),
                     self._renew(lease, current.sent),
                     self._write(current.stream),
-                    self._search.run(functools.partial(self._probe, lease, channels)),
+                    self._search.run(functools.partial(self._scout, lease, channels)),
                 )
                 if found is None or not lease.is_alive():
                     return
@@ -229,7 +229,7 @@ class Session:
             for channel in channels:
                 await channel.close()
 
-    async def _probe(self, lease: Lease, channels: set[grpc.aio.Channel], route: Route, leader: str) -> Greeted | None:
+    async def _scout(self, lease: Lease, channels: set[grpc.aio.Channel], route: Route, leader: str) -> Greeted | None:
         """Has no effect unless the route leads to the leader. A channel that may still be open is in `channels`."""
         if route.address is None:
             return None

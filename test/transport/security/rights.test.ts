@@ -9,7 +9,7 @@ import { isWithin } from "../../../src/actors/formats/principals.ts";
 import { isFailure } from "../../../src/transport/api/status-codes.ts";
 import { beginNative } from "../../../src/transport/api/v1/invoke.ts";
 import { type Identity, identityOf, rights } from "../../../src/transport/security/access-file.ts";
-import { isMissing, locksOf, permit, permitWatch } from "../../../src/transport/security/permits.ts";
+import { isMissing, locksOf, permit, permitWatch } from "../../../src/transport/security/rights.ts";
 import { fc } from "../../fast-check.ts";
 import { operationsOfEachKind } from "../../host/codec/arbitraries.ts";
 import { openContext } from "../api/v1/context.ts";
