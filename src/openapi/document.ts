@@ -262,15 +262,9 @@ const refusals: Readonly<Record<string, JsonSchema>> = Object.fromEntries(
   }),
 );
 
-/**
- * The errors of a route. Reads do not depend on the state of a lock, and only streams of events depend on a revision.
- */
-function refusalsOf({ verb, style }: Pick<NativeRoute, "verb" | "style">): Record<string, JsonSchema> {
-  const isAbsent = (code: string): boolean =>
-    !(code in protocolStatus) &&
-    style !== "events" &&
-    (code === "410" || (verb === "GET" && ["403", "409"].includes(code)));
-  const codes = Object.keys(refusals).filter((code) => !isAbsent(code));
+/** The errors of a route. Even a read can contradict itself (409), but only streams of events depend on a revision. */
+function refusalsOf({ style }: Pick<NativeRoute, "style">): Record<string, JsonSchema> {
+  const codes = Object.keys(refusals).filter((code) => code !== "410" || style === "events");
   return Object.fromEntries(codes.map((code) => [code, { $ref: `#/components/responses/${code}` }]));
 }
 
@@ -312,6 +306,6 @@ const nodeOperations: readonly (readonly [path: string, operationId: string, sum
 function nodeOperation(path: string, operationId: string, summary: string): JsonSchema {
   const schema = path === "/v1/activity" ? activitySchema : { type: "object" };
   const content = path === "/metrics" ? { "text/plain": { schema: { type: "string" } } } : json(schema);
-  const responses = { 200: { description: "Success.", content }, ...refusalsOf({ verb: "GET", style: "response" }) };
+  const responses = { 200: { description: "Success.", content }, ...refusalsOf({ style: "response" }) };
   return { operationId, tags: ["node"], summary, responses };
 }

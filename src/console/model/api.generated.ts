@@ -1764,6 +1764,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2172,6 +2173,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2209,6 +2211,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2258,6 +2261,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2301,6 +2305,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2553,6 +2558,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2597,6 +2603,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2638,6 +2645,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2666,6 +2674,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2694,6 +2703,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -2994,6 +3004,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -3022,6 +3033,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -3050,6 +3062,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -4039,6 +4052,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -4064,6 +4078,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -4089,6 +4104,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -4130,6 +4146,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
@@ -4155,6 +4172,7 @@ export interface operations {
       404: components["responses"]["404"];
       405: components["responses"]["405"];
       408: components["responses"]["408"];
+      409: components["responses"]["409"];
       413: components["responses"]["413"];
       414: components["responses"]["414"];
       415: components["responses"]["415"];
