@@ -201,10 +201,12 @@ test("a project resolves the libraries, whose POMs have what Maven Central requi
 });
 
 test("other Java sources are not released under a published version", async () => {
+  // The package of the server names its commit, so the npm registry would refuse the release first.
+  registry.packages.clear();
   await must(clone, "git tag -d $(git tag) && echo >> clients/java/pom.xml && git commit -am java");
   const { output, state } = await release(`${everything} --publish`);
   assert.match(output, `${group}:lockmgr-parent:${version} is already published with other contents`);
-  assert.equal(state, { code: 1, pushed: [], packages: names, tags: "" });
+  assert.equal(state, { code: 1, ...nothing });
 });
 
 test.run();
