@@ -1,5 +1,6 @@
 // Runs the bundles of `lockmgr run`. `scripts/bundle-run.mjs` puts this module beside them, as CommonJS. The build also
-// stores their bytecode, for its own Node.js. Every other Node.js compiles the source. Nothing is written at run time.
+// stores their bytecode, for its own Node.js. Every other Node.js compiles the source. Loading code takes most of the
+// time of a run, but it writes no cache: a job of root must not load code from a shared temporary directory.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

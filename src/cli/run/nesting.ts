@@ -1,6 +1,7 @@
 // Tells a `run` which other runs it is nested in, so that the service can detect a deadlock between them. They are
 // listed in the variable LOCK_PARENTS of the command, as LEASE:PID:CLUSTER. Nothing else is shared: every run has its
-// own lease, and the guardian of an outer run stops inner ones like any other process.
+// own lease, and the guardian of an outer run stops inner ones like any other process. With one lease, parallel inner
+// runs of one lock would seem to wait for themselves, and a killed one would keep its lock.
 
 import type { TaskId } from "../../client/api/options.ts";
 import { withinMax } from "../../client/arguments/validation.ts";
