@@ -136,12 +136,12 @@ test("a nearly full disk rejects new locks and leases, but not renewals, checks 
       // From here on the result does not depend on which node leads.
       for (const { fill } of disks) fill(0.15);
       await until("all nodes have noticed it", () => cluster.nodes.every(isDiskSpaceLow));
-      for (const call of [
+      const calls = [
         leases.createLease({ owner, ttlSeconds: 1 }),
         leases.acquire({ lock: "new", owner, lease }),
         stateless.acquire({ lock: "new", client: owner, timeoutMs: 1_000 }),
-      ]) {
-        const failure = await failureOf(call);
+      ];
+      for (const failure of await Promise.all(calls.map(failureOf))) {
         assert.is(failure?.code, status.RESOURCE_EXHAUSTED);
         assert.match(failure?.message ?? "", /the disk is nearly full/);
       }
