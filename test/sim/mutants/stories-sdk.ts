@@ -35,10 +35,10 @@ function hold(all: Programs, program: Program, wanted: Partial<AcquireSpec> = {}
 
 const expectFree = (all: Programs): unknown => hold(all, new Program(all, longTtlMs), {}, "no lock is left behind");
 
-/** A program with a session that is up. */
+/** A program whose session is up, and has moved to the leader: the comparison after a move would hide faults. */
 function connected(all: Programs): Program {
   const program = new Program(all, longTtlMs);
-  pass(all.cluster, 200);
+  pass(all.cluster, 1_500);
   return program;
 }
 
