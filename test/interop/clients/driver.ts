@@ -1,6 +1,7 @@
 // A driver is a process that uses one client as a program would. It reads one JSON command per line, runs each command
-// concurrently, and prints one JSON response with the `id` of the command. It exits when its input ends. It passes bad
-// arguments on, because the client must reject them. After `close`, it can connect another client.
+// concurrently, and prints one JSON response with the `id` of the command. It exits when its input ends, without
+// waiting for open blocks. It passes bad arguments on, because the client must reject them. After `close`, it can
+// connect another client. The warnings of the client go to stderr.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -19,6 +20,10 @@ export interface ConnectFields {
   readonly token?: string;
   readonly tokenFile?: string;
   readonly followLeader?: boolean;
+  /** Creates the client without connecting it. */
+  readonly isLazy?: boolean;
+  readonly closeTimeoutMs?: number;
+  readonly closeAtOnce?: boolean;
 }
 
 /** Exclusive by default, and a semaphore with `limit`. */
@@ -45,6 +50,9 @@ export interface LockFields extends ModeFields, Workers {
   readonly priority?: number;
   readonly lockDelayMs?: number;
   readonly holdAtLeastMs?: number;
+  readonly holdAtMostMs?: number;
+  /** Acquires the lock without a block. `unlock` releases it. */
+  readonly isPlain?: boolean;
   readonly metadata?: string | Readonly<Record<string, string>>;
   /** Another lock that the same task takes inside the block. The response is about this lock. */
   readonly nested?: string;
@@ -59,6 +67,7 @@ export interface CampaignFields extends Workers {
   readonly value?: string;
   /** 0: do not wait. */
   readonly waitMs?: number;
+  readonly holdAtMostMs?: number;
 }
 
 /** Has one of `prefix`, `name` (of one lock) and `leaseId`. */
@@ -86,7 +95,10 @@ export type Command = Traced & Operation;
 
 type Operation =
   | ({ readonly op: "connect" } & ConnectFields)
-  /** Enters a block like that of `withLock`, responds with `token`, and stays in the block. */
+  /**
+   * Enters a block like that of `withLock`, and responds with `token`. Stays in the block until `unlock`, also after the
+   * signal of a loss or the cancellation of its task.
+   */
   | ({ readonly op: "lock" } & LockFields)
   /** Leaves the block of a `lock` command, and responds with its result. */
   | { readonly op: "unlock"; readonly lock: number }
@@ -94,13 +106,13 @@ type Operation =
   | { readonly op: "cancel"; readonly lock: number }
   /** Responds at once with `held`. */
   | { readonly op: "state"; readonly lock: number }
-  /** Waits until the client signals the loss, and responds with `reason`. */
-  | { readonly op: "lost"; readonly lock: number }
+  /** Waits until the client signals the loss, and responds with `reason`; with `message` only on request. */
+  | { readonly op: "lost"; readonly lock: number; readonly withMessage?: boolean }
   /** Waits until the client signals that the lock is at risk, unless it is so now. */
   | { readonly op: "atRisk"; readonly lock: number }
   /** Waits until the holder is asked to yield, or has been asked before, and responds with `yielding`. */
   | { readonly op: "asked"; readonly lock: number }
-  /** Waits until the client leads, and responds with `token`. */
+  /** Waits until the client leads, and responds with `token`. The leadership has no block. */
   | ({ readonly op: "campaign" } & CampaignFields)
   /** Changes the value of a campaign. Fails with `LOST` after a known loss, and with `NOT_HELD` after `resign`. */
   | { readonly op: "proclaim"; readonly lock: number; readonly value: string }
@@ -127,7 +139,8 @@ type Operation =
   | { readonly op: "disconnections" }
   /** Keeps the program busy. */
   | { readonly op: "block"; readonly ms: number }
-  | { readonly op: "close" };
+  /** Responds when closing returns. `inside` is the id of a `lock` command: its block closes, and then stays open. */
+  | { readonly op: "close"; readonly inside?: number };
 
 /** The objects in a response have exactly the fields of their types, also those that are 0 or empty. */
 export interface Response {
