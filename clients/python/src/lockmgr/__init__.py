@@ -6,7 +6,28 @@ with lockmgr.connect("localhost:9090") as client, client.lock("nightly-report") 
 
 from ._async_client import AsyncClient, connect_async
 from ._client import Client, connect
-from ._errors import ErrorCode, LockError, LossReason
+from ._errors import (
+    AbortedError,
+    ClosedError,
+    DeadlockError,
+    ErrorCode,
+    ForbiddenError,
+    LockDelayedError,
+    LockedError,
+    LockError,
+    LossReason,
+    LostError,
+    NoQuorumError,
+    NotHeldError,
+    OverloadedError,
+    QuotaExceededError,
+    RevisionGoneError,
+    StaleTokenError,
+    UnauthenticatedError,
+    UnknownOutcomeError,
+    UnreachableError,
+    WaitTimeoutError,
+)
 from ._lock import AsyncLeadership, AsyncLock, Leadership, Lock
 from ._options import VERSION, CampaignOptions, Demand, LockOptions, Tls
 from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding, YieldRequest
@@ -14,8 +35,10 @@ from ._watch import AsyncWatch, Watch
 
 __version__ = VERSION
 __all__ = [
-    "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client", "Delay", "Demand",
-    "ErrorCode", "EventKind", "Holder", "Leader", "Leadership", "Lock", "LockError", "LockEvent", "LockInfo",
-    "LockOptions", "LossReason", "Mode", "Tls", "Verdict", "Watch", "YieldRequest", "Yielding", "connect",
-    "connect_async",
+    "AbortedError", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client",
+    "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind", "ForbiddenError", "Holder", "Leader",
+    "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo", "LockOptions", "LockedError",
+    "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "OverloadedError", "QuotaExceededError",
+    "RevisionGoneError", "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError", "UnreachableError",
+    "Verdict", "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async",
 ]  # fmt: skip
