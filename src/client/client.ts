@@ -148,6 +148,7 @@ function lockMethods(parts: Parts): LockMethods {
     acquireDetached: async (names, given) => {
       const options = optionsIn(given);
       const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+      if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
       const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
       const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
       const { result } = await link.query({ $case: "acquire", value }, "acquired", options.signal);

@@ -58,7 +58,7 @@ export interface Lock extends AsyncDisposable {
   readonly state: LockState;
   /** Null unless the lock is lost. */
   readonly lossReason: LossReason | null;
-  /** How long the lock is still safe if no further renewal succeeds. 0 once it is lost or released. */
+  /** How long the lock is still safe without a further renewal, within `holdAtMostMs`. 0 once it is lost or released. */
   readonly remainingMs: number;
   /**
    * Aborted when the lock is lost, with a `LockError` of code `LOST` as its reason. If the lease expires, this happens

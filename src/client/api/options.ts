@@ -114,6 +114,11 @@ export interface GrantOptions {
    * after this time, and run the job again. Default: 0.
    */
   readonly holdAtLeastMs?: number;
+  /**
+   * The lock is lost this long after its grant, with reason `expired`: from `holdAtLeastMs` up to 24 hours. The client
+   * releases it when the program does, but at the latest after another 500 ms plus `lockDelayMs`. Default: no limit.
+   */
+  readonly holdAtMostMs?: number;
   /** What others see with the lock. */
   readonly metadata?: Metadata;
   /**
@@ -191,7 +196,7 @@ export interface ManyOptions extends GrantOptions, WaitOptions {
 }
 
 /** Options of `acquireDetached`. */
-export interface DetachedOptions extends Omit<GrantOptions, "ttlMs"> {
+export interface DetachedOptions extends Omit<GrantOptions, "ttlMs" | "holdAtMostMs"> {
   /** How long the locks are held. They are not renewed. */
   readonly ttlMs: number;
   /** The mode of the locks that do not have their own. */

@@ -36,6 +36,7 @@ const optionNames: ReadonlySet<string> = new Set(
     priority: 0,
     lockDelayMs: 0,
     holdAtLeastMs: 0,
+    holdAtMostMs: 0,
     metadata: 0,
     ttlMs: 0,
     context: 0,
@@ -112,6 +113,7 @@ function checked<Options extends object>(options: Options, names: ReadonlySet<st
 /** What other lock libraries call our options. */
 const synonyms: readonly (readonly [RegExp, ...string[]])[] = [
   [/atleast|minhold/i, "holdAtLeastMs"],
+  [/atmost|maxhold/i, "holdAtMostMs"],
   [/ttl|lease(time|duration)|expir|duration|atmost/i, "ttlMs"],
   [/timeout/i, "waitMs", "connectTimeoutMs"],
   [/wait|retry|retries|block/i, "waitMs"],

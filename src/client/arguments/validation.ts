@@ -167,6 +167,12 @@ export const graceIn = (graceMs: unknown): number => wholeIn("graceMs", graceMs,
 
 export const reasonIn = (reason: unknown): string => textIn("reason", reason, 1, 1_024);
 
+function longestHoldOf({ holdAtMostMs, holdAtLeastMs = 0 }: GrantOptions): Pick<AcquireSpec, "holdAtMostMs"> | null {
+  if (holdAtMostMs === undefined || holdAtMostMs === null) return null;
+  if (wholeIn("holdAtMostMs", holdAtMostMs, 1, holdMsMax) >= holdAtLeastMs) return { holdAtMostMs };
+  throw invalid(`holdAtMostMs must be at least holdAtLeastMs (${holdAtLeastMs}), not ${holdAtMostMs}`);
+}
+
 export function specOf(
   demands: readonly Demand[],
   options: GrantOptions & { readonly waitMs?: number },
@@ -178,6 +184,7 @@ export function specOf(
     priority: wholeIn("priority", options.priority ?? 0, 0, 9),
     lockDelayMs: wholeIn("lockDelayMs", options.lockDelayMs ?? 0, 0, delayMsMax),
     holdAtLeastMs: wholeIn("holdAtLeastMs", options.holdAtLeastMs ?? 0, 0, holdMsMax),
+    ...longestHoldOf(options),
     metadata: metadataIn(options.metadata ?? ""),
     context: contextOf(context),
     ttlMs: options.ttlMs === undefined ? null : ttlIn(options.ttlMs),

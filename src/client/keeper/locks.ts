@@ -15,6 +15,7 @@ import { dropCall, startCall } from "./calls.ts";
 import { revokeLease, viewOf } from "./leases.ts";
 import {
   type Call,
+  cancelTimer,
   type HeldLock,
   type Keeper,
   type Lease,
@@ -29,6 +30,8 @@ import {
 const earlyEventsMax = 10_000;
 /** A lease remembers at least this many ended requests, and at most twice as many. */
 const endedMin = 10_000;
+/** G5: the time that a holder has to stop after its longest hold, besides its lock-delay. */
+const noticeMs = 500;
 
 export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, token: bigint): void {
   const { lease, requestId, mustVerify } = sent;
@@ -40,7 +43,12 @@ export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, t
   if (former !== undefined) loseLock(keeper, former, "forced", grantGone);
   keeper.locks.set(number, lock);
   lease.locks.set(token, lock);
-  notify(keeper, { type: "granted", call: number, token: Number(token), lease: viewOf(keeper, lease) });
+  const granted = { type: "granted", call: number, token: Number(token), lease: viewOf(keeper, lease) } as const;
+  if (spec.holdAtMostMs === undefined) notify(keeper, granted);
+  else {
+    notify(keeper, { ...granted, holdDeadline: keeper.now + spec.holdAtMostMs });
+    setTimer(keeper, "hold", number, spec.holdAtMostMs);
+  }
   const early = lease.earlyEvents.get(token);
   lease.earlyEvents.delete(token);
   if (early !== undefined) onLockEvent(keeper, lease, early);
@@ -108,6 +116,18 @@ export function loseLock(keeper: Keeper, lock: HeldLock, reason: LossReason, why
   }
 }
 
+/** G5. The notice counts from this signal, so that a pause of the process does not use it up. */
+export function onHoldTimeout(keeper: Keeper, { number, spec, stage }: HeldLock): void {
+  if (stage.type !== "held") return;
+  notify(keeper, { type: "overdue", call: number });
+  setTimer(keeper, "notice", number, noticeMs + spec.lockDelayMs);
+}
+
+/** A lease that was lost during the notice keeps the time that the service still allows. */
+export function onNoticeTimeout(keeper: Keeper, lock: HeldLock): void {
+  if (lock.stage.type === "held") releaseLock(keeper, lock);
+}
+
 export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string): void {
   if (lock.stage.type === "lost") forgetLock(keeper, lock);
   else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.isForbidden ? "" : lock.name, traceparent);
@@ -161,5 +181,7 @@ function forgetLock(keeper: Keeper, lock: HeldLock): void {
   keeper.locks.delete(number);
   keeper.unawaited.delete(number);
   lease.locks.delete(token);
+  if (spec.holdAtMostMs !== undefined)
+    for (const timer of ["hold", "notice"] as const) cancelTimer(keeper, timer, number);
   if (lease.phase === "lost" && lease.locks.size === 0) revokeLease(keeper, lease);
 }

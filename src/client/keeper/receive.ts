@@ -11,7 +11,7 @@ import { beginComparison, compare, compareAfterRenewal, onCompared, onWatched } 
 import { closed, failureFrom, isLeaseGone, isPermanent, status, unavailable } from "./errors.ts";
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
-import { onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
+import { onHoldTimeout, onNoticeTimeout, onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
 import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
 import { onLeaderNamed, onRequestBegun, onScouted, scoutNext } from "./moves.ts";
 import { hasTriedAll, isRefused, outageError } from "./outage.ts";
@@ -134,6 +134,10 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
       return;
     case "request":
       return ifPresent(keeper, keeper.requests.get(id), requests.onRequestTimeout);
+    case "hold":
+      return ifPresent(keeper, keeper.locks.get(id), onHoldTimeout);
+    case "notice":
+      return ifPresent(keeper, keeper.locks.get(id), onNoticeTimeout);
     case "lock":
       return ifPresent(keeper, keeper.locks.get(id), releaseLock);
     case "close":

@@ -77,6 +77,8 @@ export interface Timer {
     | "idle"
     | "comparison"
     | "request"
+    | "hold"
+    | "notice"
     | "lock";
   /** The stream, call, request or lock, or the ttl of the lease; 0 for the others. */
   readonly id: number;

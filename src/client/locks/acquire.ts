@@ -21,8 +21,7 @@ export function acquire(
   return new Promise<Lock>((resolve, reject) => {
     if (signal?.aborted === true) throw abortedError(signal);
     if (closed.signal.aborted) throw closedError();
-    const names = spec.demands.map(({ lock }) => lock);
-    const name = names[0] ?? "";
+    const name = spec.demands[0]?.lock ?? "";
     let blocker = name;
     let isAbandoned = false;
     /** After the grant, the messages of the call belong to the lock. */
@@ -34,7 +33,7 @@ export function acquire(
       }
       for (const stop of stopListening) stop();
       if (message.type === "granted" && !closed.signal.aborted) {
-        const { lock, onMessage } = newLock(parts, names, message);
+        const { lock, onMessage } = newLock(parts, spec, message);
         receive = onMessage;
         if (isAbandoned) void untilUndone(lock).then(() => reject(abortedError(signal as AbortSignal)));
         else resolve(lock);

@@ -7,7 +7,7 @@ import { optionsIn } from "../arguments/option-checks.ts";
 import { metadataIn } from "../arguments/validation.ts";
 import { LockError, type LossReason } from "../errors.cts";
 import type { Log } from "../telemetry.ts";
-import { type Granted, grantGone, unverifiable } from "../threads/messages.ts";
+import { type AcquireSpec, type Granted, grantGone, unverifiable } from "../threads/messages.ts";
 import { nowMs } from "../threads/monotonic.ts";
 import type { CallMessage, Link } from "../threads/worker.ts";
 import { gettersFor } from "./getters.ts";
@@ -39,9 +39,10 @@ const withGetters = gettersFor<Computed>({
 
 export function newLock(
   { link, heldLocks, log, warn }: LockParts,
-  names: readonly string[],
-  { call, token, lease: view }: Granted,
+  spec: AcquireSpec,
+  { call, token, lease: view, holdDeadline = Number.POSITIVE_INFINITY }: Granted,
 ): { readonly lock: Lock; readonly onMessage: (message: CallMessage) => void } {
+  const names = spec.demands.map((demand) => demand.lock);
   const name = names[0] ?? "";
   const listeners = new Listeners<{ state: [LockState, LossReason | null]; yield: [YieldAsked] }>("state", "yield");
   let state: LockState = "held";
@@ -67,18 +68,27 @@ export function newLock(
     // Closing has its own warning.
     const isLate = isUnawaited && lossReason !== "closed";
     if (!isHeld() && !isLate) return;
-    reason = lossReason;
     const error = lostError(name, lossReason, why);
     if (isLate) warn(`${error.message}; withLock has already returned`);
+    signalLoss(lossReason, error);
+  };
+  /** Unless the call is finished, too, `release` still waits for the service. */
+  const signalLoss = (lossReason: LossReason, error: LockError) => {
+    reason = lossReason;
     try {
       setState("lost");
     } finally {
       aborting.abort(error);
     }
   };
+  const setOverdue = () => {
+    if (!isHeld()) return;
+    const message = `${JSON.stringify(name)} was lost: it was held for longer than holdAtMostMs (${spec.holdAtMostMs})`;
+    signalLoss("expired", new LockError("LOST", message, { details: { lock: name, reason: "expired" } }));
+  };
   const finish = (ending: Ended) => {
     link.endCall(call);
-    onEnded(ending);
+    onEnded(reason ?? ending);
   };
   /** Returns the remaining time. */
   const update = (): number => {
@@ -87,10 +97,15 @@ export function newLock(
       link.drain();
       if (!isHeld()) break;
       const { key, deadline, atRiskMs, expectedLoss } = lease.view;
-      const leftMs = deadline - nowMs();
+      const now = nowMs();
+      if (holdDeadline <= Math.min(now, deadline)) {
+        setOverdue();
+        break;
+      }
+      const leftMs = deadline - now;
       if (leftMs > 0) {
         setState(leftMs <= atRiskMs ? "at-risk" : "held");
-        return leftMs;
+        return Math.min(leftMs, holdDeadline - now);
       }
       // This thread may have paused after it took the messages, and a later deadline may wait.
       if (deadline > before) continue;
@@ -113,6 +128,7 @@ export function newLock(
 
   const onMessage = (message: CallMessage) => {
     if (message.type === "lost") setLost(message.reason, message.why);
+    else if (message.type === "overdue") setOverdue();
     else if (message.type === "yieldAsked") listeners.emitAndKeep("yield", message.request);
     else if (message.type === "ended") {
       if (isUnawaited && message.ending !== "released") setLost(message.ending);

@@ -52,6 +52,7 @@ export interface AcquireSpec {
   readonly priority: number;
   readonly lockDelayMs: number;
   readonly holdAtLeastMs: number;
+  readonly holdAtMostMs?: number;
   readonly metadata: string;
   readonly context: string;
   /** Null: the lease of the client. */
@@ -110,6 +111,8 @@ export type FromKeeper =
   | { readonly type: "responded"; readonly call: CallNumber; readonly response: ServerPayload }
   | { readonly type: "leaseChanged"; readonly lease: LeaseView }
   | { readonly type: "yieldAsked"; readonly call: CallNumber; readonly request: YieldAsked }
+  /** The longest hold has passed. The grant lasts until `ended` or `lost`. */
+  | { readonly type: "overdue"; readonly call: CallNumber }
   /** `why`: the reason given to a force-release. */
   | { readonly type: "lost"; readonly call: CallNumber; readonly reason: LossReason; readonly why: string }
   /** The response to `release`, unless the lock was reported as lost. */
@@ -132,6 +135,8 @@ export interface Granted {
   readonly call: CallNumber;
   readonly token: number;
   readonly lease: LeaseView;
+  /** The end of the longest hold, on the clock of the lease's deadline. */
+  readonly holdDeadline?: number;
 }
 
 /** What the program knows about a lease. */
