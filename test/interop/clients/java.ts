@@ -55,6 +55,7 @@ const rehearse = (command: readonly string[]): Promise<void> =>
       { op: "connect", endpoints: `localhost:${at(sites, 0).grpcPort}`, ...patient },
       { op: "lock", names: ["a"] },
       { op: "check", name: "a" },
+      { op: "unlock", lock: 2 },
       { op: "close" },
     ];
     try {

@@ -17,6 +17,7 @@ import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
 import { holderScenarios } from "./scenarios/holders.ts";
+import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
 import { moveScenarios } from "./scenarios/moves.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
@@ -53,6 +54,7 @@ const scenarios = [
   ...lockScenarios,
   ...releaseScenarios,
   ...moveScenarios,
+  ...lifecycleScenarios,
 ];
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
@@ -63,6 +65,7 @@ const variantScenarios = [
   ...queryScenarios,
   ...lockScenarios,
   ...releaseScenarios,
+  ...lifecycleScenarios,
 ].filter(({ nodes }) => nodes === undefined);
 
 /** Scenarios mostly wait, so several run at a time on the shared node. */

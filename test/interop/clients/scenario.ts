@@ -37,7 +37,7 @@ export interface Scenario {
   readonly needsFirstTokens?: true;
   /** The client is connected with these options before `run`. With null, the scenario connects it. */
   readonly connect?: Partial<ConnectFields> | null;
-  /** It connects the client itself, with a short lease. */
+  /** It connects the client itself with a short lease, or requests a short longest hold. */
   readonly isBrief?: true;
   /** Whether it also runs through nginx and HAProxy. */
   readonly isForReverseProxies?: true;
@@ -96,7 +96,10 @@ export interface Context {
   readonly proxy: TcpProxy;
 }
 
-interface Claim extends Readonly<Record<"cancel" | "state" | "lost" | "asked", () => Promise<Response>>> {
+interface Claim extends Readonly<Record<"cancel" | "state" | "asked", () => Promise<Response>>> {
+  /** The id of its command. */
+  readonly id: number;
+  readonly lost: (fields?: { readonly withMessage: boolean }) => Promise<Response>;
   readonly response: Promise<Response>;
   /** Rejects unless the request is granted. */
   readonly token: () => Promise<number>;
@@ -242,6 +245,7 @@ function newContext(parts: Pick<Context, "driver" | "other" | "cluster" | "spans
 
 function claimOf(driver: Driver, { id: lock, response }: ReturnType<Driver["send"]>): Claim {
   return {
+    id: lock,
     response,
     token: async () => {
       throwIfExpired(await response);
@@ -249,7 +253,7 @@ function claimOf(driver: Driver, { id: lock, response }: ReturnType<Driver["send
     },
     cancel: () => driver.send({ op: "cancel", lock }).response,
     state: () => driver.send({ op: "state", lock }).response,
-    lost: () => driver.send({ op: "lost", lock }).response,
+    lost: (fields) => driver.send({ op: "lost", lock, ...fields }).response,
     asked: () => driver.send({ op: "asked", lock }).response,
   };
 }

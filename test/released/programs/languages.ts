@@ -78,8 +78,11 @@ async function useClient(context: Context, release: Release): Promise<void> {
   await useLocks(context);
   // The clients of 9e4d005c have only locks.
   if (release !== "9e4d005c") await useElectionsAndQueries(context);
-  await context.hold();
-  await expect(context.send({ op: "close" }));
+  const lock = await context.hold();
+  const closed = context.send({ op: "close" });
+  await expect(lock.lost(), { reason: "closed" });
+  await lock.unlock();
+  await expect(closed);
   await context.untilLockHas({ holders: 0, waiters: 0 });
 }
 

@@ -75,6 +75,12 @@ export async function assertKept(lock: Request, ms?: number): Promise<void> {
   await expect(lock.state(), { held: true });
 }
 
+/** Asserts that the node has exactly these grants, and that the client has revoked no lease. */
+export function assertGranted(node: ScriptedNode, ...names: readonly string[]): void {
+  const granted = node.table.grants.map(({ name }) => name);
+  assert.deepEqual({ granted, revocations: node.all("revokeLease").length }, { granted: names, revocations: 0 });
+}
+
 const withoutDefaults = (_: string, value: unknown) =>
   typeof value === "bigint" ? Number(value) || undefined : value === "" || value === 0 ? undefined : value;
 
@@ -87,18 +93,22 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
     transcript.push(line.slice(0, 220));
   };
   const stderrBefore = driver.stderr().length;
+  const stderr = () => driver.stderr().slice(stderrBefore);
   const node = new ScriptedNode(note);
   let isConnected = false;
+  const openRequests = new Map<number, Promise<Response>>();
   const send: Driver["send"] = (command) => {
     const sent = driver.send(command);
     note(`program -> ${sent.id}`, command);
+    if (command.op === "lock") openRequests.set(sent.id, sent.response);
+    if (command.op === "unlock") openRequests.delete(command.lock);
     void sent.response.then((response) => {
       note(`program <- ${sent.id}`, response);
       if (command.op === "connect" || command.op === "close") isConnected = command.op === "connect" && !response.error;
     });
     return sent;
   };
-  const context = newContext(node, { ...driver, send }, startedAt);
+  const context = newContext(node, { ...driver, send, stderr }, startedAt);
   const run = async () => {
     for (let route = 0; route < (script.routes ?? 1); route++) await node.listen();
     if (script.connect !== null) {
@@ -108,7 +118,12 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
     await script.run(context);
     note("the script has ended");
     node.recover();
-    if (isConnected) await context.send({ op: "close" });
+    // Closing ends the waits, but waits for the blocks (E3).
+    const closed = isConnected && context.send({ op: "close" });
+    const left = [...openRequests].map(async ([lock, response]) => {
+      if ((await response).token !== undefined) await context.send({ op: "unlock", lock });
+    });
+    await Promise.all([closed, ...left]);
   };
   const hang = pause(scriptMsMax, undefined, { ref: false }).then(() =>
     assert.fail("timed out waiting for the client"),
@@ -120,7 +135,7 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
     const place = stack.split("\n").find((line) => line.includes("protocol/scripts")) ?? "";
     const surplus = transcript.length - transcriptLinesMax;
     if (surplus > 0) transcript.splice(transcriptLinesMax / 2, surplus, "…");
-    throw new Error([message, place, ...transcript, driver.stderr().slice(stderrBefore)].join("\n"), { cause });
+    throw new Error([message, place, ...transcript, stderr()].join("\n"), { cause });
   } finally {
     node.close();
   }
@@ -129,14 +144,8 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
 function newContext(node: ScriptedNode, driver: Driver, startedAt: number): Context {
   const send: Context["send"] = (command) => driver.send(command).response;
   const request: Context["request"] = (name, fields) => {
-    let lock = 0;
-    const remembering: Driver["send"] = (command) => {
-      const sent = driver.send(command);
-      lock ||= sent.id;
-      return sent;
-    };
-    const claim = startRequest({ ...driver, send: remembering }, { names: [name], ...fields });
-    return { ...claim, atRisk: () => send({ op: "atRisk", lock }) };
+    const claim = startRequest(driver, { names: [name], ...fields });
+    return { ...claim, atRisk: () => send({ op: "atRisk", lock: claim.id }) };
   };
   const reported = async () => Number((await send({ op: "disconnections" })).disconnections);
   let ofEarlierClients = 0;

@@ -174,7 +174,7 @@ export const holderScenarios: readonly Scenario[] = [
         const [endpoints, caFile] = [at(cluster.sites, 0).grpc, String(token.LOCKMGR_CA)];
         await expect(connect({ endpoints, caFile, token: String(token.LOCKMGR_TOKEN) }));
         const [unlocked, closed, kept] = [`${name}/unlocked`, `${name}/closed`, `${name}/kept`];
-        const [first, second] = [await hold({ names: [unlocked] }), await hold({ names: [closed] })];
+        const [first, second] = [await hold({ names: [unlocked] }), await hold({ names: [closed], isPlain: true })];
         const third = await hold({ names: [kept] });
         await cluster.kill(0);
         const { tokens, certificates } = JSON.parse(readFileSync(String(env.ACCESS_FILE), "utf8")).principals.client;
@@ -215,8 +215,8 @@ export const holderScenarios: readonly Scenario[] = [
   {
     rule: "holder: close names each lock that it leaves behind, and until when",
     run: async ({ name, hold, send, proxy, driver }) => {
-      await hold({ names: [`${name}/first`] });
-      await hold({ names: [`${name}/second`] });
+      await hold({ names: [`${name}/first`], isPlain: true });
+      await hold({ names: [`${name}/second`], isPlain: true });
       await expect((await hold({ names: [`${name}/released`] })).unlock());
       proxy.cut(true);
       await expect(send({ op: "close" }));

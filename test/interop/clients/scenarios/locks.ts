@@ -202,11 +202,13 @@ export const lockScenarios: readonly Scenario[] = [
   },
   {
     rule: "closing ends the waits and the lease, and releases the locks without a lock delay",
+    connect: { closeTimeoutMs: hourMs },
     run: async ({ name, driver, hold, enqueue, request, other }) => {
       const [lock, waiting] = [await hold({ lockDelayMs: hourMs }), await enqueue()];
-      await expect(driver.send({ op: "close" }).response);
+      const closed = driver.send({ op: "close" }).response;
       await expect(lock.lost(), { reason: "closed" });
       await expect(lock.unlock(), { error: "LOST", reason: "closed" });
+      await expect(closed);
       await expect(waiting.response, { error: "CLOSED" });
       await expect(request().response, { error: "CLOSED" });
       await until("the lease has ended", async () => (await other.leases({ owner: name })).length === 0);

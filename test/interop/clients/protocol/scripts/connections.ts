@@ -1,4 +1,4 @@
-// The rules of the connection: C1 to C10.
+// The rules of the connection: C1 to C11.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
@@ -338,6 +338,79 @@ export const connectionScripts: readonly Script[] = [
       await assertPending(response, 4_000);
       node.resume("hello");
       await expect(response);
+    },
+  },
+  {
+    rule: "C11 an unused client checks its arguments, and dials nothing, not even to close",
+    connect: null,
+    run: async ({ node, connect, send, request }) => {
+      for (const fields of [{ endpoints: "" }, { ttlMs: -1 }, { tokenFile: "no-such-file" }, { closeTimeoutMs: -1 }]) {
+        await expect(connect({ isLazy: true, ...fields }), { error: "INVALID" });
+      }
+      await expect(connect({ isLazy: true }));
+      await linger();
+      await expect(send({ op: "close" }));
+      await expect(request("a").response, { error: "CLOSED" });
+      await linger();
+      assert.equal(node.dials.length, 0);
+    },
+  },
+  {
+    rule: "C11 first calls at the same time share one lease",
+    connect: null,
+    run: async ({ node, connect, hold }) => {
+      await expect(connect({ isLazy: true }));
+      await Promise.all(["a", "b", "c"].map((name) => hold(name)));
+      assert.equal(new Set(node.table.grants.map(({ holder }) => holder.leaseId)).size, 1);
+    },
+  },
+  {
+    rule: "C11 in an outage, a first wait outlasts all timeouts, and other calls fail",
+    connect: null,
+    run: async ({ node, connect, request, send }) => {
+      node.on("hello", ({ respond }) => respond(noLeader));
+      await expect(connect({ isLazy: true, connectTimeoutMs: 1_000, requestTimeoutMs: 1_000 }));
+      const { response } = request("a");
+      await node.next("hello");
+      const limited = [0, 200].map((waitMs) => request("b", { waitMs }).response);
+      for (const failure of await Promise.all([...limited, send({ op: "check", name: "b" })])) {
+        assert.match(failure.error ?? "", /^(UNREACHABLE|NO_QUORUM)$/);
+      }
+      await assertPending(response, 1_500);
+      node.resume("hello");
+      await expect(response);
+    },
+  },
+  ...(
+    [
+      ["UNAUTHENTICATED", unauthenticated],
+      ["INVALID", error(status.INVALID_ARGUMENT, "invalid")],
+    ] as const
+  ).map(
+    ([code, refusal]): Script => ({
+      rule: `C11 a hello that is refused with ${code} fails a wait, and a later call tries again`,
+      connect: null,
+      run: async ({ node, connect, request }) => {
+        node.on("hello", ({ respond }) => respond(refusal));
+        await expect(connect({ isLazy: true }));
+        await expect(request("a").response, { error: code });
+        node.resume("hello");
+        // One more refusal may be on its way.
+        if ((await request("a").response).error !== undefined) await expect(request("a").response);
+      },
+    }),
+  ),
+  {
+    rule: "C11 closing ends a wait for the first session",
+    connect: null,
+    run: async ({ node, connect, request, send }) => {
+      node.withhold("hello");
+      await expect(connect({ isLazy: true }));
+      const { response } = request("a");
+      const hello = await node.next("hello");
+      await expect(send({ op: "close" }));
+      await expect(response, { error: "CLOSED" });
+      await node.untilClosed(hello.stream);
     },
   },
 ];

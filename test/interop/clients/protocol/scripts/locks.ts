@@ -1,17 +1,20 @@
-// The rules of locks: G1 to G4.
+// The rules of locks: G1 to G5.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { Ending, EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { expect } from "../../scenario.ts";
-import { assertKept, linger, type Script } from "../script.ts";
-import { error, forbidden } from "../table.ts";
+import { assertAtLeast, assertGranted, assertKept, linger, type Script } from "../script.ts";
+import { error, forbidden, queued } from "../table.ts";
 
 const alreadyReleased: ServerPayload = {
   $case: "released",
   value: { how: Ending.ENDING_RELEASED, alreadyReleased: true },
 };
+
+const noticeMs = 500;
+const hourMs = 3_600_000;
 
 export const lockScripts: readonly Script[] = [
   ...(["FORCED", "RELEASED"] as const).map(
@@ -110,6 +113,91 @@ export const lockScripts: readonly Script[] = [
       node.on("release", ({ value, respond }) => respond(value.lock === "" ? undefined : forbidden));
       await expect((await hold("a")).unlock());
       assert.deepEqual(node.table.grants, []);
+    },
+  },
+  ...[false, true].map(
+    (isPlain): Script => ({
+      rule: `G5 a longest hold ends only its ${isPlain ? "plain lock" : "block's lock"}, after the notice and the lock-delay`,
+      isTimed: true,
+      run: async ({ node, hold }) => {
+        const other = await hold("other", { holdAtMostMs: hourMs });
+        const before = performance.now();
+        const lock = await hold("a", { holdAtMostMs: 1_500, lockDelayMs: 1_000, isPlain });
+        const { reason, message = "" } = await lock.lost({ withMessage: true });
+        assertAtLeast(performance.now() - before, 1_500);
+        assertGranted(node, "other", "a");
+        assert.equal(reason, "expired");
+        assert.match(message, /hold_?at_?most/i);
+        assert.match(message, /1500|1\.5/);
+        await expect(lock.state(), { held: false });
+        assertAtLeast((await node.next("release")).at - before, 1_500 + noticeMs + 1_000);
+        await assertKept(other);
+        assertGranted(node, "other");
+      },
+    }),
+  ),
+  {
+    rule: "G5 a longest hold counts from the grant, and a release in time is the only one",
+    isTimed: true,
+    run: async ({ node, request }) => {
+      node.withhold("acquire");
+      const lock = request("a", { holdAtMostMs: 2_000 });
+      const acquire = await node.next("acquire");
+      acquire.respond(queued);
+      await linger(2_000);
+      acquire.respond();
+      await lock.token();
+      await assertKept(lock);
+      await expect(lock.unlock());
+      await linger(2_000 + noticeMs);
+      assert.equal(node.all("release").length, 1);
+    },
+  },
+  {
+    rule: "G5 the end of the block ends the notice",
+    isTimed: true,
+    run: async ({ node, hold }) => {
+      const lock = await hold("a", { holdAtMostMs: 1_000, lockDelayMs: hourMs });
+      await lock.lost();
+      await expect(lock.unlock(), { error: "LOST", reason: "expired" });
+      await node.next("release");
+      assertGranted(node);
+    },
+  },
+  {
+    rule: "G5 no comparison ends a grant during its notice",
+    isTimed: true,
+    run: async ({ node, hold, renewal }) => {
+      await hold("other");
+      await (await hold("a", { holdAtMostMs: 1_000, lockDelayMs: hourMs })).lost();
+      node.table.term++;
+      await renewal();
+      await node.next("listLocks");
+      await linger(2 * noticeMs);
+      assertGranted(node, "other", "a");
+    },
+  },
+  {
+    rule: "G5 a longest hold also ends a lock that closing has kept",
+    connect: { closeTimeoutMs: hourMs },
+    isTimed: true,
+    run: async ({ node, hold, send }) => {
+      const before = performance.now();
+      const lock = await hold("a", { holdAtMostMs: 2_000 });
+      const closed = send({ op: "close" });
+      assertAtLeast((await node.next("release")).at - before, 2_000);
+      await expect(lock.unlock(), { error: "LOST" });
+      await expect(closed);
+    },
+  },
+  {
+    rule: "G5 a longest hold outside its limits or below the minimum hold is invalid, and one at the limits is not",
+    run: async ({ node, hold, request }) => {
+      const dayMs = 24 * hourMs;
+      const invalid = [{ holdAtMostMs: -1 }, { holdAtMostMs: dayMs + 1 }, { holdAtMostMs: 999, holdAtLeastMs: 1_000 }];
+      for (const fields of invalid) await expect(request("a", fields).response, { error: "INVALID" });
+      assert.equal(node.all("acquire").length, 0);
+      await hold("a", { holdAtMostMs: dayMs, holdAtLeastMs: dayMs });
     },
   },
 ];
