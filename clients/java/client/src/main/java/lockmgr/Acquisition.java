@@ -110,7 +110,9 @@ final class Acquisition implements Keeper.Waiter {
 
   @Override
   public void onOutage(Outage outage) {
-    if (isOverdue || request.isTry() && outage.isRefused() || keeper.isRejected()) {
+    if (isOverdue && !keeper.isStarting()
+        || request.isTry() && outage.isRefused()
+        || keeper.isRejected()) {
       giveUp(outage.error());
     } else {
       proceed();
@@ -119,7 +121,7 @@ final class Acquisition implements Keeper.Waiter {
 
   @Override
   public void onClose() {
-    giveUp(Errors.closed());
+    giveUp(keeper.whyClosed);
   }
 
   /**
@@ -129,7 +131,7 @@ final class Acquisition implements Keeper.Waiter {
     if (call != null && !lease.isValid()) {
       withdraw(0);
     }
-    if (isOver || call != null || !keeper.lease.isValid()) {
+    if (isOver || call != null || !keeper.hasLease()) {
       return;
     }
     lease = keeper.lease;
@@ -217,9 +219,9 @@ final class Acquisition implements Keeper.Waiter {
    */
   private void onWaitOver() {
     isOverdue = true;
+    boolean mayRespond = keeper.hasSession() || keeper.isStarting();
     timer =
-        keeper.loop.schedule(
-            keeper.hasSession() ? keeper.settings.requestTimeoutMs() : 0, this::onTimeout);
+        keeper.loop.schedule(mayRespond ? keeper.settings.requestTimeoutMs() : 0, this::onTimeout);
     if (grant == null && call != null && call.attempts > 0 && queued.getPosition() > 0) {
       cancelWait();
     }

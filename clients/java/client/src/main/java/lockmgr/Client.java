@@ -12,7 +12,6 @@ import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
 import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
-import lockmgr.internal.net.Directory;
 import lockmgr.v1.Lock.CheckRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.VerifyRequest;
@@ -27,15 +26,12 @@ final class Client implements LockClient, RawCalls {
   private final AtomicBoolean hasWarned = new AtomicBoolean();
   private final Tasks tasks;
 
-  private Client(Keeper keeper, Tasks tasks) {
+  /** Unless the keeper is started already, the first call starts it. */
+  Client(Keeper keeper, Tasks tasks) {
     this.tasks = tasks;
     this.keeper = keeper;
     workers = keeper.workers;
     loop = keeper.loop;
-  }
-
-  static Client connect(Settings settings, Directory directory, Tasks tasks) {
-    return connect(new Keeper(settings, directory, new Workers()), tasks);
   }
 
   static Client connect(Keeper keeper, Tasks tasks) {
@@ -65,7 +61,8 @@ final class Client implements LockClient, RawCalls {
 
   @Override
   public long leaseId() {
-    return keeper.lease.id;
+    var lease = keeper.lease;
+    return lease == null ? 0 : lease.id;
   }
 
   @Override
@@ -222,7 +219,7 @@ final class Client implements LockClient, RawCalls {
             .setLock(Checks.name(name))
             .setToken(Checks.range("the token", token, 0, Checks.NUMBER_MAX));
     var query = new Query(keeper, ClientMessage.newBuilder().setVerify(verify));
-    loop.post(() -> query.start(keeper.origins.ofToken(token, keeper.cluster)));
+    keeper.submit(() -> query.start(keeper.origins.ofToken(token, keeper.cluster)));
     try {
       var verified = Futures.join(query.result).message().getVerified();
       return new Verdict(
@@ -275,14 +272,14 @@ final class Client implements LockClient, RawCalls {
       query.call.onProgress = queued -> workers.callBack(onQueued);
     }
     long timeoutMs = Futures.nanos(timeout) / 1_000_000;
-    loop.post(() -> query.start(cluster, timeoutMs));
+    keeper.submit(() -> query.start(cluster, timeoutMs));
     return query.result.whenCompleteAsync((response, failure) -> {}, callbacks());
   }
 
   @Override
   public Watch<LockEvent> startWatch(WatchRequest request) {
     var subscription = new Subscription(keeper, request, false);
-    loop.post(subscription::start);
+    keeper.submit(subscription::start);
     return new WatchReader<>(subscription, Subscription.Batch::events);
   }
 
@@ -291,21 +288,21 @@ final class Client implements LockClient, RawCalls {
       throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
     }
     var acquisition = tasks.assign(keeper, request, blocks);
-    loop.post(acquisition::start);
+    keeper.submit(acquisition::start);
     return acquisition;
   }
 
   private CompletableFuture<Response> startCheck(String name) {
     var check = CheckRequest.newBuilder().setLock(Checks.name(name));
     var query = new Query(keeper, ClientMessage.newBuilder().setCheck(check));
-    loop.post(() -> query.start(null));
+    keeper.submit(() -> query.start(null));
     return query.result;
   }
 
   private Subscription subscribe(WatchFilter filter, boolean outlastsGaps)
       throws InterruptedException {
     var subscription = new Subscription(keeper, filter.message, outlastsGaps);
-    loop.post(subscription::start);
+    keeper.submit(subscription::start);
     try {
       Futures.get(subscription.begun);
       return subscription;

@@ -405,6 +405,7 @@ final class Dialer implements Runnable {
     var outage =
         new Outage(error, unresolved.isEmpty() && refusals > 0 && refusals == targets.size());
     var source = search;
-    keeper.loop.post(() -> keeper.onOutage(source, outage));
+    boolean isEverywhere = !ends.isEmpty() && ends.size() == targets.size();
+    keeper.loop.post(() -> keeper.onOutage(source, outage, isEverywhere));
   }
 }

@@ -96,6 +96,16 @@ final class Keeper {
   private final Set<Waiter> waiters = new LinkedHashSet<>();
   private int watches;
   private Phase phase = Phase.OPEN;
+  private volatile boolean isStarted;
+
+  /** No program waits for the first session, so the search for it never gives up (C11). */
+  private volatile boolean isLazy;
+
+  private boolean hasFailedToStart;
+
+  /** What calls fail with unless the client is open. */
+  LockException whyClosed = Errors.closed();
+
   private final Dialer dialer;
   private final Loop.Step announceRisk;
   private final Loop.Step afterLoss;
@@ -166,12 +176,41 @@ final class Keeper {
   void start() {
     loop.post(workers::startThreads);
     workers.daemons("lockmgr-dialer").newThread(dialer).start();
+    isStarted = true;
+  }
+
+  /** Posts a call of the program. The first one starts a client that has not connected. */
+  void submit(Runnable call) {
+    if (!isStarted) {
+      startLazily();
+    }
+    loop.post(call);
+  }
+
+  private synchronized void startLazily() {
+    if (!isStarted) {
+      isLazy = true;
+      start();
+    }
+  }
+
+  private boolean isConnecting() {
+    return !isLazy && !connected.isDone();
+  }
+
+  /** Whether the first session may be a moment away, so that its absence is no outage yet. */
+  boolean isStarting() {
+    return lease == null && !hasFailedToStart;
+  }
+
+  boolean hasLease() {
+    return lease != null && lease.isValid();
   }
 
   void limitConnecting() {
     long limitMs =
         settings.connectTimeoutMs() > 0 ? settings.connectTimeoutMs() : CONNECT_MS_DEFAULT;
-    if (!connected.isDone() && phaseTimer == null) {
+    if (isConnecting() && phaseTimer == null) {
       phaseTimer = loop.schedule(limitMs, () -> stop(outage.error()));
     }
   }
@@ -182,7 +221,8 @@ final class Keeper {
    */
   private void repair(Throwable defect) {
     var error = Errors.unexpected("an unexpected error in the client", defect);
-    if (!connected.isDone() && !(defect instanceof OutOfMemoryError)) {
+    if (isConnecting() && !(defect instanceof OutOfMemoryError)
+        || lease == null && Errors.isBrokenBuild(error)) {
       stop(error);
       return;
     }
@@ -205,7 +245,7 @@ final class Keeper {
   /** Returns why the waiter cannot be added, or null. */
   LockException add(Waiter waiter) {
     if (!isOpen()) {
-      return Errors.closed();
+      return whyClosed;
     }
     if (waiters.size() == WAITERS_MAX && !waiters.contains(waiter)) {
       var message = "too many open requests and watches on this client (limit " + WAITERS_MAX + ")";
@@ -227,7 +267,7 @@ final class Keeper {
 
   /** While the lease lives, there is time to replace a token or a certificate. */
   boolean isRejected() {
-    return outage != null && outage.isRejected() && !lease.isValid();
+    return outage != null && outage.isRejected() && !hasLease();
   }
 
   /** Returns why a call has no response, at the end of its time. The call may be null. */
@@ -282,7 +322,7 @@ final class Keeper {
   /** Resumes the lease or opens a new one. Several attempts may wait for their welcome. */
   void begin(Attempt attempt) {
     long now = Clock.now();
-    boolean resumes = lease != null && lease.isValid();
+    boolean resumes = hasLease();
     boolean isWanted = attempt.goal == null ? search != null : resumes && attempt.isWanted();
     if (phase == Phase.CLOSED || !isWanted) {
       attempt.dismiss();
@@ -504,25 +544,33 @@ final class Keeper {
       renewal.stop();
       calls.detach(error);
       session = null;
-      onOutage(search, outage);
+      onOutage(search, outage, false);
     }
     sessions.remove(ended);
   }
 
-  void onOutage(Search source, Outage latest) {
+  /** An outage is everywhere when each route has failed, or has used up the patience. */
+  void onOutage(Search source, Outage latest, boolean isEverywhere) {
     if (source != search) {
       // From an attempt that has ended before the welcome of another.
       return;
     }
     outage = latest;
-    if (!connected.isDone()) {
-      if (Errors.isBrokenBuild(latest.error())
-          || latest.isRejected()
-          || latest.isRefused() && settings.connectTimeoutMs() == 0) {
+    if (!connected.isDone() && Errors.isBrokenBuild(latest.error())) {
+      stop(latest.error());
+    } else if (isConnecting()) {
+      if (latest.isRejected() || latest.isRefused() && settings.connectTimeoutMs() == 0) {
         stop(latest.error());
       }
     } else if (phase != Phase.CLOSED && session == null) {
+      if (isStarting() && isEverywhere) {
+        hasFailedToStart = true;
+        workers.log(Level.WARNING, "not connected yet: " + latest.error().getMessage());
+      }
       List.copyOf(waiters).forEach(waiter -> waiter.onOutage(latest));
+      if (!connected.isDone() && latest.isRejected()) {
+        calls.failAll(latest.error());
+      }
       stopIfLeaseIsOver();
     }
   }
@@ -535,7 +583,7 @@ final class Keeper {
    */
   private long watch() {
     long waitMs = Clock.RESUME_CHECK_MS;
-    if (lease != null && lease.isValid()) {
+    if (hasLease()) {
       long now = Clock.now();
       long leftMs = lease.deadline() - now;
       boolean isAtRisk = leftMs < settings.atRiskMs();
@@ -606,6 +654,10 @@ final class Keeper {
   // After it, a cancellation could no longer end a minimum hold either.
 
   void close() {
+    if (lease == null) {
+      stop(Errors.closed());
+      return;
+    }
     if (isOpen()) {
       leaving.addAll(lease.grants.values());
       limitClosing();
@@ -656,7 +708,7 @@ final class Keeper {
 
   /** A new session would open a new lease. */
   private void stopIfLeaseIsOver() {
-    if (!isOpen() && !lease.isValid()) {
+    if (!isOpen() && !hasLease()) {
       stop(Errors.closed());
     }
   }
@@ -669,6 +721,8 @@ final class Keeper {
       leftovers = isOpen() ? Map.of() : leftovers();
     }
     phase = Phase.CLOSED;
+    whyClosed = why;
+    List.copyOf(waiters).forEach(Waiter::onClose);
     connected.completeExceptionally(why);
     dialer.stop();
     cancel(phaseTimer);

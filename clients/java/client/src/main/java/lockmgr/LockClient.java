@@ -27,6 +27,11 @@ public interface LockClient extends AutoCloseable {
     return builder(endpoints).connect();
   }
 
+  /** Is {@link LockClientBuilder#create} with the default settings. */
+  static LockClient create(String endpoints) {
+    return builder(endpoints).create();
+  }
+
   /** Returns the settings of a new client. List all nodes, as {@code "host:port,host:port"}. */
   static LockClientBuilder builder(String endpoints) {
     return new LockClientBuilder(endpoints);
@@ -35,7 +40,10 @@ public interface LockClient extends AutoCloseable {
   /** Returns the name that other clients see as the holder. */
   String owner();
 
-  /** Returns the id of the latest lease. The client opens a new lease after it has lost one. */
+  /**
+   * Returns the id of the latest lease, or 0 before the first. The client opens a new lease after
+   * it has lost one.
+   */
   long leaseId();
 
   /** Waits without limit for an exclusive lock. */

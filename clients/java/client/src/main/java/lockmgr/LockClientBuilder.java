@@ -3,6 +3,7 @@ package lockmgr;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import java.util.function.BiFunction;
 import javax.net.ssl.SSLContext;
 import lockmgr.internal.net.Credentials;
 import lockmgr.internal.net.Directory;
@@ -143,14 +144,28 @@ public final class LockClientBuilder {
    * set.
    */
   public LockClient connect() {
+    return build(Client::connect);
+  }
+
+  /**
+   * Checks the settings and their files, and returns a client without waiting for the service. It
+   * has no thread and no connection until its first call. While it cannot connect, calls behave as
+   * in any outage. The connect timeout does not apply.
+   */
+  public LockClient create() {
+    return build(Client::new);
+  }
+
+  private LockClient build(BiFunction<Keeper, Tasks, Client> start) {
     try {
       var directory =
           Directory.of(
               endpoints,
               new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile));
-      return Client.connect(
-          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs, followsLeader),
-          directory,
+      var settings =
+          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs, followsLeader);
+      return start.apply(
+          new Keeper(settings, directory, new Workers()),
           new Tasks(sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask));
     } catch (NetException failure) {
       throw Errors.of(failure);

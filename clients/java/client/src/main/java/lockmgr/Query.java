@@ -29,7 +29,7 @@ final class Query {
   /** The origin is null if the message means the same in every cluster. */
   void start(Cluster origin, long timeoutMs) {
     if (!keeper.isOpen()) {
-      result.completeExceptionally(Errors.closed());
+      result.completeExceptionally(keeper.whyClosed);
       return;
     }
     call.cluster = origin;

@@ -102,7 +102,7 @@ final class Subscription implements Keeper.Waiter {
 
   @Override
   public void onClose() {
-    end(Errors.closed());
+    end(keeper.whyClosed);
   }
 
   private void resume() {

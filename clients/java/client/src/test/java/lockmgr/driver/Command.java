@@ -30,6 +30,10 @@ record Command(JsonObject fields) {
     return fields.get(name).getAsString();
   }
 
+  boolean flag(String name) {
+    return field(name).map(JsonElement::getAsBoolean).orElse(false);
+  }
+
   long number(String name) {
     return fields.get(name).getAsLong();
   }
@@ -76,7 +80,7 @@ record Command(JsonObject fields) {
 
   /** The request is null for the first lock. */
   private LockRequest addTo(LockRequest request, String name) {
-    boolean isShared = field("shared").map(JsonElement::getAsBoolean).orElse(false);
+    boolean isShared = flag("shared");
     if (fields.has("limit") ? isShared : fields.has("permits")) {
       // The methods of LockRequest cannot express these.
       throw new LockException(

@@ -103,7 +103,9 @@ public final class Driver {
   private JsonObject execute(Command command) throws InterruptedException {
     long id = command.number("id");
     switch (command.text("op")) {
-      case "connect" -> client = command.settings().connect();
+      case "connect" ->
+          client =
+              command.flag("isLazy") ? command.settings().create() : command.settings().connect();
       case "lock" -> enter(command);
       case "unlock" -> {
         var block = blocks.get(command.number("lock"));
