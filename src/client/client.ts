@@ -39,6 +39,8 @@ export interface Parts extends LockParts {
   readonly tasks: Tasks;
   readonly coverReturnedWork: boolean;
   readonly waitForRelease: boolean;
+  /** Undefined with `closeAtOnce`. */
+  readonly closeTimeoutMs: number | undefined;
   readonly leaseId: () => number;
   readonly connectionError: () => LockError | null;
   /** Aborted when the client is closed. */
@@ -77,14 +79,14 @@ export function newClient(parts: Parts): Client {
   };
 }
 
-async function close({ link, heldLocks, closed }: Parts): Promise<void> {
+async function close({ link, heldLocks, closed, tasks, closeTimeoutMs }: Parts): Promise<void> {
   if (!closed.signal.aborted) {
     // In this order, a grant that arrives in between is not handed to the program.
     link.drain();
     closed.abort(closedError());
     heldLocks.close();
   }
-  await link.close();
+  await link.close({ timeoutMs: closeTimeoutMs, inside: tasks.enterClose() });
 }
 
 type Names = string | readonly Wanted[];
@@ -132,18 +134,22 @@ function lockMethods(parts: Parts): LockMethods {
       const options = optionsIn(given);
       const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
       const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
-      const spec = specFor(parts, names, options);
+      const spec = { ...specFor(parts, names, options), block: tasks.newBlock() };
       const lock = await acquireLock(parts, spec, options);
-      return trace("lockmgr.hold", lock.names, (span) => {
-        span?.setAttribute("lockmgr.token", lock.token);
-        return hold(lock, waits, (held) =>
-          tasks.inside(lock, spec, isNamed(options), async () => {
-            const result = await use(held);
-            if (covers) await finishWork(result, { lock, warn: parts.warn });
-            return result;
-          }),
-        );
-      });
+      try {
+        return await trace("lockmgr.hold", lock.names, (span) => {
+          span?.setAttribute("lockmgr.token", lock.token);
+          return hold(lock, waits, (held) =>
+            tasks.inside(lock, spec, isNamed(options), async () => {
+              const result = await use(held);
+              if (covers) await finishWork(result, { lock, warn: parts.warn });
+              return result;
+            }),
+          );
+        });
+      } finally {
+        if (tasks.mustFinishClosing) await close(parts);
+      }
     },
     acquireDetached: async (names, given) => {
       const options = optionsIn(given);

@@ -3,3 +3,4 @@
 import type * as sdk from "./index.ts" with { "resolution-mode": "import" };
 
 export declare const connect: typeof sdk.connect;
+export declare const createClient: typeof sdk.createClient;

@@ -10,3 +10,8 @@ export type * from "./index.ts" with { "resolution-mode": "import" };
 export function connect(endpoints: string | readonly string[], options: ConnectOptions = {}): Promise<Client> {
   return sdk.connect(endpoints, options);
 }
+
+/** Returns a client that connects at its first call, like `createClient` of the ES module. */
+export function createClient(endpoints: string | readonly string[], options: ConnectOptions = {}): Client {
+  return sdk.createClient(endpoints, options);
+}

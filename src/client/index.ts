@@ -57,5 +57,5 @@ export type {
   YieldAsked,
   Yielding,
 } from "./api/views.ts";
-export { connect } from "./connect.ts";
+export { connect, createClient } from "./connect.ts";
 export { LockError, type LockErrorCode, type LockErrorDetails, type LossReason } from "./errors.cts";

@@ -49,7 +49,7 @@ const error = (code: number, reason: string): ServerPayload => ({
 const broken: FromStream = { type: "broken", error: { code: 14, message: "connection reset", reason: "" } };
 
 /** A keeper that has sent its hello at time 0, has a session since time 100, and has been asked for a lock. */
-function acquiring(options: LockOptions = {}) {
+function acquiring(options: LockOptions = {}, block?: number) {
   const keeper = startKeeper({ ...settingOf("a:1", { ttlMs: 60_000 }), incarnation: "i" });
   const written: ClientMessage[] = [];
   const news: FromKeeper[] = [];
@@ -78,7 +78,7 @@ function acquiring(options: LockOptions = {}) {
   const leaseOfGrant = () => news.find((message) => message.type === "granted")?.lease;
   step({ type: "start" }, 0);
   respond("hello", welcome, 100);
-  step({ type: "acquire", call: 1, spec: specOf(demandsOf("a"), options, "") });
+  step({ type: "acquire", call: 1, spec: { ...specOf(demandsOf("a"), options, ""), ...(block && { block }) } });
   return { keeper, news, written, step, last, respond, reconnect, leaseOfGrant };
 }
 
@@ -295,6 +295,54 @@ test("closing cancels requests before it revokes their lease, and leaves no stat
   assert.equal(respond("cancel", { $case: "cancelled", value: { token: 0n } }), ["CLOSED", "revokeLease"]);
   assert.equal(respond("revokeLease", { $case: "revoked", value: { locks: 0 } }), ["close", "closed"]);
   assert.is(keeper.calls.size + keeper.requests.size + keeper.leases.size, 0);
+});
+
+const confirmed: ServerPayload = { $case: "released", value: { how: Ending.ENDING_RELEASED } };
+
+/** A keeper that closes while block 1 holds its lock. */
+function closingUnderBlock(options: LockOptions = {}): Client {
+  const client = acquiring(options, 1);
+  client.respond("acquire", granted);
+  assert.equal(client.step({ type: "close", timeoutMs: 500_000 }), []);
+  return client;
+}
+
+test("the time that a block takes does not count against the service (E3)", () => {
+  const { step, respond } = closingUnderBlock();
+  assert.equal(step({ type: "timeout", timer: "close", id: 0 }), []);
+  assert.equal(step({ type: "release", call: 1 }), ["release"]);
+  assert.equal(respond("release", confirmed), ["ended", "revokeLease"]);
+});
+
+test("closing revokes a lost lease only after its block (E3)", () => {
+  const { keeper, step } = closingUnderBlock();
+  step({ type: "timeout", timer: "deadline", id: 60_000 }, 59_000);
+  step({ type: "timeout", timer: "lock", id: 1 }, 119_000);
+  const calls = () => [...keeper.calls.values()].map(({ purpose }) => purpose.type);
+  assert.equal([keeper.phase, calls()], ["closing", []]);
+  step({ type: "release", call: 1 });
+  assert.equal(calls(), ["revoke"]);
+});
+
+test("the notice after a longest hold counts from the signal, also during closing (G5)", () => {
+  const { keeper, step } = closingUnderBlock({ holdAtMostMs: 1_000, lockDelayMs: 200 });
+  assert.equal(receive(keeper, { type: "timeout", timer: "hold", id: 1 }, 9_000), [
+    { type: "send", to: "program", message: { type: "overdue", call: 1 } },
+    { type: "setTimer", timer: "notice", id: 1, min: 700, max: 700 },
+  ]);
+  assert.equal(step({ type: "timeout", timer: "notice", id: 1 }, 9_700), ["release"]);
+});
+
+test("a longest hold counts from the grant, and a release in time leaves no timer (G5)", () => {
+  const { keeper, news, step, respond } = acquiring({ holdAtMostMs: 1_000 });
+  respond("acquire", granted, 5_000);
+  assert.is(news.find((message) => message.type === "granted")?.holdDeadline, 6_000);
+  step({ type: "release", call: 1 });
+  respond("release", confirmed);
+  assert.equal(
+    keeper.effects.flatMap((effect) => (effect.type === "cancelTimer" ? effect.timer : [])),
+    ["hold", "notice"],
+  );
 });
 
 test("closing names the locks whose release is not confirmed", () => {

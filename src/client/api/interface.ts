@@ -248,6 +248,9 @@ export interface Client extends AsyncDisposable {
   /**
    * Releases all locks, ends the lease and disconnects. Locks that were still held are lost with reason `closed`. A
    * warning names each lock whose release the service has not confirmed within a few seconds.
+   *
+   * The lock of a running `withLock` is only released when its function has ended. `close` waits for that, up to
+   * `closeTimeoutMs`, unless it is called inside that function.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

@@ -13,7 +13,7 @@ export interface Logger {
   warn?(message: string): void;
 }
 
-/** Options of `connect`. */
+/** Options of `connect` and `createClient`. */
 export interface ConnectOptions {
   /** The name that others see as the owner of locks: 1 to 512 bytes. Default: `host/pid`. */
   readonly owner?: string;
@@ -60,6 +60,13 @@ export interface ConnectOptions {
   readonly connectTimeoutMs?: number;
   /** The timeout of calls that do not wait for a lock, including retries on other endpoints. Default: 10000. */
   readonly requestTimeoutMs?: number;
+  /** How long `close` waits for running `withLock` calls. Their locks are then left to expire. Default: 10000. */
+  readonly closeTimeoutMs?: number;
+  /**
+   * True: `close` also releases the locks of running `withLock` calls at once, so their work can overlap with that of
+   * the next holder. Default: the environment variable `LOCKMGR_CLOSE_AT_ONCE`, or false.
+   */
+  readonly closeAtOnce?: boolean;
   /** Aborts `connect`. */
   readonly signal?: AbortSignal;
   /**

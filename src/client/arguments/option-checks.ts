@@ -77,6 +77,8 @@ const connectOptionNames: ReadonlySet<string> = new Set(
     waitForRelease: 0,
     followLeader: 0,
     shareTask: 0,
+    closeTimeoutMs: 0,
+    closeAtOnce: 0,
     tls: 0,
     token: 0,
     tokenFile: 0,

@@ -1,5 +1,5 @@
 // The options of `connect`: the endpoints, the lease, and what protects the connections. Certificates and tokens are
-// only read in the worker thread, see `host/credentials.ts`.
+// read by `secrets.ts`.
 
 import { hostname } from "node:os";
 import { resolve } from "node:path";
@@ -47,11 +47,12 @@ export function settingOf(endpoints: string | readonly string[], options: Connec
   };
 }
 
-export function sharesTask({ shareTask }: ConnectOptions): boolean {
-  if (shareTask !== undefined && shareTask !== null) return booleanIn("shareTask", shareTask);
-  const text = process.env.LOCKMGR_SHARE_TASK?.trim() || "false";
+/** An option whose default is an environment variable. */
+export function flagIn(option: string, value: unknown, variable: string): boolean {
+  if (value !== undefined && value !== null) return booleanIn(option, value);
+  const text = process.env[variable]?.trim() || "false";
   if (text === "true" || text === "false") return text === "true";
-  throw invalid(`LOCKMGR_SHARE_TASK must be true or false, not ${JSON.stringify(text)}`);
+  throw invalid(`${variable} must be true or false, not ${JSON.stringify(text)}`);
 }
 
 const tlsOptionNames: ReadonlySet<string> = new Set(

@@ -129,6 +129,7 @@ export function onNoticeTimeout(keeper: Keeper, lock: HeldLock): void {
 }
 
 export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string): void {
+  keeper.closing.kept.delete(lock.number);
   if (lock.stage.type === "lost") forgetLock(keeper, lock);
   else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.isForbidden ? "" : lock.name, traceparent);
 }
@@ -180,6 +181,7 @@ function forgetLock(keeper: Keeper, lock: HeldLock): void {
   noteEnded(lock, spec, token);
   keeper.locks.delete(number);
   keeper.unawaited.delete(number);
+  keeper.closing.kept.delete(number);
   lease.locks.delete(token);
   if (spec.holdAtMostMs !== undefined)
     for (const timer of ["hold", "notice"] as const) cancelTimer(keeper, timer, number);

@@ -7,8 +7,9 @@ import { formatDuration } from "../durations.ts";
 import { waitEnds } from "../enums.ts";
 import type { ServerPayload } from "../threads/messages.ts";
 import { acceptResponse, dropCall, sendCall, write } from "./calls.ts";
+import { continueClosing, onClose, onProgress } from "./closing.ts";
 import { beginComparison, compare, compareAfterRenewal, onCompared, onWatched } from "./comparison.ts";
-import { closed, failureFrom, isLeaseGone, isPermanent, status, unavailable } from "./errors.ts";
+import { failureFrom, isLeaseGone, isPermanent, status, unavailable } from "./errors.ts";
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
 import { onHoldTimeout, onNoticeTimeout, onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
@@ -31,21 +32,19 @@ import {
   notify,
   type Opening,
   type OpenSession,
-  setTimer,
   type Timer,
 } from "./state.ts";
-
-/** How long closing waits for the next confirmed release. */
-const closeMsMax = 3_000;
 
 export function receive(keeper: Keeper, message: Inbox, now: number): Effect[] {
   keeper.effects = [];
   if (keeper.phase === "closed") return keeper.effects;
   keeper.now = now;
   const unawaited = firstUnawaited(keeper);
+  const kept = keeper.closing.kept.size;
   expireLeases(keeper);
   handle(keeper, message);
   if (firstUnawaited(keeper) > unawaited) sendHeldBack(keeper);
+  if (keeper.closing.kept.size < kept) onProgress(keeper);
   if (keeper.phase === "closing") continueClosing(keeper);
   return keeper.effects;
 }
@@ -92,7 +91,7 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "forget":
       return forgetQuery(keeper, message.call);
     case "close":
-      return beginClosing(keeper);
+      return onClose(keeper, message);
     case "accepted":
       return ifPresent(keeper, keeper.attempts.get(message.stream), search.onAccepted);
     case "received":
@@ -139,9 +138,15 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
     case "notice":
       return ifPresent(keeper, keeper.locks.get(id), onNoticeTimeout);
     case "lock":
+      // E3: this would revoke a lost lease under a running block.
+      if (keeper.closing.kept.has(id)) return;
       return ifPresent(keeper, keeper.locks.get(id), releaseLock);
     case "close":
-      return finishClosing(keeper);
+      keeper.closing.isStalled = true;
+      return;
+    case "blocks":
+      keeper.closing.isTimedOut = true;
+      return;
   }
 }
 
@@ -291,7 +296,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
     case "cancel":
       return requests.onCancelled(keeper, purpose.request);
     case "release":
-      if (keeper.phase === "closing") setCloseTimer(keeper);
+      if (keeper.phase === "closing") onProgress(keeper);
       return onReleased(keeper, purpose.lock, call, response);
     case "verify":
       return onVerified(keeper, purpose.lock, response);
@@ -331,45 +336,4 @@ function onOpened(keeper: Keeper, opening: Opening, { $case, value }: ServerPayl
     if ($case === "error" && !isLeaseGone(value) && !idle) requests.failRequest(keeper, request, failureFrom(value));
     else requests.sendRequest(keeper, request);
   }
-}
-
-// Closing. Locks are released before their lease is revoked, which would start their lock delays.
-
-function beginClosing(keeper: Keeper): void {
-  if (keeper.phase !== "running") return;
-  keeper.phase = "closing";
-  session.endMove(keeper);
-  for (const request of keeper.requests.values()) requests.abortRequest(keeper, request, closed);
-  for (const lock of keeper.locks.values()) releaseLock(keeper, lock);
-  setCloseTimer(keeper);
-}
-
-function setCloseTimer(keeper: Keeper): void {
-  setTimer(keeper, "close", 0, Math.min(closeMsMax, keeper.config.requestTimeoutMs));
-}
-
-function continueClosing(keeper: Keeper): void {
-  // A new session needs the lease.
-  if (keeper.session.type === "up") {
-    for (const lease of keeper.idleLeases.values()) leases.revokeLease(keeper, lease);
-    keeper.idleLeases.clear();
-    for (const lease of keeper.leases.values()) if (!leases.isUsed(lease)) leases.revokeLease(keeper, lease);
-  }
-  if (keeper.leases.size > 0) return;
-  if ([...keeper.calls.values()].every(({ purpose }) => purpose.type !== "revoke")) finishClosing(keeper);
-}
-
-function finishClosing(keeper: Keeper): void {
-  keeper.phase = "closed";
-  search.closeAttempts(keeper);
-  if (keeper.session.type === "up") search.closeStream(keeper, keeper.session.stream);
-  // The last renewal that was sent may have arrived.
-  const left = [...keeper.locks.values()].flatMap(({ spec, lease }) =>
-    spec.demands.map(({ lock }) => ({
-      lock,
-      heldMs: lease.ttlMs,
-      hasDelay: spec.lockDelayMs + spec.holdAtLeastMs > 0,
-    })),
-  );
-  notify(keeper, { type: "closed", left });
 }

@@ -70,6 +70,7 @@ export interface Timer {
     | "attempt"
     | "move"
     | "close"
+    | "blocks"
     | "retry"
     | "call"
     | "renewal"
@@ -97,6 +98,7 @@ export interface Keeper {
   now: number;
   effects: Effect[];
   phase: "running" | "closing" | "closed";
+  readonly closing: Closing;
   /** Numbers calls, leases and request ids. */
   lastId: number;
   session: Session;
@@ -136,6 +138,18 @@ export interface Keeper {
   readonly unawaited: Map<CallNumber, number>;
   /** What is sent when the unawaited releases before it have ended. */
   readonly heldBack: Set<Call | Request>;
+}
+
+/** See closing.ts. */
+export interface Closing {
+  /** The locks that running blocks still use, each with its block. */
+  readonly kept: Map<CallNumber, number>;
+  /** The blocks that wait inside `close`. */
+  readonly callers: Set<number>;
+  /** Whether the timer of E2 has expired since the last progress. */
+  isStalled: boolean;
+  /** Whether the close timeout has passed. */
+  isTimedOut: boolean;
 }
 
 export type Session = { readonly type: "down" } | OpenSession;
@@ -340,6 +354,7 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   now: 0,
   effects: [],
   phase: "running",
+  closing: { kept: new Map(), callers: new Set(), isStalled: false, isTimedOut: false },
   lastId: 0,
   session: { type: "down" },
   attempts: new Map(),

@@ -40,6 +40,8 @@ export function acquire(
         return;
       }
       link.endCall(call);
+      // Closing must not wait for a block that never runs.
+      if (message.type === "granted") link.post({ type: "release", call });
       if (message.type === "refused")
         return reject(toError(refusalFrom(message.refusal, name, (within?.length ?? 0) > 0)));
       if (message.type !== "failed" || closed.signal.aborted) return reject(closedError());

@@ -120,7 +120,8 @@ export function newLock(
     update,
     close: () => {
       update();
-      setLost("closed");
+      if (spec.block === undefined) setLost("closed");
+      else if (isHeld()) signalLoss("closed", lostError(name, "closed"));
     },
   };
   const lease = heldLocks.add(view, heldLock);

@@ -13,6 +13,8 @@ interface Scope {
   readonly spec: AcquireSpec;
   readonly lock: Lock;
   readonly parent: Scope | undefined;
+  /** The block around it, also if its task is not nested. */
+  readonly outer: Scope | undefined;
   hasEnded: boolean;
 }
 
@@ -20,6 +22,9 @@ export class Tasks {
   readonly #current = new AsyncLocalStorage<Scope>();
   readonly #isShared: boolean;
   #started = 0;
+  #blocks = 0;
+  #running = 0;
+  #isClosedInside = false;
 
   constructor(isShared: boolean) {
     this.#isShared = isShared;
@@ -28,6 +33,25 @@ export class Tasks {
   /** The `#` avoids conflicts with names that programs choose. */
   newContext(): string {
     return `#${++this.#started}`;
+  }
+
+  newBlock(): number {
+    return ++this.#blocks;
+  }
+
+  /** Notes a call of `close`, and returns the running blocks around it. */
+  enterClose(): number[] {
+    const blocks: number[] = [];
+    for (let scope = running(this.#current.getStore()); scope !== undefined; scope = running(scope.outer)) {
+      blocks.push(scope.spec.block as number);
+    }
+    this.#isClosedInside ||= blocks.length > 0;
+    return blocks;
+  }
+
+  /** E5: a block has called `close`, and the last block has ended. */
+  get mustFinishClosing(): boolean {
+    return this.#isClosedInside && this.#running === 0;
   }
 
   /** Nests a request in the locks around the caller. Work that outlives its `withLock` is not nested. */
@@ -53,14 +77,24 @@ export class Tasks {
 
   /** Calls `run` inside the lock. A task that the program has named is not nested in those around it. */
   async inside<Result>(lock: Lock, spec: AcquireSpec, isNamed: boolean, run: () => Promise<Result>): Promise<Result> {
-    const around = isNamed ? undefined : this.#current.getStore();
-    const scope: Scope = { spec, lock, parent: around?.hasEnded ? undefined : around, hasEnded: false };
+    const around = this.#current.getStore();
+    const parent = isNamed || around?.hasEnded ? undefined : around;
+    const scope: Scope = { spec, lock, parent, outer: running(around), hasEnded: false };
+    this.#running += 1;
     try {
       return await this.#current.run(scope, run);
     } finally {
       scope.hasEnded = true;
+      this.#running -= 1;
     }
   }
+}
+
+/** The innermost block that has not ended. */
+function running(innermost: Scope | undefined): Scope | undefined {
+  let scope = innermost;
+  while (scope?.hasEnded) scope = scope.outer;
+  return scope;
 }
 
 const excludes = (held: AcquireSpec, wanted: AcquireSpec): boolean =>

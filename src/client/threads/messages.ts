@@ -58,6 +58,8 @@ export interface AcquireSpec {
   /** Null: the lease of the client. */
   readonly ttlMs: number | null;
   readonly election?: true;
+  /** Identifies the `withLock` that will use the lock. */
+  readonly block?: number;
   /** Never empty. */
   readonly within?: readonly TaskId[];
 }
@@ -81,8 +83,16 @@ export type ToKeeper =
   | { readonly type: "forget"; readonly call: CallNumber }
   /** A watch has begun or ended. In between it has no query while its reader is behind. */
   | { readonly type: "watching"; readonly change: 1 | -1 }
-  /** The program no longer relies on any lock. */
-  | { readonly type: "close" };
+  | Close;
+
+/** The program has signalled the loss of all locks. Each call of `close` sends this. */
+export interface Close {
+  readonly type: "close";
+  /** How long the locks of blocks are kept. Absent: they are released at once. */
+  readonly timeoutMs?: number | undefined;
+  /** The blocks around the caller. */
+  readonly inside?: readonly number[];
+}
 
 /** A call that does not acquire a lock for this client. The keeper fills in an empty request id. */
 export interface Query extends Traced {
@@ -119,6 +129,8 @@ export type FromKeeper =
   | { readonly type: "ended"; readonly call: CallNumber; readonly ending: Ended }
   /** A step of the worker thread has thrown, and the thread continues. */
   | { readonly type: "faulted"; readonly message: string }
+  /** Closing only waits for blocks that are themselves inside `close`. */
+  | { readonly type: "othersEnded" }
   | { readonly type: "closed"; readonly left: readonly LeftLock[] };
 
 /** A lock whose release the service has not confirmed. */
@@ -128,6 +140,8 @@ export interface LeftLock {
   readonly heldMs: number;
   /** Whether it has a lock-delay or a minimum hold. */
   readonly hasDelay: boolean;
+  /** Its block has outlasted the close timeout. */
+  readonly isInUse?: boolean;
 }
 
 export interface Granted {

@@ -1,14 +1,24 @@
 // The connection of the program's thread to the keeper in its worker thread. Matches messages to calls, and fails all
-// calls when the worker thread ends.
+// calls when the worker thread ends. The thread starts with the first call.
 
-import { MessageChannel, receiveMessageOnPort, SHARE_ENV, Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort, receiveMessageOnPort, SHARE_ENV, Worker } from "node:worker_threads";
+import { workingDirectoryProblem } from "../../system/working-directory.ts";
 import { LockError } from "../errors.cts";
 import { threadSource } from "../host/thread.bundle.cjs";
 import { closed, unknownResponse } from "../keeper/errors.ts";
 import { TransientMap } from "../keeper/transient-map.ts";
 import { onAbort } from "../locks/abort.ts";
 import { Origins } from "../queries/origins.ts";
-import type { CallNumber, ClientPayload, ErrorData, FromKeeper, ServerPayload, Setting, ToKeeper } from "./messages.ts";
+import type {
+  CallNumber,
+  ClientPayload,
+  Close,
+  ErrorData,
+  FromKeeper,
+  ServerPayload,
+  Setting,
+  ToKeeper,
+} from "./messages.ts";
 import { passClockOn } from "./monotonic.ts";
 import { newOutbox } from "./outbox.ts";
 
@@ -20,6 +30,8 @@ type ResponseOf<Case> = Extract<ServerPayload, { $case: Case }>["value"];
 
 export interface Link {
   readonly origins: Origins;
+  /** Starts the worker thread without a call. */
+  readonly start: () => void;
   /** A query without a `clusterUid` is bound to the cluster that has given its ids. */
   readonly post: (message: ToKeeper) => void;
   /** Starts a call. `onMessage` gets its messages until `endCall`. */
@@ -36,8 +48,8 @@ export interface Link {
   ) => Promise<ResponseOf<Case>>;
   /** Handles all messages that the keeper has sent, without waiting for the event loop, which may be blocked. */
   readonly drain: () => void;
-  /** Releases everything; resolves when the worker thread has ended. */
-  readonly close: () => Promise<void>;
+  /** Resolves when the worker thread has ended, or for a caller inside blocks when only such callers are left. */
+  readonly close: (how: Required<Omit<Close, "type">>) => Promise<void>;
   /** Ends the worker thread at once. */
   readonly terminate: () => Promise<void>;
 }
@@ -50,11 +62,15 @@ export const abortedError = (signal: AbortSignal): LockError =>
 
 export const closedError = (): LockError => toError(closed);
 
-export function newLink(
-  setting: Setting,
-  activeTraceparent: () => string | undefined,
-  onNews: (message: ClientNews) => void,
-): Link {
+interface Thread {
+  readonly worker: Worker;
+  readonly port: MessagePort;
+  readonly ended: Promise<void>;
+}
+
+function startThread(setting: Setting): Thread {
+  const problem = workingDirectoryProblem();
+  if (problem !== null) throw new LockError("UNSUPPORTED", problem);
   const { port1: port, port2 } = new MessageChannel();
   passClockOn();
   const worker = new Worker(threadSource, {
@@ -69,11 +85,21 @@ export function newLink(
     // Bun 1.3 rejects SHARE_ENV.
     ...(!("bun" in process.versions) && { env: SHARE_ENV }),
   });
+  return { worker, port, ended: new Promise((resolve) => worker.once("exit", () => resolve())) };
+}
+
+export function newLink(
+  setting: Setting,
+  activeTraceparent: () => string | undefined,
+  onNews: (message: ClientNews) => void,
+): Link {
+  let thread: Thread | undefined;
+  const closingInside: (() => void)[] = [];
   const calls = new TransientMap<CallNumber, (message: CallMessage) => void>();
   let lastCall = 0;
-  /** Why the worker thread has ended. */
+  /** Why no further call can begin. */
   let end: ErrorData | null = null;
-  const send = newOutbox<ToKeeper>((messages) => port.postMessage(messages));
+  const send = newOutbox<ToKeeper>((messages) => thread?.port.postMessage(messages));
   const origins = new Origins();
   const post = (given: ToKeeper): void => {
     const message =
@@ -82,7 +108,6 @@ export function newLink(
     const traceparent = isCall ? activeTraceparent() : undefined;
     send(isCall && traceparent !== undefined ? { ...message, traceparent } : message);
   };
-  const ended = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
 
   // A message can abort a signal whose listener drains, too. So the rest of the batch is not a local variable.
   let rest: FromKeeper[] = [];
@@ -90,7 +115,8 @@ export function newLink(
     for (let message = rest.pop(); message !== undefined; message = rest.pop()) {
       try {
         origins.note(message);
-        if (message.type === "closed") void worker.terminate();
+        if (message.type === "closed") void thread?.worker.terminate();
+        if (message.type === "othersEnded") for (const resume of closingInside.splice(0)) resume();
         if ("call" in message) calls.get(message.call)?.(message);
         else onNews(message);
       } catch (error) {
@@ -107,24 +133,31 @@ export function newLink(
   };
   const drain = () => {
     handleRest();
+    if (thread === undefined) return;
+    const { port } = thread;
     for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
       handleBatch(next.message);
     }
   };
-  port.on("message", handleBatch);
-  worker.on("error", (error) => {
-    end = { code: "INTERNAL", message: `the worker thread of the client failed: ${String(error)}` };
-  });
-  worker.once("exit", () => {
-    end ??= closed;
-    drain();
-    port.close();
-    for (const [call, listener] of [...calls.entries()]) listener({ type: "failed", call, error: end });
-    onNews({ type: "rejected", error: end });
-  });
+  const start = () => {
+    thread = startThread(setting);
+    const { worker, port } = thread;
+    port.on("message", handleBatch);
+    worker.on("error", (error) => {
+      end = { code: "INTERNAL", message: `the worker thread of the client failed: ${String(error)}` };
+    });
+    worker.once("exit", () => {
+      end ??= closed;
+      drain();
+      port.close();
+      for (const [call, listener] of [...calls.entries()]) listener({ type: "failed", call, error: end });
+      onNews({ type: "rejected", error: end });
+    });
+  };
 
   const newCall: Link["newCall"] = (listener) => {
     if (end !== null) throw toError(end);
+    if (thread === undefined) start();
     calls.set(++lastCall, listener);
     return lastCall;
   };
@@ -150,15 +183,19 @@ export function newLink(
 
   return {
     origins,
+    start,
     post,
     newCall,
     endCall,
     query,
     drain,
-    close: () => {
-      post({ type: "close" });
-      return ended;
+    close: async (how) => {
+      end ??= closed;
+      if (thread === undefined) return;
+      post({ type: "close", ...how });
+      if (how.inside.length === 0) return thread.ended;
+      await Promise.race([thread.ended, new Promise<void>((resolve) => closingInside.push(resolve))]);
     },
-    terminate: async () => void (await worker.terminate()),
+    terminate: async () => void (await thread?.worker.terminate()),
   };
 }

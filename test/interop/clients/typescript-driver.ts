@@ -1,5 +1,6 @@
 // The driver of the TypeScript SDK. `driver.ts` describes the commands.
 
+import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { context, defaultTextMapGetter, ROOT_CONTEXT } from "@opentelemetry/api";
@@ -7,6 +8,7 @@ import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import {
   type Client,
   connect,
+  createClient,
   type Held,
   type Leadership,
   type Lock,
@@ -30,6 +32,8 @@ interface Block {
   readonly lock: Lock;
   readonly signal: AbortSignal;
   readonly leave: () => Promise<void>;
+  /** Closes the client from inside the block. */
+  readonly close: () => Promise<void>;
 }
 
 interface Reader {
@@ -90,7 +94,7 @@ async function execute(id: number, command: Command): Promise<Response> {
     case "lost": {
       const signal = signalOf(command);
       if (!signal.aborted) await once(signal, "abort");
-      return { reason: failure(signal.reason).reason };
+      return { reason: failure(signal.reason).reason, ...(command.withMessage && { message: signal.reason.message }) };
     }
     case "atRisk": {
       const { lock } = blocks.get(command.lock) ?? leadershipOf(command);
@@ -128,7 +132,7 @@ async function execute(id: number, command: Command): Promise<Response> {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.ms);
       return {};
     case "close":
-      await client.close();
+      await (command.inside === undefined ? client : blockOf({ lock: command.inside })).close();
       return {};
   }
 }
@@ -146,9 +150,9 @@ function cancellable(id: number): AbortSignal {
 
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
 
-function open({ endpoints, caFile, certFile, keyFile, ...options }: ConnectFields): Promise<Client> {
+async function open({ endpoints, isLazy, caFile, certFile, keyFile, ...options }: ConnectFields): Promise<Client> {
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
-  return connect(endpoints, { ...options, tls });
+  return (isLazy ? createClient : connect)(endpoints, { ...options, tls });
 }
 
 async function work({ name, count }: NonNullable<Workers["workers"]>): Promise<void> {
@@ -171,7 +175,15 @@ function addBrokenCallbacks(lock: Lock): void {
   lock.signal.addEventListener("abort", fail);
 }
 
-function enter(id: number, { names, nested, workers, hasBrokenCallbacks, ...fields }: LockFields): Promise<Response> {
+async function withPlainLock(name: string, options: object, use: (held: Held) => Promise<void>): Promise<void> {
+  await using lock = await client.acquire(name, options);
+  await use({ lock, token: lock.token, signal: lock.signal });
+}
+
+function enter(
+  id: number,
+  { names, nested, workers, hasBrokenCallbacks, isPlain, ...fields }: LockFields,
+): Promise<Response> {
   const wanted = names.map((name) => (typeof name === "string" ? name : withMode(name)));
   const options = { ...withMode(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
@@ -181,17 +193,21 @@ function enter(id: number, { names, nested, workers, hasBrokenCallbacks, ...fiel
           resolve();
           return result;
         };
-        blocks.set(id, { lock, signal, leave });
+        blocks.set(id, { lock, signal, leave, close: AsyncResource.bind(() => client.close()) });
         if (hasBrokenCallbacks) addBrokenCallbacks(lock);
         asked.set(id, new Promise((tell) => lock.on("yield", tell)));
         respond({ token });
       });
     const isOneName = wanted.length === 1 && typeof wanted[0] === "string";
     // The casts let invalid arguments through, which the SDK must reject itself.
-    const result = client.withLock((isOneName ? wanted[0] : wanted) as string, options as object, async (held) => {
-      if (workers !== undefined) await work(workers);
-      return nested === undefined ? stay(held) : client.withLock(nested, stay);
-    });
+    const result = (isPlain ? withPlainLock : client.withLock)(
+      (isOneName ? wanted[0] : wanted) as string,
+      options as object,
+      async (held) => {
+        if (workers !== undefined) await work(workers);
+        return nested === undefined ? stay(held) : client.withLock(nested, stay);
+      },
+    );
     result.catch(reject);
   });
 }
