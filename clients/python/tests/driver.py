@@ -14,7 +14,8 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
+from queue import SimpleQueue
 from threading import Event, Thread
 from typing import Any
 
@@ -40,7 +41,8 @@ def fields(source: object, names: str) -> Json:
 
 def connect_options(command: Json) -> Json:
     files = options(command, "ca_file cert_file key_file")
-    given = options(command, "endpoints owner ttl connect_timeout request_timeout token token_file follow_leader")
+    known = "endpoints owner ttl request_timeout token token_file follow_leader close_timeout close_at_once"
+    given = options(command, known if command.get("isLazy") else f"{known} connect_timeout")
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 
 
@@ -73,7 +75,7 @@ def lock_options(command: Json) -> Json:
         logging.getLogger("lockmgr").addHandler(BrokenHandler())
         logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
-    known = "shared limit permits wait priority lock_delay hold_at_least metadata wait_for_release"
+    known = "shared limit permits wait priority lock_delay hold_at_least hold_at_most metadata wait_for_release"
     return {"names": names, **options(command, known)}
 
 
@@ -103,6 +105,15 @@ def shown(result: object) -> Json:
     raise ValueError(f"unknown result {result}")
 
 
+def loss(command: Json, lock: lockmgr.Lock | lockmgr.AsyncLock) -> Json:
+    try:
+        if command.get("withMessage"):
+            lock.raise_if_lost()
+    except lockmgr.LockError as error:
+        return {"reason": lock.loss_reason, "message": error.message}
+    return {"reason": lock.loss_reason}
+
+
 @contextmanager
 def traced(command: Json) -> Iterator[None]:
     if "traceparent" not in command:
@@ -129,7 +140,8 @@ class Threads:
     def __init__(self) -> None:
         self.cancels: dict[int, Event] = {}
         self.locks: dict[int, lockmgr.Lock] = {}
-        self.blocks: dict[int, tuple[Event, Future[Json]]] = {}
+        self.blocks: dict[int, tuple[SimpleQueue[Future[None] | None], Future[Json]]] = {}
+        """A future makes the block call `close`, and None ends it."""
         self.watches: dict[int, lockmgr.Watch[Any]] = {}
 
     def run(self) -> None:
@@ -162,20 +174,29 @@ class Threads:
     def execute(self, command: Json) -> Json:
         number = command["id"]
         match command["op"]:
+            case "connect" if command.get("isLazy"):
+                self.client = lockmgr.create_client(**connect_options(command))
             case "connect":
                 self.client = lockmgr.connect(**connect_options(command))
+            case "lock" if command.get("isPlain"):
+                self.locks[number] = self.client.acquire(cancel=self.cancels[number], **lock_options(command))
+                return {"token": self.locks[number].token}
             case "lock":
                 with (
                     self.client.lock(cancel=self.cancels[number], **lock_options(command)) as outer,
                     self.client.lock(command["nested"]) if "nested" in command else nullcontext(outer) as lock,
                 ):
                     self.run_workers(command)
-                    self.locks[number], self.blocks[number] = lock, (leave := Event(), Future())
+                    self.locks[number], self.blocks[number] = lock, (SimpleQueue(), Future())
                     write(command, {"token": lock.token})
-                    leave.wait()
+                    while closed := self.blocks[number][0].get():
+                        self.client.close()
+                        closed.set_result(None)
+            case "unlock" if command["lock"] not in self.blocks:
+                self.locks[command["lock"]].release()
             case "unlock":
-                leave, left = self.blocks[command["lock"]]
-                leave.set()
+                steps, left = self.blocks[command["lock"]]
+                steps.put(None)
                 return left.result()
             case "cancel":
                 self.cancels[command["lock"]].set()
@@ -187,13 +208,13 @@ class Threads:
                 self.locks[command["lock"]].wait_lost()
                 while command["lock"] in unawaited and not self.locks[command["lock"]].lost:
                     time.sleep(0.01)
-                return {"reason": self.locks[command["lock"]].loss_reason}
+                return loss(command, self.locks[command["lock"]])
             case "disconnections":
                 return {"disconnections": disconnections.count}
             case "asked":
                 return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
-                given = options(command, "name value wait")
+                given = options(command, "name value wait hold_at_most")
                 self.locks[number] = self.client.campaign(cancel=self.cancels[number], **given)
                 self.run_workers(command)
                 return {"token": self.locks[number].token}
@@ -217,6 +238,9 @@ class Threads:
                 return shown(self.client.verify(command["name"], command["token"]))
             case "block":
                 keep_busy(command)
+            case "close" if "inside" in command:
+                self.blocks[command["inside"]][0].put(closed := Future())
+                closed.result()
             case "close":
                 self.client.close()
             case unknown:
@@ -230,7 +254,8 @@ class Tasks:
     def __init__(self) -> None:
         self.tasks: dict[int, asyncio.Task[Json]] = {}
         self.locks: dict[int, lockmgr.AsyncLock] = {}
-        self.blocks: dict[int, asyncio.Event] = {}
+        self.blocks: dict[int, asyncio.Queue[asyncio.Event | None]] = {}
+        """An event makes the block call `close`, and None ends it."""
         self.watches: dict[int, lockmgr.AsyncWatch[Any]] = {}
 
     async def run(self) -> None:
@@ -260,25 +285,37 @@ class Tasks:
         if workers := command.get("workers"):
             await asyncio.gather(*(work(workers["name"]) for _ in range(workers["count"])))
 
+    async def stay_in_block(self, steps: asyncio.Queue[asyncio.Event | None]) -> None:
+        while True:
+            with suppress(asyncio.CancelledError):  # A loss cancels the block, but only the scenario ends it.
+                while closed := await steps.get():
+                    await self.client.close()
+                    closed.set()
+                return
+
     async def execute(self, command: Json) -> Json:
         number = command["id"]
         match command["op"]:
+            case "connect" if command.get("isLazy"):
+                self.client = lockmgr.create_async_client(**connect_options(command))
             case "connect":
                 self.client = await lockmgr.connect_async(**connect_options(command))
+            case "lock" if command.get("isPlain"):
+                self.locks[number] = await self.client.acquire(**lock_options(command))
+                return {"token": self.locks[number].token}
             case "lock":
                 async with (
                     self.client.lock(**lock_options(command)) as outer,
                     self.client.lock(command["nested"]) if "nested" in command else nullcontext(outer) as lock,
                 ):
                     await self.run_workers(command)
-                    self.locks[number], self.blocks[number] = lock, asyncio.Event()
+                    self.locks[number], self.blocks[number] = lock, asyncio.Queue()
                     write(command, {"token": lock.token})
-                    try:
-                        await self.blocks[number].wait()
-                    finally:  # A loss cancels the block. Its cleanup lasts until the scenario leaves it.
-                        await self.blocks[number].wait()
+                    await self.stay_in_block(self.blocks[number])
+            case "unlock" if command["lock"] not in self.blocks:
+                await self.locks[command["lock"]].release()
             case "unlock":
-                self.blocks[command["lock"]].set()
+                self.blocks[command["lock"]].put_nowait(None)
                 return await self.tasks[command["lock"]]
             case "cancel":
                 if command["lock"] not in self.locks:
@@ -291,13 +328,13 @@ class Tasks:
                 await self.locks[command["lock"]].wait_lost()
                 while command["lock"] in unawaited and not self.locks[command["lock"]].lost:
                     await asyncio.sleep(0.01)
-                return {"reason": self.locks[command["lock"]].loss_reason}
+                return loss(command, self.locks[command["lock"]])
             case "disconnections":
                 return {"disconnections": disconnections.count}
             case "asked":
                 return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
-                self.locks[number] = await self.client.campaign(**options(command, "name value wait"))
+                self.locks[number] = await self.client.campaign(**options(command, "name value wait hold_at_most"))
                 await self.run_workers(command)
                 return {"token": self.locks[number].token}
             case "proclaim":
@@ -320,6 +357,9 @@ class Tasks:
                 return shown(await self.client.verify(command["name"], command["token"]))
             case "block":
                 keep_busy(command)
+            case "close" if "inside" in command:
+                self.blocks[command["inside"]].put_nowait(closed := asyncio.Event())
+                await closed.wait()
             case "close":
                 await self.client.close()
             case unknown:

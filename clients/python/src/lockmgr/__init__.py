@@ -4,8 +4,8 @@ with lockmgr.connect("localhost:9090") as client, client.lock("nightly-report") 
     build_report(lock.token)
 """
 
-from ._async_client import AsyncClient, connect_async
-from ._client import Client, connect
+from ._async_client import AsyncClient, connect_async, create_async_client
+from ._client import Client, connect, create_client
 from ._errors import (
     AbortedError,
     ClosedError,
@@ -29,16 +29,17 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._lock import AsyncLeadership, AsyncLock, Leadership, Lock
-from ._options import VERSION, CampaignOptions, Demand, LockOptions, Tls
+from ._options import VERSION, CampaignOptions, ClientOptions, Demand, LockOptions, Tls
 from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding, YieldRequest
 from ._watch import AsyncWatch, Watch
 
 __version__ = VERSION
 __all__ = [
     "AbortedError", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client",
-    "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind", "ForbiddenError", "Holder", "Leader",
-    "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo", "LockOptions", "LockedError",
-    "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "OverloadedError", "QuotaExceededError",
-    "RevisionGoneError", "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError", "UnreachableError",
-    "Verdict", "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async",
+    "ClientOptions", "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind", "ForbiddenError",
+    "Holder", "Leader", "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo", "LockOptions",
+    "LockedError", "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "OverloadedError",
+    "QuotaExceededError", "RevisionGoneError", "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError",
+    "UnreachableError", "Verdict", "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async",
+    "create_async_client", "create_client",
 ]  # fmt: skip

@@ -5,12 +5,20 @@ from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import Any, Self, TypeVar, Unpack
 
-from ._base_client import BaseClient, check_command, is_unavailable, observe_command, verify_command, watch_command
+from ._base_client import (
+    BaseClient,
+    check_command,
+    checked_settings,
+    is_unavailable,
+    observe_command,
+    verify_command,
+    watch_command,
+)
 from ._decorators import AsyncLocking, OnlyAsyncWith
 from ._errors import LockError
-from ._link import Call, Link
+from ._link import Call
 from ._lock import AsyncLeadership, AsyncLock
-from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, bool_in, settings_in
+from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import AsyncWatch
 
@@ -60,17 +68,18 @@ def connect_async(
     cover_returned_work: bool = True,
     follow_leader: bool = True,
     wait_for_release: bool = True,
+    close_timeout: float = 10,
+    close_at_once: bool | None = None,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
     async def connect() -> AsyncClient:
-        bool_in("cover_returned_work", cover_returned_work)
-        bool_in("wait_for_release", wait_for_release)
-        link = Link(
-            settings_in(
-                endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file, follow_leader
-            )
-        )
+        settings = settings_in(
+            endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
+            cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once,
+        )  # fmt: skip
+        client = AsyncClient(settings)
+        link = client._current_link()
         try:
             await Call(link).run_async(type="connect", timeout=connect_timeout)
         except BaseException as error:
@@ -78,13 +87,18 @@ def connect_async(
             if isinstance(error, LockError):  # A cancelled task does not wait; the link reaps the keeper.
                 await link.join_async()
             raise
-        return AsyncClient(link, cover_returned_work, wait_for_release)
+        return client
 
     return Opening(connect())
 
 
+def create_async_client(endpoints: str | Sequence[str], **options: Unpack[ClientOptions]) -> "AsyncClient":
+    """As `create_client`, for asyncio. It needs no running event loop, and is not awaited."""
+    return AsyncClient(checked_settings(endpoints, options))
+
+
 class AsyncClient(BaseClient):
-    """A connection to the service, made by `connect_async`. It has the methods of `Client`.
+    """A connection to the service, made by `connect_async` or `create_async_client`. It has the methods of `Client`.
 
     It belongs to no event loop. Cancelling a task ends its call, and leaves no waiter and no grant behind.
     """
@@ -160,8 +174,9 @@ class AsyncClient(BaseClient):
         return verdict_from(await self._new_call().run_async(**verify_command(name, token)))
 
     async def close(self) -> None:
-        """Releases all locks, ends all watches, and ends all waits with CLOSED, even if the task is cancelled."""
-        await self._close_link().join_async()
+        """As `close` of `Client`. It cancels the running blocks. The closing continues if this task is cancelled."""
+        if link := self._last_link():
+            await link.join_async(link.close())
 
     async def __aenter__(self) -> Self:
         return self

@@ -3,33 +3,34 @@
 import os
 import weakref
 from _thread import RLock
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Any, cast
 
 from . import _options as check
+from ._credentials import check_credentials
 from ._decorators import AnyLock
 from ._errors import LockError
 from ._link import Call, Link
 from ._lock import AsyncLock
-from ._options import CampaignOptions, LockOptions, Metadata, Names
+from ._options import CampaignOptions, ClientOptions, LockOptions, Metadata, Names, Settings
 from ._request import Request
 
 
 class BaseClient:
-    def __init__(self, link: Link, cover_returned_work: bool = True, wait_for_release: bool = True) -> None:
-        self._use(link)
-        self._cover_returned_work = cover_returned_work
-        self._wait_for_release = wait_for_release
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._link: Link | None = None
+        self._is_closed = False
         # One for each process, because a fork copies a mutex in its locked state.
         # They are native, so no greenlet may wait for anything while it has one.
         self._mutexes: dict[int, RLock] = {}
 
     def _covers(self, of_call: bool | None) -> bool:
-        return self._cover_returned_work if of_call is None else check.bool_in("cover_returned_work", of_call)
+        return self._settings.cover_returned_work if of_call is None else check.bool_in("cover_returned_work", of_call)
 
     def _waits_for_release(self, of_call: bool | None) -> bool:
-        return self._wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
+        return self._settings.wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
     def _request(self, names: Names, wait: float | None, options: LockOptions) -> Request:
         return Request(self._new_call, names, wait, options)
@@ -55,26 +56,37 @@ class BaseClient:
                 request.enter_block(lock)
                 yield view(call)
 
-    def _close_link(self) -> Link:
+    def _last_link(self) -> Link | None:
+        """Refuses all further calls."""
         with self._mutex():
-            self._link.close()
+            self._is_closed = True
             return self._link
-
-    def _use(self, link: Link) -> None:
-        self._link = link
-        weakref.finalize(self, link.abandon).atexit = False
 
     def _mutex(self) -> RLock:
         return self._mutexes.setdefault(os.getpid(), RLock())
 
     def _current_link(self) -> Link:
         with self._mutex():
-            if self._link.error and self._link.error.code != "CLOSED":  # after a fork, or if the keeper was killed
-                self._use(Link(self._link.settings))
+            # At the first call, after a fork, or if the keeper was killed.
+            if not self._is_closed and (not self._link or (self._link.error and self._link.error.code != "CLOSED")):
+                self._link = Link(self._settings)
+                weakref.finalize(self, self._link.abandon).atexit = False
+                if self._is_closed:  # by a signal handler
+                    self._link.close()
+            if self._is_closed or not self._link:
+                raise LockError("CLOSED", "the client is closed")
             return self._link
 
     def _new_call(self) -> Call:
         return Call(self._current_link())
+
+
+def checked_settings(endpoints: str | Sequence[str], options: ClientOptions) -> Settings:
+    """For a client that does not connect yet. Otherwise the keeper checks the credentials."""
+    check.require_known(options, ClientOptions)
+    settings = check.settings_in(endpoints, **options)
+    check_credentials(settings)
+    return settings
 
 
 def is_unavailable(error: LockError) -> bool:

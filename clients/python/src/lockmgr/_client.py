@@ -4,12 +4,20 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Self, Unpack
 
-from ._base_client import BaseClient, check_command, is_unavailable, observe_command, verify_command, watch_command
+from ._base_client import (
+    BaseClient,
+    check_command,
+    checked_settings,
+    is_unavailable,
+    observe_command,
+    verify_command,
+    watch_command,
+)
 from ._decorators import AsyncLocking, Locking
 from ._errors import LockError
-from ._link import Call, Link
+from ._green import current_hub
 from ._lock import Leadership, Lock
-from ._options import CampaignOptions, File, LockOptions, Metadata, Names, Tls, bool_in, settings_in
+from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import Watch
 
@@ -28,6 +36,8 @@ def connect(
     cover_returned_work: bool = True,
     follow_leader: bool = True,
     wait_for_release: bool = True,
+    close_timeout: float = 10,
+    close_at_once: bool | None = None,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
@@ -35,24 +45,29 @@ def connect(
     With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
     region of its node.
     """
-    bool_in("cover_returned_work", cover_returned_work)
-    bool_in("wait_for_release", wait_for_release)
-    link = Link(
-        settings_in(
-            endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file, follow_leader
-        )
-    )
+    settings = settings_in(
+        endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
+        cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once,
+    )  # fmt: skip
+    client = Client(settings)
     try:
-        Call(link).run(type="connect", timeout=connect_timeout)
+        client._new_call().run(type="connect", timeout=connect_timeout)
     except BaseException:
-        link.close()
-        link.join()
+        client.close()
         raise
-    return Client(link, cover_returned_work, wait_for_release)
+    return client
+
+
+def create_client(endpoints: str | Sequence[str], **options: Unpack[ClientOptions]) -> "Client":
+    """As `connect`, but only checks the arguments. The client connects at its first call, in each process.
+
+    Until it is connected, calls behave as in an outage.
+    """
+    return Client(checked_settings(endpoints, options))
 
 
 class Client(BaseClient):
-    """A connection to the service, made by `connect`. Threads, tasks and forked processes may share it."""
+    """A connection to the service, made by `connect` or `create_client`. Threads, tasks and forks may share it."""
 
     def lock(
         self,
@@ -134,8 +149,14 @@ class Client(BaseClient):
         return verdict_from(self._new_call().run(**verify_command(name, token)))
 
     def close(self) -> None:
-        """Releases all locks, ends all watches, and ends all waits with CLOSED. So does the exit of the interpreter."""
-        self._close_link().join()
+        """Ends all watches, ends all waits with CLOSED, and makes all locks lost. So does the exit of the interpreter.
+
+        The lock of a running block is released when that block ends, unless `close_at_once` is set. Other locks are
+        released at once. Waits for the blocks, except for those around the caller. After `close_timeout`, it warns and
+        leaves their locks to expire.
+        """
+        if link := self._last_link():
+            link.join(goal=link.close(blocks_thread=current_hub() is None))
 
     def __enter__(self) -> Self:
         return self

@@ -5,12 +5,14 @@ Messages would not do: after a long C call, the program continues before its thr
 
 import mmap
 import os
-from typing import get_args
+from typing import Literal, get_args
 
 from ._errors import LossReason
 
 SLOTS = 1 << 16
-_REASONS: tuple[LossReason, ...] = get_args(LossReason)
+Cause = LossReason | Literal["hold_at_most"]
+"""The program sees the end of the longest hold as the reason `expired`, with a message of its own."""
+_REASONS: tuple[Cause, ...] = (*get_args(LossReason), "hold_at_most")
 
 
 class Deadlines:
@@ -20,9 +22,9 @@ class Deadlines:
         os.ftruncate(descriptor, 8 * SLOTS)
         self._words = memoryview(mmap.mmap(descriptor, 8 * SLOTS)).cast("Q")
 
-    def write(self, slot: int, deadline: float, reason: LossReason) -> None:
+    def write(self, slot: int, deadline: float, reason: Cause) -> None:
         self._words[slot] = int(deadline * 1000) * len(_REASONS) + _REASONS.index(reason)
 
-    def read(self, slot: int) -> tuple[float, LossReason]:
+    def read(self, slot: int) -> tuple[float, Cause]:
         deadline_ms, reason = divmod(self._words[slot], len(_REASONS))
         return deadline_ms / 1000, _REASONS[reason]

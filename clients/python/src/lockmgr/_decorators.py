@@ -178,6 +178,11 @@ async def _finish_async(result: object, lock: BaseLock) -> None:
                     work.search(future.result(), depth + 1)
         while work.is_running():
             await asyncio.sleep(_POLL_SECONDS)
+    except asyncio.CancelledError:
+        # A cancellation stops no thread and no process, and closing keeps the lock for them.
+        while lock.loss_reason == "closed" and not lock._call.done.message and [*work.unfinished()]:
+            await asyncio.sleep(_POLL_SECONDS)
+        raise
     finally:
         timer.cancel()
     _warn_of_late_work(work, lock)

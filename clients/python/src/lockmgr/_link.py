@@ -4,8 +4,8 @@ Only the two threads of a link use its socket. So a KeyboardInterrupt cannot cut
 call the client, and sending never blocks an event loop. They are native threads, also under gevent and eventlet.
 """
 
+import _socket
 import asyncio
-import atexit
 import itertools
 import json
 import logging
@@ -13,14 +13,18 @@ import math
 import os
 import sys
 from _queue import Empty, SimpleQueue
+from _thread import get_native_id
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn, Self, TypeVar
 
 from ._clock import now
+from ._deadlines import Cause
 from ._errors import Ending, LockError
+from ._exit import Exit
 from ._green import Hub, current_hub, is_patched, start_native_thread
 from ._options import DAY, Settings
 from ._process import KeeperProcess
@@ -30,6 +34,8 @@ Result = TypeVar("Result")
 
 _logger = logging.getLogger("lockmgr")
 _links: set["Link"] = set()
+_enclosing: ContextVar[tuple["Call", ...]] = ContextVar("lockmgr-blocks", default=())
+"""The blocks around the running code. Tasks and callbacks inherit them, because their block may wait for them."""
 _numbers = itertools.count()
 _CLOSE_MAX = 10
 """Without progress, the keeper gives up much earlier, unless it hangs."""
@@ -103,6 +109,12 @@ class Call:
         """Whether the program has the grant. Otherwise the keeper cancels it, which also ends its minimum hold."""
         self.endings: list[Ending] = []
         """The first entry counts. Unlike a mutex, appending is safe in signal handlers and after a fork."""
+        self.is_overdue = False
+        """Whether the grant was lost to its longest hold."""
+        self.threads: list[int] = []
+        """The native threads that have entered a block with the grant. Empty after its release."""
+        self.has_closed = False
+        """Whether its block has called `close`."""
 
     def __enter__(self) -> Self:
         return self
@@ -131,7 +143,24 @@ class Call:
             raise LockError(*message["error"])
         return message
 
+    def enter_block(self) -> None:
+        """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
+        _enclosing.set((*(call for call in _enclosing.get() if call.threads), self))
+        self.threads.append(get_native_id())
+
+    def deadline(self) -> tuple[float, Cause]:
+        grant = self.granted.message
+        deadline, cause = self.link.deadlines.read(grant["slot"])
+        return (grant["hold_limit"], "hold_at_most") if grant["hold_limit"] <= deadline else (deadline, cause)
+
+    def lose(self, cause: Cause) -> None:
+        if not self.endings:
+            self.is_overdue = cause == "hold_at_most"
+            self.endings.append("expired" if cause == "hold_at_most" else cause)
+
     def receive(self, message: dict[str, Any]) -> None:
+        if cause := message.get("cause"):  # After the longest hold, the keeper gives the slot to another grant.
+            self.lose(cause)
         if message["type"] == "asked":
             self.yield_request = message["request"]
         if self.is_detached and "ending" in message and self.endings[:1] == ["released"]:
@@ -151,6 +180,7 @@ class Call:
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
         self.endings.append("released")
+        self.threads = []
         self.link.send(
             type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
         )
@@ -167,6 +197,12 @@ class Link:
         self._hub: Hub | None = None
         self._is_abandoned = False
         self._written, self._finished = Stage(), Stage()
+        self._others_closed = Stage()
+        """Closing only waits for blocks that have called `close`."""
+        self.closers: dict[object, Stage] = {}
+        """For each asyncio task that is inside `close`, the end of that call."""
+        self._reader = 0
+        _exit.watch_worker()
         self._process = KeeperProcess()
         self._socket, self.deadlines = self._process.socket, self._process.deadlines
         _links.add(self)
@@ -182,9 +218,13 @@ class Link:
             raise LockError("INTERNAL", f"cannot start the two threads of a client: {error!r}") from error
 
     @property
+    def is_ours(self) -> bool:
+        return self._pid == os.getpid()
+
+    @property
     def error(self) -> LockError | None:
         """Why this process cannot use the link any more. It compares the pid, because a fork in C runs no hooks."""
-        if self._error is None and self._pid != os.getpid():
+        if self._error is None and not self.is_ours:
             return LockError("INTERNAL", "the keeper belongs to the parent process")
         return self._error
 
@@ -199,16 +239,27 @@ class Link:
         self.send(number=call.number, traceparent=traceparent(), **command)
 
     def send(self, **message: object) -> None:
-        if not self.error:
+        if self.is_ours and not self._finished.message:
             self._outbox.put(json.dumps(message).encode() + b"\n")
 
-    def close(self) -> None:
-        """Does not wait for the keeper; `join` does."""
+    def blocks(self) -> list[Call]:
+        """The grants that closing keeps until their blocks end."""
+        return [] if self.settings.close_at_once else [call for call in self._calls.copy().values() if call.threads]
+
+    def close(self, *, blocks_thread: bool = False) -> Stage:
+        """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
-        if self._pid == os.getpid():
-            seen = [number for number, call in self._calls.copy().items() if call.is_seen]
-            self._outbox.put(json.dumps({"type": "close", "seen": seen}).encode() + b"\n")
+        blocks, enclosing = self.blocks(), []
+        for call in blocks:
+            deadline, cause = call.deadline()
+            call.lose("closed" if now() < deadline else cause)
+            if call in _enclosing.get() or (blocks_thread and get_native_id() in call.threads):
+                call.has_closed = True
+                enclosing.append(call.number)
+        seen = [number for number, call in self._calls.copy().items() if call.is_seen]
+        self.send(type="close", seen=seen, blocks=[call.number for call in blocks], enclosing=enclosing)
+        return self._others_closed if enclosing else self._finished
 
     def abandon(self) -> None:
         """The program has dropped its client. Locks are never taken from it, so the link closes after the last one."""
@@ -222,23 +273,32 @@ class Link:
             "for example in the initializer of a pool, or send it the token of the lock"
         )
 
-    def join(self, wait: Callable[[Stage, float], object] = Stage.wait) -> None:
-        if self._pid == os.getpid() and not any(wait(self._finished, seconds) for seconds in self._closing_waits()):
+    def join(self, wait: Callable[[Stage, float], object] = Stage.wait, goal: Stage | None = None) -> None:
+        if not self.is_ours or get_native_id() == self._reader:  # A log handler runs in the reader.
+            return
+        if not any(wait(goal or self._finished, seconds) for seconds in self._closing_waits()):
             self._process.kill()
             wait(self._finished, 1)
-        if self._pid == os.getpid():
-            self._write_records()  # At the exit, no hub does it.
+        self._write_records()  # At the exit, no hub does it.
 
-    async def join_async(self) -> None:
-        if self._pid == os.getpid():
+    async def join_async(self, goal: Stage | None = None) -> None:
+        if not self.is_ours:
+            return
+        task = asyncio.current_task()
+        self.closers[task] = Stage()
+        try:
             for seconds in self._closing_waits():
-                if await self._finished.wait_async(seconds):
+                if await (goal or self._finished).wait_async(seconds):
                     return
             self._process.kill()
             await self._finished.wait_async(1)
+        finally:
+            self.closers.pop(task).reach({"type": "done"})
 
     def _closing_waits(self) -> Iterator[float]:
         """The keeper gets more time as long as it ends calls."""
+        if self.blocks():
+            yield self.settings.close_timeout
         before = math.inf
         while (count := len(self._calls)) < before:
             before = count
@@ -253,11 +313,11 @@ class Link:
     def _write(self) -> None:
         with suppress(OSError):  # The reader reports the end of the keeper.
             while line := _despite_full_memory(self._outbox.get):
-                self._socket.sendall(line)
+                self._socket.sendall(line, getattr(_socket, "MSG_NOSIGNAL", 0))
         self._written.reach({"type": "done"})
 
     def _read(self) -> None:
-        unread = bytearray()
+        self._reader, unread = get_native_id(), bytearray()
         with suppress(OSError):
             while chunk := _despite_full_memory(self._socket.recv, 65_536):
                 _despite_full_memory(unread.extend, chunk)
@@ -275,6 +335,7 @@ class Link:
         self._written.wait_natively()
         _links.remove(self)
         self._socket.close()
+        self._others_closed.reach({"type": "done"})
         self._finished.reach({"type": "done"})
 
     def _warn_of_open_grants(self) -> None:
@@ -316,6 +377,8 @@ class Link:
         """May be repeated."""
         if message["type"] == "log":
             self._log(message["level"], message["text"])
+        elif message["type"] == "others-closed":
+            self._others_closed.reach(message)
         elif call := self._calls.get(message["number"]):
             call.receive(message)
             if message["type"] == "done":
@@ -342,24 +405,18 @@ def _take_message(unread: bytearray) -> Any:
     return message
 
 
-class _Exit:
-    """Closes all links after the last exit handler, because handlers from before the import may still need locks.
-
-    `atexit` calls the newest handler first, and drops all handlers when it has called them.
-    """
-
-    _has_begun = False
-
-    def begin(self) -> None:
-        self._has_begun = True
-
-    def __del__(self) -> None:
-        for link in list(_links) if self._has_begun else []:
-            link.close()
-            link.join(Stage.wait_natively)  # Other greenlets shall not continue without their locks.
+def _close_all() -> None:
+    links = [link for link in list(_links) if link.is_ours]
+    for link in links:
+        link.close()
+        for call in link.blocks():
+            if set(call.threads) == {get_native_id()}:  # Its generator, task or greenlet will not continue.
+                call.end()
+    for link in links:
+        link.join(Stage.wait_natively)  # Other greenlets shall not continue without their locks.
 
 
-atexit.register(_Exit().begin)
+_exit = Exit(_close_all)
 
 
 def _disown_all() -> None:

@@ -49,21 +49,22 @@ class BaseLock:
     @property
     def remaining(self) -> float:
         """The seconds until the lock is lost unless it is renewed; 0 if it has ended."""
-        deadline, reason = self._call.link.deadlines.read(self._slot)
+        deadline, reason = self._call.deadline()
         while (remaining := deadline - now()) <= 0:
             # Another thread may have kept the GIL between the two readings.
-            passed, (deadline, reason) = deadline, self._call.link.deadlines.read(self._slot)
+            passed, (deadline, reason) = deadline, self._call.deadline()
             if deadline == passed:
                 break
-        if not self._endings and (remaining <= 0 or self._call.link.error):
-            self._endings.append(reason if remaining <= 0 else "closed")
+        if remaining <= 0 or self._call.link.error:
+            self._call.lose(reason if remaining <= 0 else "closed")
         return 0 if self._endings else remaining
 
     @property
     def state(self) -> Literal["held", "at-risk", "lost", "released"]:
         """A lock is at risk when less than a third of the ttl remains. A lost lock never becomes held again."""
-        if remaining := self.remaining:
-            return "at-risk" if remaining < self._risk_margin else "held"
+        until_risk = self._until_risk()
+        if self.remaining:
+            return "at-risk" if until_risk < 0 else "held"
         return "lost" if self.lost else "released"
 
     @property
@@ -88,15 +89,25 @@ class BaseLock:
     def raise_if_lost(self) -> None:
         """Raises LOST if the lock was lost, and NOT_HELD if it was released."""
         if reason := self.loss_reason:
-            message = f"{self.name!r} was lost: {_EXPLANATIONS[reason]}"
+            overdue = f"hold_at_most ({self._call.granted.message['hold_at_most']:g}s) is over"
+            message = f"{self.name!r} was lost: {overdue if self._call.is_overdue else _EXPLANATIONS[reason]}"
             raise LockError("LOST", message, {"lock": self.name, "reason": reason})
         if self.state == "released":
             raise LockError("NOT_HELD", f"{self.name!r} has already been released", {"lock": self.name})
 
-    def _sleeps(self, timeout: float | None, margin: float = 0) -> Iterator[float]:
-        """How long to sleep before each next look at the clock, until only `margin` remains or the timeout is over."""
+    def _until_risk(self) -> float:
+        """Only the lease puts a lock at risk, and not its longest hold."""
+        needed = now() + self._risk_margin
+        return self._call.link.deadlines.read(self._slot)[0] - needed
+
+    def _finishes_closing(self) -> bool:
+        """A `close` inside a block has returned early, so the end of the last block waits in its place."""
+        return self._call.has_closed and not self._call.link.blocks()
+
+    def _sleeps(self, timeout: float | None, *, until_risk: bool = False) -> Iterator[float]:
+        """How long to sleep before each next look at the clock, until the lock has ended or the timeout is over."""
         end = math.inf if timeout is None else now() + timeout
-        while (seconds := min(self.remaining - margin, end - now())) > 0:
+        while (seconds := min(self.remaining, self._until_risk() if until_risk else math.inf, end - now())) > 0:
             yield min(seconds, RESUME_CHECK)
 
     def _begin_release(self, *, is_detached: bool = False) -> float:
@@ -128,7 +139,7 @@ class Lock(BaseLock):
 
     def wait_at_risk(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is at risk or has ended, for at most `timeout` seconds. Returns whether it is so."""
-        for seconds in self._sleeps(timeout, self._risk_margin):
+        for seconds in self._sleeps(timeout, until_risk=True):
             self._call.ended.wait(seconds)
         return self.state != "held"
 
@@ -152,6 +163,7 @@ class Lock(BaseLock):
         return self._endings[0]
 
     def __enter__(self) -> Self:
+        self._call.enter_block()
         if not self.remaining:  # The block must not run without the lock.
             self.release()
             self.raise_if_lost()
@@ -162,6 +174,8 @@ class Lock(BaseLock):
             self.release()
         elif seconds := self._begin_release(is_detached=True):
             self._call.sent.wait(seconds)
+        if self._finishes_closing():
+            self._call.link.join()
         if error_type is None:
             self._raise_after_block()
 
@@ -181,7 +195,7 @@ class AsyncLock(BaseLock):
 
     async def wait_at_risk(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is at risk or has ended, for at most `timeout` seconds. Returns whether it is so."""
-        for seconds in self._sleeps(timeout, self._risk_margin):
+        for seconds in self._sleeps(timeout, until_risk=True):
             await self._call.ended.wait_async(seconds)
         return self.state != "held"
 
@@ -220,8 +234,9 @@ class AsyncLock(BaseLock):
     @asynccontextmanager
     async def _block(self) -> AsyncIterator[None]:
         scope = asyncio.timeout(None)
-        watcher = asyncio.create_task(self._expire_when_lost(scope))
+        watcher = asyncio.create_task(self._expire_when_lost(scope, asyncio.current_task()))
         try:
+            self._call.enter_block()
             self.raise_if_lost()  # The block must not run without the lock.
             async with scope:
                 yield
@@ -234,12 +249,16 @@ class AsyncLock(BaseLock):
                 await self.release()
             elif seconds := self._begin_release(is_detached=True):
                 await self._call.sent.wait_async(seconds)
+            if self._finishes_closing():
+                await self._call.link.join_async()
         self._raise_after_block()
 
-    async def _expire_when_lost(self, scope: asyncio.Timeout) -> None:
+    async def _expire_when_lost(self, scope: asyncio.Timeout, task: object) -> None:
         while True:
             with suppress(Exception):  # Such as a lack of memory. The block must still learn of a loss.
                 await self.wait_lost()
+                if closed := self._call.link.closers.get(task):  # The block's own `close` must not cancel itself.
+                    await closed.wait_async()
                 if self.lost:
                     scope.reschedule(0)
                 return

@@ -49,6 +49,8 @@ class CampaignOptions(TypedDict, total=False):
     """How long the lock stays unavailable if it is lost rather than released."""
     hold_at_least: float
     """How long after the grant the lock stays unavailable, even if it is released earlier."""
+    hold_at_most: float
+    """How long after the grant the lock is lost, so that a job that hangs lets go of it."""
     context: str
     """The name of the task that the request belongs to, for deadlock detection."""
     cancel: Event
@@ -68,6 +70,23 @@ class LockOptions(CampaignOptions, total=False):
     """A text or key-value pairs that other clients can see."""
 
 
+class ClientOptions(TypedDict, total=False):
+    """The keywords of `connect`, except for `connect_timeout`."""
+
+    owner: str | None
+    ttl: float
+    metadata: Metadata | None
+    request_timeout: float
+    tls: bool | Tls
+    token: str | None
+    token_file: File | None
+    cover_returned_work: bool
+    follow_leader: bool
+    wait_for_release: bool
+    close_timeout: float
+    close_at_once: bool | None
+
+
 @dataclass(frozen=True)
 class Settings:
     """The checked arguments of `connect`. Endpoints have a scheme, and files have absolute paths."""
@@ -82,6 +101,10 @@ class Settings:
     token: str | None
     files: dict[str, str]
     follow_leader: bool
+    cover_returned_work: bool
+    wait_for_release: bool
+    close_timeout: float
+    close_at_once: bool
 
 
 def require(condition: object, message: str) -> None:
@@ -154,15 +177,19 @@ def files_in(tls: bool | Tls, token_file: File | None) -> dict[str, str]:
 
 def settings_in(
     endpoints: str | Sequence[str],
-    owner: str | None,
-    ttl: float,
-    metadata: Metadata | None,
-    connect_timeout: float | None,
-    request_timeout: float,
-    tls: bool | Tls,
-    token: str | None,
-    token_file: File | None,
+    owner: str | None = None,
+    ttl: float = 10,
+    metadata: Metadata | None = None,
+    connect_timeout: float | None = None,
+    request_timeout: float = 10,
+    tls: bool | Tls = False,
+    token: str | None = None,
+    token_file: File | None = None,
+    cover_returned_work: bool = True,
     follow_leader: bool = True,
+    wait_for_release: bool = True,
+    close_timeout: float = 10,
+    close_at_once: bool | None = None,
 ) -> Settings:
     listed = [one for one in endpoints.split(",") if one.strip()] if isinstance(endpoints, str) else endpoints
     require(isinstance(listed, Sequence) and listed, "endpoints must name at least one host:port")
@@ -180,13 +207,27 @@ def settings_in(
         token=None if token is None else text_in("token", token, 1, 65_536),
         files=files_in(tls, token_file),
         follow_leader=bool_in("follow_leader", follow_leader),
+        cover_returned_work=bool_in("cover_returned_work", cover_returned_work),
+        wait_for_release=bool_in("wait_for_release", wait_for_release),
+        close_timeout=seconds_in("close_timeout", close_timeout),
+        close_at_once=_closes_at_once(close_at_once),
     )
+
+
+def _closes_at_once(option: bool | None) -> bool:
+    if option is not None:
+        return bool_in("close_at_once", option)
+    text = os.environ.get("LOCKMGR_CLOSE_AT_ONCE", "").strip() or "false"
+    require(text in ("true", "false"), f"LOCKMGR_CLOSE_AT_ONCE must be true or false, not {text!r}")
+    return text == "true"
 
 
 def require_known(options: Mapping[str, object], kind: type) -> None:
     known = kind.__annotations__
     for option in options:
-        hint = "wait" if option in ("timeout", "blocking") else f"one of {', '.join(known)}"
+        hint = (
+            "wait" if option in ("timeout", "blocking") and kind is not ClientOptions else f"one of {', '.join(known)}"
+        )
         require(option in known, f"unknown option {option}; use {hint}")
 
 
@@ -213,6 +254,14 @@ def request_in(names: Names, options: LockOptions, context: str) -> dict[str, An
         "metadata": metadata_in(options.get("metadata", "")),
         "context": text_in("context", options.get("context", context), 0, 128),
     }
+
+
+def longest_hold_in(options: LockOptions) -> float:
+    if "hold_at_most" not in options:
+        return math.inf
+    most, least = seconds_in("hold_at_most", options["hold_at_most"], 0.001), options.get("hold_at_least", 0)
+    require(most >= least, f"hold_at_most ({most}) must not be below hold_at_least ({least})")
+    return most
 
 
 def _demand_in(demand: Demand) -> dict[str, object]:

@@ -12,7 +12,7 @@ from ._errors import LockError
 from ._green import current_greenlet
 from ._link import Call
 from ._lock import BaseLock
-from ._options import LockOptions, Names, request_in, require, seconds_in
+from ._options import LockOptions, Names, longest_hold_in, request_in, require, seconds_in
 
 
 class Block(NamedTuple):
@@ -42,6 +42,7 @@ class Request:
         # A new asyncio task inherits the variable, but runs in parallel to its creator and its siblings.
         self._outer = [block for block in _blocks.get() if block.task is self._task and block.lock.remaining]
         self._fields = request_in(names, options, self._outer[-1].context if self._outer else f"#{os.urandom(8).hex()}")
+        self._hold_at_most = longest_hold_in(options)
         if is_election:
             self._fields["election"] = True
         self._wait = None if wait is None else seconds_in("wait", wait)
@@ -81,13 +82,15 @@ class Request:
         _blocks.set((*self._outer, Block(self._task, lock, self._fields["context"])))
 
     def _send(self) -> None:
-        self._call.link.start(self._call, type="acquire", request=self._fields, wait=self._wait)
+        self._call.link.start(
+            self._call, type="acquire", request=self._fields, wait=self._wait, hold_at_most=self._hold_at_most
+        )
 
     def _accept(self) -> bool:
         """Prepares a retry if the lease was lost before the program saw the grant, for example while it was stopped."""
         lock = BaseLock(self._call)
         self._call.is_seen = True  # Before the check, because another thread may close the client directly after it.
-        if (reason := lock.loss_reason) is None:
+        if (reason := lock.loss_reason) is None or self._call.is_overdue:
             return True
         self._call.is_seen = False
         if reason == "forced":

@@ -58,6 +58,10 @@ async def main(program: psutil.Process, deadlines: Deadlines) -> None:
             return await reader.readuntil()
         os._exit(0)
 
+    async def read_commands(requests: Requests) -> None:
+        while True:
+            requests.receive(json.loads(await read_line()))
+
     logger.addHandler(LogForwarder(post))
     logger.setLevel(logging.DEBUG)
     settings = Settings(**json.loads(await read_line()))
@@ -66,9 +70,8 @@ async def main(program: psutil.Process, deadlines: Deadlines) -> None:
         session = Session(settings, program.pid, deadlines, tasks, lambda: follow(program))
         requests = Requests(session, tasks, post)
         session.dialer.begin_search()
-        while (command := json.loads(await read_line()))["type"] != "close":
-            requests.receive(command)
-        await requests.close(set(command["seen"]))
+        tasks.create_task(read_commands(requests))
+        await requests.until_closed()
         writer.transport.set_write_buffer_limits(0)
         with suppress(ConnectionError):
             await writer.drain()

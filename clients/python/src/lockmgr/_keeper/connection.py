@@ -1,16 +1,14 @@
 """What a gRPC connection needs, and what its errors mean. Files are read again for every connection."""
 
-import codecs
 import re
-import ssl
 import uuid
-from pathlib import Path
 from urllib.parse import quote
 
 import grpc
 
+from .._credentials import tls_files
 from .._errors import ErrorCode, LockError
-from .._options import Settings, require
+from .._options import Settings
 from .._proxies import join_address, split_endpoint
 from ..v1 import lock_pb2 as wire
 from .authorities import default_authorities
@@ -25,7 +23,6 @@ _BY_REASON: dict[str, ErrorCode] = {
     "rate-limited": "QUOTA_EXCEEDED", "lease-unknown": "NOT_FOUND", "lease-ended": "NOT_FOUND", "not-held": "NOT_HELD",
 }  # fmt: skip
 _NO_GRPC = "this is not a gRPC port"
-_JOINED_END = re.compile(rb"-----END [A-Z0-9 ]+-----(?=[^\r\n])")
 _OPTIONS = [
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.service_config_disable_resolution", 1),
@@ -52,62 +49,14 @@ def open_channel(route: Route, address: str, settings: Settings, limit: float) -
         target = f"{'ipv6' if ':' in address else 'ipv4'}:{_in_uri(address, split_endpoint(route.endpoint)[1])}"
     if scheme == "http":
         return grpc.aio.insecure_channel(target, options)
-    return grpc.aio.secure_channel(target, _tls_credentials(settings), options)
+    ca, key, cert = tls_files(settings)
+    return grpc.aio.secure_channel(
+        target, grpc.ssl_channel_credentials(ca or default_authorities(), key, cert), options
+    )
 
 
 def _in_uri(address: str, port: int) -> str:
     return join_address(quote(address, safe=":"), port)
-
-
-def _tls_credentials(settings: Settings) -> grpc.ChannelCredentials:
-    ca, key, cert = (_read_pem(option, settings) for option in ("ca_file", "key_file", "cert_file"))
-    # gRPC does not say what is wrong with these files.
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    try:
-        problem = "ca_file must contain a certificate"
-        if ca is not None:
-            context.load_verify_locations(cadata=ca.decode("ascii", "ignore") or " ")
-        problem = "cert_file and key_file must contain a certificate and its unencrypted private key"
-        if cert is not None:
-            cert_file, key_file = Path(settings.files["cert_file"]), Path(settings.files["key_file"])
-            # This check only takes paths, and cannot read UTF-16 or joined lines.
-            contents = (cert_file.read_bytes(), key_file.read_bytes())
-            if not any(_is_utf16(content) or _JOINED_END.search(content) for content in contents):
-                context.load_cert_chain(cert_file, key_file, password="")
-    except OSError as error:
-        raise LockError("INVALID", f"{problem} in PEM format: {error}") from None
-    return grpc.ssl_channel_credentials(ca or default_authorities(), key, cert)
-
-
-def authorization(settings: Settings) -> tuple[tuple[str, str], ...]:
-    option = "token" if settings.token else "token_file"
-    token = settings.token.encode().removeprefix(codecs.BOM_UTF8) if settings.token else _read(option, settings)
-    if token is None:
-        return ()
-    require(re.fullmatch(rb"\s*[!-~]+\s*", token), f"{option} must contain one token of ASCII characters")
-    return (("authorization", f"Bearer {token.strip().decode()}"),)
-
-
-def _read_pem(option: str, settings: Settings) -> bytes | None:
-    """Separates files that were joined without a line break. OpenSSL would stop reading there."""
-    content = _read(option, settings)
-    return content and _JOINED_END.sub(rb"\g<0>\n", content)
-
-
-def _read(option: str, settings: Settings) -> bytes | None:
-    if option not in settings.files:
-        return None
-    try:
-        content = Path(settings.files[option]).read_bytes()
-        if _is_utf16(content):
-            content = content.decode("utf-16", "replace").encode()
-        return content.replace(codecs.BOM_UTF8, b"")  # Concatenated PEM files have marks in the middle, too.
-    except OSError as error:
-        raise LockError("INVALID", f"cannot read {option}: {error}") from None
-
-
-def _is_utf16(content: bytes) -> bool:
-    return content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
 def new_request_id() -> str:

@@ -1,13 +1,14 @@
 """One lease and its grants. It is lost for good when its deadline passes. Sends nothing."""
 
 import asyncio
+import math
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .._clock import now
-from .._deadlines import Deadlines
+from .._deadlines import Cause, Deadlines
 from .._errors import LockError, LossReason
 from ..v1 import lock_pb2 as wire
 from ..v1 import types_pb2 as types
@@ -46,6 +47,9 @@ class Grant:
     token: int
     request_id: str
     slot: int
+    hold_limit: float = math.inf
+    """When its longest hold is over (G5)."""
+    cause: Cause | None = None
     lost: asyncio.Future[LossReason] = field(default_factory=asyncio.Future)
     is_ended: bool = False
     """Whether the program has ended it."""
@@ -156,8 +160,10 @@ class Lease:
             if len(self._early_losses) > _EARLY_EVENTS_MAX:
                 del self._early_losses[next(iter(self._early_losses))]
         elif grant and not grant.lost.done():
-            self._deadlines.write(grant.slot, 0, reason)
-            grant.lost.set_result(reason)
+            is_overdue = grant.hold_limit <= min(now(), self.deadline)
+            grant.cause = "hold_at_most" if is_overdue else reason
+            self._deadlines.write(grant.slot, 0, grant.cause)
+            grant.lost.set_result("expired" if is_overdue else reason)
 
     def ask_to_yield(self, token: int, name: str, reason: str, grace_ms: int) -> None:
         if grant := self.grants.get(token):

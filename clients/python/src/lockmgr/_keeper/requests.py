@@ -5,6 +5,7 @@ A request that ends without a grant is cancelled on the service. One whose lease
 
 import asyncio
 import functools
+import json
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -21,7 +22,7 @@ from .connection import is_grant_gone, is_lease_gone, new_request_id
 from .lease import Claim, EndedRequest, Grant, Lease
 from .session import RETRIED_BY_KEEPER, Caller, Session
 from .tasks import as_lock_error, every, first, logger, race
-from .timers import CLOSING, WAIT_MARGIN
+from .timers import CLOSING, NOTICE, WAIT_MARGIN
 from .watch import Watch
 
 _WAITING_MAX = 9_000
@@ -53,6 +54,7 @@ class Request:
     traceparent: str | None
     earlier_releases: list[asyncio.Task[bool]]
     """The detached releases that were open when it began. It is sent behind them, but a retry can change that order."""
+    hold_at_most: float
     started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
     cancellation: asyncio.Task[wire.ServerMessage | LockError] | None = None
@@ -86,19 +88,27 @@ class Requests:
         self._grants: dict[int, tuple[Lease, Grant]] = {}
         self._watches: dict[int, Watch] = {}
         self._free_slots = list(range(SLOTS))
-        self._is_closing = False
+        self._closing = asyncio.Event()
+        self._blocks: set[int] = set()
+        """The grants that closing keeps, because their blocks still run (E3)."""
+        self._closers: set[int] = set()
+        """The blocks that have called `close` (E5)."""
         self._progress_at = 0.0
-        """When closing has begun, or the service has last confirmed a release (E2)."""
+        """When closing has begun, a block has ended, or the service has confirmed a release (E2)."""
         self._unconfirmed: dict[int, str] = {}
         """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
 
     def receive(self, command: dict[str, Any]) -> None:
+        if command["type"] == "close":
+            return self._close(command)
         number = command["number"]
         if command["type"] == "end":
             self._end(number, End(command["is_seen"], command["traceparent"], command.get("is_detached", False)))
         elif command["type"] == "read":
             if watch := self._watches.get(number):
                 watch.read()
+        elif self._closing.is_set():
+            self._post(type="done", number=number, error=LockError("CLOSED", "the client is closed").args)
         else:
             if command["type"] in ("watch", "observe"):
                 self._watches[number] = Watch(self._session, command, functools.partial(self._post, number=number))
@@ -106,29 +116,67 @@ class Requests:
             ended: Ended = asyncio.Future()
             self._open[number] = self._tasks.create_task(self._run(command, ended)), ended
 
-    async def close(self, seen: set[int]) -> None:
+    def _close(self, command: dict[str, Any]) -> None:
+        self._closers.update(command["enclosing"])
+        if self._closing.is_set():
+            return
+        self._closing.set()
+        self._progress_at, seen, blocks = now(), set(command["seen"]), set(command["blocks"])
+        for number, (_, ended) in self._open.items():
+            if number in blocks and not ended.done():
+                self._blocks.add(number)
+                self._post(type="ended", number=number)
+            else:
+                self._end(number, End(number in seen, None))
+
+    async def until_closed(self) -> None:
         """Releases the locks before it revokes the lease, because a revocation would start their lock delays."""
-        self._is_closing = True
-        for number in self._open:
-            self._end(number, End(number in seen, None))
-        letting_go, limit = (
-            self._tasks.create_task(self._let_go()),
-            min(self._session.settings.request_timeout, CLOSING),
-        )
-        self._progress_at = now()
-        while not letting_go.done() and (left := self._progress_at + limit - now()) > 0:
+        await self._closing.wait()
+        await self._wait_for_blocks()
+        if self._blocks:
+            self._leave_blocks()
+        letting_go = self._tasks.create_task(self._let_go())
+        while not letting_go.done() and (left := self._patience_left()) > 0:
             await first(letting_go, timeout=left)
+
+    def _patience_left(self) -> float:
+        return self._progress_at + min(self._session.settings.request_timeout, CLOSING) - now()
+
+    async def _wait_for_blocks(self) -> None:
+        limit = now() + self._session.settings.close_timeout
+        while self._blocks and now() < limit:
+            is_releasing = (self._calls or len(self._open) > len(self._blocks)) and self._patience_left() > 0
+            if self._blocks <= self._closers and not is_releasing:
+                self._closers.clear()
+                self._post(type="others-closed")
+            await asyncio.sleep(0.01)
+
+    def _leave_blocks(self) -> None:
+        """Their grants stay in their leases, so nothing releases or revokes them (E4)."""
+        names = sorted({name for number in self._blocks for name in self._grants[number][1].names})
+        logger.warning(
+            "the client was closed, but blocks still run after close_timeout (%gs); their locks are left to expire: %s",
+            self._session.settings.close_timeout,
+            ", ".join(json.dumps(name, ensure_ascii=False) for name in names),
+        )
+        for number in self._blocks:
+            self._open.pop(number)[0].cancel()
+            self._post(type="done", number=number)
 
     async def _let_go(self) -> None:
         await asyncio.gather(*(task for task, _ in self._open.values()))
         await asyncio.gather(*self._calls)
-        if self._session.lease and not isinstance(await self._revoke(self._session.lease), LockError):
+        lease = self._session.lease
+        if lease and not self._blocks and not isinstance(await self._revoke(lease), LockError):
             for number, ending in self._unconfirmed.items():
                 self._post(type="done", number=number, ending=ending)
 
     def _end(self, number: int, end: End) -> None:
         if number in self._open and not (ended := self._open[number][1]).done():
             ended.set_result(end)
+            if number in self._blocks:
+                self._blocks.remove(number)
+                self._progress_at = now()
 
     async def _run(self, command: dict[str, Any], ended: Ended) -> None:
         number = command["number"]
@@ -154,7 +202,8 @@ class Requests:
                 return {}
             case "acquire":
                 wait = math.inf if command["wait"] is None else command["wait"]
-                request = Request(command["request"], wait, command["traceparent"], [*self._session.detached_releases])
+                releases, hold_at_most = [*self._session.detached_releases], command.get("hold_at_most", math.inf)
+                request = Request(command["request"], wait, command["traceparent"], releases, hold_at_most)
                 lease, grant = await self._acquire(request, ended)
                 return {"ending": await self._hold(command["number"], request, lease, grant, ended)}
             case "check":
@@ -231,6 +280,7 @@ class Requests:
                 request.progress = None
             elif response.HasField("granted"):
                 grant = Grant(request.names, response.granted.token, request_id, self._free_slots.pop())
+                grant.hold_limit = now() + request.hold_at_most
                 lease.add(grant)
                 self._session.comparison.on_grant(claim, grant)
                 self._session.origins.note_grant(lease.cluster, grant.token, lease.id, is_own=True)
@@ -273,15 +323,20 @@ class Requests:
         names, token = grant.names, grant.token
         self._grants[number] = lease, grant
         terms = {"names": names, "token": token, "lease_id": lease.id, "metadata": request.fields["metadata"]}
+        terms |= {"hold_at_most": request.hold_at_most, "hold_limit": grant.hold_limit}
         delay, hold = request.fields["lock_delay_ms"] / 1000, request.fields["hold_at_least_ms"] / 1000
         self._post(type="granted", number=number, slot=grant.slot, lock_delay=delay, hold_end=now() + hold, **terms)
         grant.on_asked = lambda name: self._post(type="asked", number=number, request=[name, *grant.asked[name]])
         for name in grant.asked:
             grant.on_asked(name)
+        if grant.hold_limit < math.inf:
+            self._tasks.create_task(self._limit_hold(number, lease, grant, NOTICE + delay, ended))
         await first(grant.lost, ended)
-        self._post(type="ended", number=number)
-        if grant.lost.done():
-            logger.warning("%r was lost (%s)", names[0], grant.lost.result())
+        self._post(type="ended", number=number, cause=grant.cause)
+        if grant.cause == "hold_at_most":
+            logger.warning("%r was lost (expired): hold_at_most (%gs) is over", names[0], request.hold_at_most)
+        elif grant.cause:
+            logger.warning("%r was lost (%s)", names[0], grant.cause)
         (is_seen, traceparent, is_detached), grant.is_ended = await ended, True
         del self._grants[number]
         if not is_seen:  # A release or a revocation alone would leave the minimum hold in force.
@@ -315,9 +370,20 @@ class Requests:
         is_confirmed = is_grant_gone(outcome) if isinstance(outcome, LockError) else outcome or ending == "revoked"
         if is_confirmed:
             self._progress_at = now()
-        elif self._is_closing:
+        elif self._closing.is_set():
             self._unconfirmed[number] = ending
         return ending
+
+    async def _limit_hold(self, number: int, lease: Lease, grant: Grant, notice: float, ended: Ended) -> None:
+        """Signals the loss, and releases the grant in place of the program after the notice (G5)."""
+        while (left := grant.hold_limit - now()) > 0:
+            if await first(ended, timeout=left):
+                return
+        if lease.grants.get(grant.token) is grant:
+            lease.lose_grant(grant.token, "expired")
+        await first(ended, timeout=notice)
+        if lease.is_alive():  # A lost lease must not be revoked while the program still works under it.
+            self._end(number, End(True, None))
 
     def _revoke(self, lease: Lease) -> asyncio.Task[wire.ServerMessage | LockError]:
         return self._start_call(lease, revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})

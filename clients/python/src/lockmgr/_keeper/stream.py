@@ -10,6 +10,7 @@ from typing import Any, ClassVar, NoReturn
 
 import grpc
 
+from .._credentials import authorization
 from .._errors import LockError
 from .._options import Settings
 from ..v1 import lock_pb2 as wire
@@ -43,7 +44,7 @@ class Stream:
         """Also returns if the connection has failed, because gRPC tells only a call why. `greet` then raises."""
         if self.route.address is None:
             raise self.route.lookup_error()
-        self._metadata = connection.authorization(self._settings)
+        self._metadata = authorization(self._settings)
         channel = self._channel = connection.open_channel(self.route, self.route.address, self._settings, limit)
         pending = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
         async with asyncio.timeout(limit):

@@ -40,4 +40,18 @@ export const pythonBugs: readonly Bug[] = [
     replace: "if is_confirmed:\n            pass",
     rule: "E2",
   },
+  {
+    name: "closing releases the lock of a running block",
+    file: `${keeper}/requests.py`,
+    search: "if number in blocks and not ended.done():",
+    replace: "if False:",
+    rule: "E3",
+  },
+  {
+    name: "the longest hold ends without a notice",
+    file: `${keeper}/requests.py`,
+    search: "await first(ended, timeout=notice)",
+    replace: "pass",
+    rule: "G5",
+  },
 ];
