@@ -28,7 +28,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from threading import Event, Timer
-from typing import Any
+from typing import Any, get_args
 from unittest.mock import patch
 from urllib.request import ProxyHandler, Request, build_opener
 
@@ -99,7 +99,10 @@ class Case(unittest.TestCase):
             client = lockmgr.connect({ENDPOINTS!r}, ttl={ttl}, connect_timeout={PATIENCE})
             name = {self.name!r}
         """
-        command = [sys.executable, "-u", "-c", "".join(map(textwrap.dedent, (before, start, source)))]
+        return self.run_program(before, start, source)
+
+    def run_program(self, *parts: str) -> psutil.Process:
+        command = [sys.executable, "-u", "-c", "".join(map(textwrap.dedent, parts))]
         program = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, process_group=0)
         self.program = self.enterContext(program)
         self.addCleanup(program.kill)
@@ -396,7 +399,7 @@ class Blocks(Case):
             lock._call.receive({"type": "done", "ending": "forced"})
 
         client = self.connect()
-        with patch.object(client._link, "send", wraps=client._link.send) as send:
+        with patch.object(client._link, "send", wraps=client._current_link().send) as send:
             with client.lock(self.name, wait_for_release=False) as lock:
                 send.side_effect = respond
             self.assertEqual(lock.loss_reason, "forced")
@@ -438,6 +441,20 @@ class Blocks(Case):
     def test_an_error_can_be_sent_to_another_process(self) -> None:
         error = pickle.loads(pickle.dumps(lockmgr.LockError("LOST", "text", {"reason": "forced"})))
         self.assertEqual((error.code, error.message, error.details), ("LOST", "text", {"reason": "forced"}))
+        self.assertIs(type(error), lockmgr.LostError)
+
+    def test_an_error_has_the_class_of_its_code_unless_the_program_has_its_own(self) -> None:
+        class OwnError(lockmgr.LockError):
+            def __init__(self) -> None:
+                super().__init__("LOST", "text")
+
+        for code in get_args(lockmgr.ErrorCode):
+            is_plain = code in ("NOT_FOUND", "INVALID", "UNSUPPORTED", "INTERNAL")
+            name = "LockError" if is_plain else f"{code.title().replace('_', '')}Error"
+            self.assertIs(type(lockmgr.LockError(code=code, message="text")), getattr(lockmgr, name))
+        self.assertIs(type(OwnError()), OwnError)
+        with self.connect().lock(self.name), self.assertRaises(lockmgr.LockedError):
+            self.connect().acquire(self.name, wait=0)
 
     def test_an_invalid_argument_is_named(self) -> None:
         client = self.connect()
@@ -460,6 +477,12 @@ class Blocks(Case):
             (client.observe, None, {}, "lock name must be a string, not NoneType"),
             (lambda lock: client.watch(lock=lock, prefix=""), "a", {}, "exactly one of prefix, lock and lease_id"),
             (lambda _: client.watch(), None, {}, "exactly one of prefix, lock and lease_id"),
+            (client.acquire, "a", {"hold_at_most": 0}, "hold_at_most .* 0.001 to 86400, not 0"),
+            (client.campaign, "a", {"hold_at_most": 1, "hold_at_least": 2}, "must not be below hold_at_least"),
+            (lockmgr.create_client, ENDPOINTS, {"close_timeout": -1}, "close_timeout must be a number of seconds"),
+            (lockmgr.create_client, ENDPOINTS, {"connect_timeout": 1}, "unknown option connect_timeout"),
+            (lockmgr.create_client, ENDPOINTS, {"token_file": self.name}, "cannot read token_file"),
+            (lockmgr.create_async_client, ENDPOINTS, {"tls": lockmgr.Tls(ca_file=__file__)}, "ca_file must contain"),
             (lockmgr.connect, "localhost", {}, "must be host:port"),
             (lockmgr.connect, "127.0.0.1.example:1", {"token": "a"}, "without encryption"),
             (lockmgr.connect, ENDPOINTS, {"token": "a b"}, "token must contain one token"),

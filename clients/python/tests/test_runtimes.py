@@ -129,15 +129,21 @@ class Runtimes(unittest.TestCase):
         """
         self.assertEqual(self.output_of(sys.executable, "-c", program), HELD)
 
-    def test_the_prefork_workers_of_celery_use_the_client_of_their_master_but_not_its_locks(self) -> None:
+    def test_the_prefork_workers_of_celery_use_the_client_of_their_master_and_reap_their_keepers(self) -> None:
+        def texts(pattern: str) -> list[str]:
+            return [text for file in folder.glob(pattern) if (text := file.read_text())]
+
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        options = "-q -A preloaded:app worker --pool=prefork --concurrency=2 --without-mingle --without-gossip"
+        options = (
+            "-q -A preloaded:app worker --pool=prefork -c2 --max-tasks-per-child=1 --without-mingle --without-gossip"
+        )
         environment = {**os.environ, "TEST_CELERY_FOLDER": str(folder), "C_FORCE_ROOT": "1"}
         master = self.start(sys.executable, "-Wignore", "-mcelery", *options.split(), env=environment)
         limit = time.monotonic() + PATIENCE
-        while len(files := list(folder.glob("*.json"))) < 4 and time.monotonic() < limit and master.poll() is None:
+        while len(texts("*.keepers")) < 4 and time.monotonic() < limit and master.poll() is None:
             time.sleep(0.05)
-        self.assert_workers_took_turns([json.loads(file.read_text()) for file in files])
+        self.assert_workers_took_turns([*map(json.loads, texts("*.json"))])
+        self.assertEqual((texts("*.state"), texts("*.keepers")), (["held"] * 4, ["0"] * 4))
 
     @unittest.skipUnless(sys.platform == "linux", "needs a mount namespace")
     def test_the_client_needs_no_writable_directory(self) -> None:

@@ -81,7 +81,7 @@ export const pythonCommand = (program: string, client: string = installed.client
 ];
 
 async function runTests(file: string, env: RunOptions["env"], python = "python"): Promise<void> {
-  const args = ["-m", "unittest", "-v", `tests/${file}.py`];
+  const args = ["-m", "unittest", "discover", "-v", "tests", `${file}.py`];
   // An exception in a thread or in a keeper does not fail a test.
   assert.doesNotMatch(await develop(python, args, { PYTHONPATH: join(folder, "src"), ...env }), /Traceback/);
 }
@@ -101,7 +101,9 @@ export const pythonChecks = {
   "the tests of the package pass": () =>
     withCluster({ size: 1 }, async ({ sites }) => {
       const { grpc, http } = at(sites, 0);
-      await runTests("test_client", { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
+      for (const file of ["test_client", "test_lifecycle"]) {
+        await runTests(file, { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
+      }
     }),
   "the keeper survives its own errors, frees its sockets and limits its work": () => runTests("test_keeper", {}),
   "names, proxies and certificate authorities work": (endpoint: string) => {

@@ -29,12 +29,21 @@ def web(_: object, start_response: Callable[[str, list[tuple[str, str]]], object
 
 
 if folder := os.environ.get("TEST_CELERY_FOLDER", ""):
-    from celery import Celery
+    import psutil
+    from celery import Celery, signals
+
+    def lock_at_the_end(**_: object) -> None:
+        Path(folder, f"{os.getpid()}.state").write_text(client.acquire(uuid.uuid4().hex).state)
+
+    def count_keepers(**_: object) -> None:
+        Path(folder, f"{os.getpid()}.keepers").write_text(str(len(psutil.Process().children())))
 
     def save(number: int) -> None:
         Path(folder, f"{number}.part").write_text(work())
+        signals.worker_process_shutdown.connect(count_keepers)  # after the receiver of the client
         Path(folder, f"{number}.part").rename(Path(folder, f"{number}.json"))
 
+    signals.worker_process_shutdown.connect(lock_at_the_end)
     queue = os.path.join(folder, "queue")
     os.mkdir(queue)
     app = Celery(broker="filesystem://")

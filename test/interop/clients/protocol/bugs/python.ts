@@ -45,13 +45,13 @@ export const pythonBugs: readonly Bug[] = [
     file: `${keeper}/requests.py`,
     search: "if number in blocks and not ended.done():",
     replace: "if False:",
-    rule: "E3",
+    rule: "E3 closing signals",
   },
   {
     name: "the longest hold ends without a notice",
     file: `${keeper}/requests.py`,
     search: "await first(ended, timeout=notice)",
     replace: "pass",
-    rule: "G5",
+    rule: "G5 a longest hold ends only",
   },
 ];
