@@ -35,13 +35,17 @@ func (c *Client) WithLock(ctx context.Context, name string, use func(context.Con
 func (c *Client) WithLocks(
 	ctx context.Context, names []string, use func(context.Context) error, options ...Option,
 ) (err error) {
-	lock, err := c.acquire(ctx, ctx, names, options)
+	lock, err := c.acquire(ctx, names, options, true)
 	if err != nil {
 		return err
 	}
 	defer func() {
+		completesClosing := c.blocks.remove(lock)
 		if lost := lock.Release(); lost != nil {
 			err = errors.Join(lost, err)
+		}
+		if completesClosing {
+			<-c.closing.done
 		}
 	}()
 	return use(lock.Context())
@@ -54,11 +58,15 @@ func (c *Client) Acquire(ctx context.Context, name string, options ...Option) (*
 
 // AcquireAll is [Client.Acquire] for several locks, as in [Client.WithLocks].
 func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Option) (*Lock, error) {
-	return c.acquire(ctx, context.WithoutCancel(ctx), names, options)
+	return c.acquire(ctx, names, options, false)
 }
 
-// acquire returns a lock whose context is derived from parent.
-func (c *Client) acquire(ctx, parent context.Context, names []string, options []Option) (*Lock, error) {
+// acquire returns a lock whose context is derived from ctx. Only that of a block also ends with ctx.
+func (c *Client) acquire(ctx context.Context, names []string, options []Option, isBlock bool) (*Lock, error) {
+	parent := ctx
+	if !isBlock {
+		parent = context.WithoutCancel(ctx)
+	}
 	r, err := newRequest(names, options)
 	if err != nil {
 		return nil, err
@@ -100,6 +108,9 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 		}
 		var lock *Lock
 		if lock, err = c.acquireUnderLease(limited, patient, parent, r); err == nil {
+			if isBlock && !c.closesAtOnce {
+				c.blocks.add(lock)
+			}
 			return lock, nil
 		}
 		if r.earlierReleases != nil && err.mayBeCausedByOwnLock() {
@@ -111,7 +122,7 @@ func (c *Client) acquire(ctx, parent context.Context, names []string, options []
 // awaitAnswer returns why a request ends whose response is later than the margin. Until the service has answered, the
 // lock may be free, with the grant on its way (R6).
 func (c *Client) awaitAnswer(ctx context.Context, r *request) error {
-	for ; ctx.Err() == nil && c.state.Load().session != nil; sleep(ctx, waitMargin) {
+	for ; ctx.Err() == nil && (c.isStarting.Load() || c.state.Load().session != nil); sleep(ctx, waitMargin) {
 		if r.answer.Load() != nil {
 			return ErrWaitTimeout
 		}

@@ -186,7 +186,12 @@ func (k *keeper) noteFailure(a *attempt, err *Error) {
 	}
 	a.to.problem, a.to.hasRefused = err, err.isRefusal()
 	d.collect()
-	k.publish(d.outage(err))
+	outage := d.outage(err)
+	if k.isStarting.Load() && !slices.ContainsFunc(d.targets(), func(t *target) bool { return t.problem == nil }) {
+		k.isStarting.Store(false)
+		k.log(slog.LevelWarn, "not connected yet", "error", outage.outage) // A call may wait without a limit.
+	}
+	k.publish(outage)
 }
 
 // closeNeedlessAttempts leaves those whose welcome would renew the lease (C8).

@@ -14,10 +14,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
-	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,14 +36,15 @@ type Client struct {
 	state      atomic.Pointer[state]
 	open       context.Context // Ends when Close begins.
 	beginClose context.CancelFunc
-	ctx        context.Context // Ends when Close returns.
+	ctx        context.Context // Ends when the closing is complete.
 	stop       context.CancelCauseFunc
-	closeOnce  sync.Once
-	closeTimer atomic.Pointer[time.Timer] // Nil until Close begins.
-	acquiring  sync.RWMutex               // Each request holds it for reading, so that Close can wait for all of them.
-	cancels    sync.WaitGroup             // The cancellations that the service has not confirmed.
-	requests   chan struct{}              // A semaphore for requestsMax.
-	background chan struct{}              // A semaphore for backgroundMax.
+	start      func() // Starts the keeper, once.
+	closing    closing
+	blocks     blocks
+	acquiring  sync.RWMutex   // Each request holds it for reading, so that Close can wait for all of them.
+	cancels    sync.WaitGroup // The cancellations that the service has not confirmed.
+	requests   chan struct{}  // A semaphore for requestsMax.
+	background chan struct{}  // A semaphore for backgroundMax.
 	origins    origins
 	goroutines goroutines
 	logCalls   atomic.Int64
@@ -56,11 +53,14 @@ type Client struct {
 
 	sharesTask    bool
 	staysAtNode   bool
+	closesAtOnce  bool
+	isStarting    atomic.Bool                // From NewClient until there is a session, or each route has failed.
 	latestRelease atomic.Pointer[settlement] // Of those that the program does not wait for.
 
-	patience     time.Duration // How long a node may take before the client also tries another one.
-	closeTimeout time.Duration // How long Close waits for the next confirmed release.
-	exitTimeout  time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
+	patience       time.Duration // How long a node may take before the client also tries another one.
+	closeTimeout   time.Duration // How long Close waits for blocks.
+	confirmTimeout time.Duration // How long it waits for the next confirmed release.
+	exitTimeout    time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
 }
 
 // Connect opens a lease with one of the endpoints, which are given as "host:port,host:port". List all nodes.
@@ -71,7 +71,8 @@ func Connect(ctx context.Context, endpoints string, config Config) (*Client, err
 	return ConnectWith(ctx, endpoints, config)
 }
 
-// A ConnectOption changes [ConnectWith]. A further field in [Config] would break literals without field names.
+// A ConnectOption changes [ConnectWith] or [NewClient]. A further field in [Config] would break literals without field
+// names.
 type ConnectOption func(*Client)
 
 // StayAtNode keeps the client at its node until that fails, instead of moving to the leader.
@@ -83,39 +84,11 @@ func ShareTask(shares bool) ConnectOption { return func(c *Client) { c.sharesTas
 
 // ConnectWith is [Connect] with options.
 func ConnectWith(ctx context.Context, endpoints string, config Config, options ...ConnectOption) (*Client, error) {
-	if err := config.complete(); err != nil {
-		return nil, err
-	}
-	shares := cmp.Or(variable("LOCKMGR_SHARE_TASK"), "false")
-	if shares != "true" && shares != "false" {
-		return nil, newError(ErrInvalid, "LOCKMGR_SHARE_TASK must be true or false, not %q", shares)
-	}
-	c := newClient(config)
-	c.sharesTask = shares == "true"
-	for _, option := range options {
-		option(c)
-	}
-	return c.start(ctx, endpoints)
-}
-
-func newClient(config Config) *Client {
-	return &Client{
-		config: config, patience: min(max(config.TTL/6, 300*time.Millisecond), 3*time.Second),
-		closeTimeout: min(config.RequestTimeout, 3*time.Second), exitTimeout: time.Second,
-	}
-}
-
-func (c *Client) start(ctx context.Context, endpoints string) (*Client, error) {
-	nodes, err := c.config.parseEndpoints(endpoints)
+	c, _, err := configure(endpoints, config, options)
 	if err != nil {
 		return nil, err
 	}
-	c.requests, c.background = make(chan struct{}, requestsMax), make(chan struct{}, backgroundMax)
-	c.ctx, c.stop = context.WithCancelCause(context.Background())
-	c.open, c.beginClose = context.WithCancel(c.ctx)
-	c.state.Store(&state{outage: errNoResponse, replaced: make(chan struct{})})
-	c.goroutines.start(func() { (&keeper{Client: c}).run(nodes) })
-
+	c.start()
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(c.config.ConnectTimeout, defaultTimeout))
 	defer cancel()
 	_, err = c.await(limited, func(s *state) bool {
@@ -132,71 +105,70 @@ func (c *Client) start(ctx context.Context, endpoints string) (*Client, error) {
 	return nil, err
 }
 
-// LeaseID returns the id of the client's lease. After the lease is lost, the id changes when there is a new one.
-func (c *Client) LeaseID() uint64 { return c.state.Load().lease.id }
-
-// Close ends all waits, watches and contexts of locks, releases the locks, and ends the lease. It does not wait for the
-// functions that use the locks. If the service does not respond within a few seconds, Close returns an error, and logs
-// a warning for each lock that may stay held until the lease expires. Later calls return nil.
-func (c *Client) Close() (err error) {
-	c.closeOnce.Do(func() {
-		defer c.goroutines.wait(c.exitTimeout)
-		defer c.stop(errClosed)
-		c.beginClose()
-		timeout := time.AfterFunc(c.closeTimeout, func() { c.stop(errClosed) })
-		defer timeout.Stop()
-		c.closeTimer.Store(timeout)
-		c.acquiring.Lock()
-		l := c.state.Load().lease
-		c.acquiring.Unlock()
-		// Revoking the lease alone would start the lock delays.
-		var releases sync.WaitGroup
-		locks, _ := l.known()
-		for _, lock := range locks {
-			lock.lose(Closed)
-			if !lock.isDetached() {
-				releases.Go(func() { lock.sendRelease(c.ctx) })
-			}
+// NewClient is [ConnectWith] without waiting for the service. It only checks the arguments and the files that they
+// name. The client connects at the first call that needs the service. Until it succeeds, calls behave as in any outage.
+func NewClient(endpoints string, config Config, options ...ConnectOption) (*Client, error) {
+	c, nodes, err := configure(endpoints, config, options)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.config.headers(); err != nil {
+		return nil, err
+	}
+	for _, node := range nodes {
+		if _, err := c.config.transport(node); err != nil {
+			return nil, err
 		}
-		releases.Wait()
-		c.unsettled().wait(c.ctx)
-		c.cancels.Wait() // After the revocation, a cancellation could no longer end a minimum hold.
-		if failure := c.revoke(l); failure != nil && failure != errLeaseEnded {
-			err = newError(ErrUnreachable, "the service has not confirmed the end of the lease, which will expire")
-			l.lose(Closed)
-			c.goroutines.start(func() { c.warnOfLeftovers(l, locks) })
-		}
-	})
-	return err
+	}
+	c.isStarting.Store(true)
+	return c, nil
 }
 
-// warnOfLeftovers names the locks whose release is not confirmed, and those that a cancelled request may still get.
-func (c *Client) warnOfLeftovers(l *lease, locks map[uint64]*Lock) {
-	if l.check() == Revoked {
-		return
+// configure returns a client that has no goroutine yet.
+func configure(endpoints string, config Config, options []ConnectOption) (*Client, []endpoint, *Error) {
+	if err := config.complete(); err != nil {
+		return nil, nil, err
 	}
-	// A renewal or a hello may have arrived without its response. The deadline of a lost lease no longer changes.
-	deadline := earlier(now(), l.end()).Add(c.config.TTL)
-	ends := map[string]time.Time{}
-	note := func(r *request, granted time.Time) {
-		for _, name := range r.names {
-			candidates := []time.Time{ends[name], deadline.Add(r.lockDelay), granted.Add(r.holdAtLeast)}
-			ends[name] = slices.MaxFunc(candidates, time.Time.Compare)
-		}
+	c := newClient(config)
+	err := cmp.Or(readSwitch("LOCKMGR_SHARE_TASK", &c.sharesTask), readSwitch("LOCKMGR_CLOSE_AT_ONCE", &c.closesAtOnce))
+	for _, option := range options {
+		option(c)
 	}
-	for _, lock := range locks {
-		if !lock.hasEnded() {
-			note(lock.request, lock.granted)
-		}
+	nodes, invalid := config.parseEndpoints(endpoints)
+	c.start = sync.OnceFunc(func() { c.goroutines.start(func() { (&keeper{Client: c}).run(nodes) }) })
+	return c, nodes, cmp.Or(err, invalid, checkRange("CloseTimeout", c.closeTimeout, 0, spanMax))
+}
+
+func readSwitch(name string, isOn *bool) *Error {
+	text := cmp.Or(variable(name), "false")
+	if *isOn = text == "true"; !*isOn && text != "false" {
+		return newError(ErrInvalid, "%s must be true or false, not %q", name, text)
 	}
-	_, requests := l.known()
-	for _, r := range requests {
-		note(r, deadline)
+	return nil
+}
+
+func newClient(config Config) *Client {
+	c := &Client{
+		config: config, patience: min(max(config.TTL/6, 300*time.Millisecond), 3*time.Second),
+		closeTimeout: defaultTimeout, confirmTimeout: min(config.RequestTimeout, 3*time.Second), exitTimeout: time.Second,
+		requests: make(chan struct{}, requestsMax), background: make(chan struct{}, backgroundMax),
+		blocks:  blocks{running: map[*Lock]bool{}, changed: make(chan struct{}, 1)},
+		closing: closing{onlyCallersLeft: make(chan struct{}), done: make(chan struct{})},
 	}
-	for _, name := range slices.Sorted(maps.Keys(ends)) {
-		until := time.Now().Add(ends[name].Sub(now())).UTC().Format("2006-01-02T15:04:05.000Z")
-		c.logNow(slog.LevelWarn, fmt.Sprintf("lock %q may stay held until %s: its release is not confirmed", name, until))
+	c.ctx, c.stop = context.WithCancelCause(context.Background())
+	c.open, c.beginClose = context.WithCancel(c.ctx)
+	c.closing.patient, c.closing.giveUp = context.WithCancelCause(c.ctx)
+	c.state.Store(&state{outage: errNoResponse, replaced: make(chan struct{})})
+	return c
+}
+
+// LeaseID returns the id of the client's lease, or 0 before the first one. After the lease is lost, the id changes when
+// there is a new one.
+func (c *Client) LeaseID() uint64 {
+	if l := c.state.Load().lease; l != nil {
+		return l.id
 	}
+	return 0
 }
 
 // admit counts a call of the program until done is called. The context of the call also ends when Close begins.
@@ -204,6 +176,7 @@ func (c *Client) admit(ctx context.Context) (admitted context.Context, done func
 	if c.open.Err() != nil {
 		return nil, nil, errClosed
 	}
+	c.start()
 	select {
 	case c.requests <- struct{}{}:
 	default:
@@ -235,7 +208,8 @@ func (c *Client) whenRejected(isTry bool) func(*state) bool {
 	// The service may have come back since a refusal that is older than this call.
 	before := c.state.Load()
 	return func(s *state) bool {
-		return s.isRefused && s != before && (isTry || s.outage.Code != ErrUnreachable && s.lease.check() != "")
+		return s.isRefused && s != before &&
+			(isTry || s.outage.Code != ErrUnreachable && (s.lease == nil || s.lease.check() != ""))
 	}
 }
 

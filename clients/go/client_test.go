@@ -29,7 +29,7 @@ func connectWith(t *testing.T, logger *slog.Logger) *Client {
 	if err != nil {
 		t.Fatalf("LOCKMGR_ENDPOINTS must name a node: %v", err)
 	}
-	c.closeTimeout, c.exitTimeout = time.Hour, time.Hour
+	c.closeTimeout, c.confirmTimeout, c.exitTimeout = time.Hour, time.Hour, time.Hour
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -123,7 +123,7 @@ func TestRiskComesAndGoes(t *testing.T) {
 
 func TestQueriesOutlastOverload(t *testing.T) {
 	ctx, c := t.Context(), newClient(Config{TTL: time.Hour, RequestTimeout: time.Hour})
-	c.ctx, c.open, c.requests = ctx, ctx, make(chan struct{}, 1)
+	c.start = func() {}
 	s, l := c.newSession(), newLease(ctx, 1, time.Hour, now().Add(time.Hour))
 	c.state.Store(&state{session: s, lease: l})
 	go func() {

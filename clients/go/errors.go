@@ -47,7 +47,7 @@ type Reason string
 
 // The reasons for [ErrLost].
 const (
-	Expired     Reason = "expired"     // The lease was not renewed in time.
+	Expired     Reason = "expired"     // The lease was not renewed in time, or the time of HoldAtMost has passed.
 	Unreachable Reason = "unreachable" // The lease ran out while the client had no connection.
 	Revoked     Reason = "revoked"     // An operator has ended the lease, or the service is another cluster now.
 	Forced      Reason = "forced"      // An operator has taken the lock away, or another request has released it.

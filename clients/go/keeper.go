@@ -159,6 +159,7 @@ func (k *keeper) noteUp() {
 	k.search, k.move = nil, nil
 	k.closeNeedlessAttempts()
 	k.publish(state{})
+	k.isStarting.Store(false)
 }
 
 // begin makes the attempt the session.

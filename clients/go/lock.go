@@ -24,8 +24,12 @@ type Lock struct {
 	parent, ctx  context.Context
 	cancel       context.CancelCauseFunc
 	unwatch      func() bool
+	stopLimit    context.CancelFunc // Nil without HoldAtMost.
+	goroutine    string             // That of its block, if it has one.
 	state        atomic.Pointer[lockState]
 	releaseOnce  func() error
+	endOnce      sync.Once
+	takenBy      Reason // The result of endOnce.
 	releaseTrace atomic.Pointer[string]
 	granted      time.Time
 	yieldAsked   chan struct{}
@@ -94,6 +98,11 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 		early, former = l.early[token], l.locks[token]
 		l.locks[token] = lock
 		lock.unwatch = context.AfterFunc(l.ctx, lock.check)
+		if r.holdAtMost != 0 {
+			var limited context.Context
+			limited, lock.stopLimit = context.WithCancel(l.ctx)
+			c.goroutines.start(func() { lock.limitHold(limited) })
+		}
 		if l.gaps != gaps {
 			c.goroutines.start(lock.verify)
 		}
@@ -163,6 +172,7 @@ func (l *Lock) check() {
 	if reason := l.lease.check(); reason != "" {
 		l.lose(reason)
 	}
+	l.checkHold()
 	_ = l.parent.Err() // An outer lock may have another lease.
 }
 
@@ -233,6 +243,9 @@ func (l *Lock) Release() error { return l.releaseOnce() }
 func (l *Lock) release() error {
 	l.check()
 	l.unwatch()
+	if l.stopLimit != nil {
+		l.stopLimit()
+	}
 	l.cancel(nil)
 	if l.request.releasesWithoutWaiting && l.releaseWithoutWaiting() {
 		return nil
@@ -247,7 +260,7 @@ func (l *Lock) release() error {
 func (l *Lock) beginRelease(ctx context.Context) <-chan Reason {
 	taken := make(chan Reason, 1)
 	l.client.goroutines.start(func() {
-		taken <- l.sendRelease(ctx)
+		taken <- l.endGrant(ctx)
 		// The program no longer uses the lost lease, so others need not wait until it expires on the service.
 		if l.lease.remove(l) == 0 && l.lease.check() != "" {
 			l.client.revoke(l.lease)
@@ -278,6 +291,12 @@ func (l *Lock) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Erro
 	return nil
 }
 
+// endGrant sends only one release, although the program, the closing and the longest hold may all ask for it.
+func (l *Lock) endGrant(ctx context.Context) Reason {
+	l.endOnce.Do(func() { l.takenBy = l.sendRelease(ctx) })
+	return l.takenBy
+}
+
 // sendRelease returns a reason if another request had already ended the grant.
 func (l *Lock) sendRelease(ctx context.Context) Reason {
 	if l.lease.check() != "" || l.lease.isReplaced(l) {
@@ -289,14 +308,13 @@ func (l *Lock) sendRelease(ctx context.Context) Reason {
 	response, err := l.client.deliver(ctx, l.lease, message)
 	if err == nil {
 		l.advance(onEnd, nil)
-		if timer := l.client.closeTimer.Load(); timer != nil {
-			timer.Reset(l.client.closeTimeout) // E2
+		if timer := l.client.closing.confirmTimer.Load(); timer != nil {
+			timer.Reset(l.client.confirmTimeout) // E2
 		}
 	} else if l.client.open.Err() == nil && l.lease.check() == "" {
 		l.client.log(slog.LevelWarn, "release rejected", "locks", l.request.names, "error", err)
 	}
-	// Close sends a release of its own.
-	if response.GetReleased().GetAlreadyReleased() && (l.client.open.Err() == nil || l.isDetached()) {
+	if response.GetReleased().GetAlreadyReleased() {
 		return Forced
 	}
 	return reasonByEnding[response.GetReleased().GetHow()]

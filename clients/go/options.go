@@ -17,6 +17,9 @@ import (
 // waitMax is the longest wait that the service accepts. A request without a limit is sent again after it.
 const waitMax = 24 * time.Hour
 
+// holdMax is the limit of HoldAtLeast and HoldAtMost.
+const holdMax = 24 * time.Hour
+
 // numberMax is the highest token, lease id and revision.
 const numberMax = 1<<53 - 1
 
@@ -31,6 +34,7 @@ type request struct {
 	traceparent                  *string
 	hasWaitLimit                 bool
 	wait, lockDelay, holdAtLeast time.Duration
+	holdAtMost                   time.Duration // 0 without a limit.
 	metadata, task               string
 	started                      time.Time
 	enclosing                    []*Lock // The innermost first.
@@ -121,7 +125,7 @@ func LockDelay(delay time.Duration) Option {
 func HoldAtLeast(span time.Duration) Option {
 	return func(r *request) *Error {
 		r.holdAtLeast = span
-		return checkRange("HoldAtLeast", span, 0, 24*time.Hour)
+		return checkRange("HoldAtLeast", span, 0, holdMax)
 	}
 }
 
@@ -153,6 +157,9 @@ func newRequest(names []string, options []Option) (*request, *Error) {
 	}
 	for _, option := range options {
 		err = cmp.Or(err, option(r))
+	}
+	if err == nil && r.holdAtMost != 0 && r.holdAtMost < r.holdAtLeast {
+		err = newError(ErrInvalid, "HoldAtMost (%v) must not be less than HoldAtLeast (%v)", r.holdAtMost, r.holdAtLeast)
 	}
 	return r, err
 }

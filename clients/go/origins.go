@@ -60,6 +60,11 @@ func (r *recentNumbers) set(number any, cluster int) {
 }
 
 // currentCluster returns the number that the keeper has for the cluster of the latest session.
-func (c *Client) currentCluster() int { return c.state.Load().lease.cluster }
+func (c *Client) currentCluster() int {
+	if l := c.state.Load().lease; l != nil {
+		return l.cluster
+	}
+	return 0
+}
 
 func (c *Client) clusterOf(number any) int { return c.origins.of(number, c.currentCluster()) }

@@ -35,10 +35,12 @@ type command struct {
 	Names                                     []wanted
 	Priority                                  int
 	LockDelayMs, HoldAtLeastMs, Ms            int
-	WaitMs                                    *int
+	WaitMs, Inside                            *int
+	HoldAtMostMs, CloseTimeoutMs              *int
 	Metadata                                  any
+	IsLazy, IsPlain, WithMessage              bool
 	HasBrokenCallbacks                        bool
-	FollowLeader, WaitForRelease              *bool
+	FollowLeader, WaitForRelease, CloseAtOnce *bool
 	Workers                                   struct {
 		Name  string
 		Count int
@@ -69,6 +71,7 @@ type response map[string]any
 type block struct {
 	ctx        context.Context
 	leave      func() error
+	inside     chan func()         // The function of WithLock calls these.
 	leadership *lockmgr.Leadership // Only of a campaign.
 	lateLoss   chan error          // Only of a lock that is released without waiting.
 }
@@ -126,15 +129,7 @@ func execute(ctx context.Context, c command) response {
 	b, _ := entered.(block)
 	switch c.Op {
 	case "connect":
-		var options []lockmgr.ConnectOption
-		if c.FollowLeader != nil && !*c.FollowLeader {
-			options = append(options, lockmgr.StayAtNode())
-		}
-		connected, err := lockmgr.ConnectWith(ctx, c.Endpoints, lockmgr.Config{
-			Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),
-			CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile, Token: token[string](c),
-			TokenFile: c.TokenFile, Logger: slog.New(breakable{slog.Default().Handler()}),
-		}, options...)
+		connected, err := connect(ctx, c)
 		client.Store(connected)
 		return result(err)
 	case "lock":
@@ -148,10 +143,15 @@ func execute(ctx context.Context, c command) response {
 		return response{"held": b.ctx.Err() == nil}
 	case "lost":
 		<-b.ctx.Done()
-		if b.lateLoss != nil && !errors.Is(context.Cause(b.ctx), lockmgr.ErrLost) {
-			return response{"reason": result(<-b.lateLoss)["reason"]}
+		loss := context.Cause(b.ctx)
+		if b.lateLoss != nil && !errors.Is(loss, lockmgr.ErrLost) {
+			loss = <-b.lateLoss
 		}
-		return response{"reason": result(context.Cause(b.ctx))["reason"]}
+		r := response{"reason": result(loss)["reason"]}
+		if c.WithMessage {
+			r["message"] = result(loss)["message"]
+		}
+		return r
 	case "disconnections":
 		return response{"disconnections": disconnections.Load()}
 	case "atRisk":
@@ -161,7 +161,7 @@ func execute(ctx context.Context, c command) response {
 		y := lockmgr.YieldRequestOf(b.ctx)
 		return response{"yielding": response{"lock": y.Lock, "reason": y.Reason, "graceMs": y.Grace.Milliseconds()}}
 	case "campaign":
-		leadership, err := client.Load().Campaign(ctx, *c.Name, c.Value, waitOptions(c)...)
+		leadership, err := client.Load().Campaign(ctx, *c.Name, c.Value, timeLimits(c)...)
 		if err == nil {
 			err = runWorkers(leadership.Context(), c)
 		}
@@ -191,13 +191,45 @@ func execute(ctx context.Context, c command) response {
 		}
 	case "close":
 		// Only this client also returns an error for what it leaves behind.
-		if err := client.Load().Close(); !errors.Is(err, lockmgr.ErrUnreachable) {
+		if err := closeClient(c); !errors.Is(err, lockmgr.ErrUnreachable) {
 			return result(err)
 		}
 	default:
 		log.Fatalf("unknown op %q", c.Op)
 	}
 	return response{}
+}
+
+func connect(ctx context.Context, c command) (*lockmgr.Client, error) {
+	var options []lockmgr.ConnectOption
+	if c.FollowLeader != nil && !*c.FollowLeader {
+		options = append(options, lockmgr.StayAtNode())
+	}
+	if c.CloseTimeoutMs != nil {
+		options = append(options, lockmgr.CloseTimeout(ms(*c.CloseTimeoutMs)))
+	}
+	if c.CloseAtOnce != nil {
+		options = append(options, lockmgr.CloseAtOnce(*c.CloseAtOnce))
+	}
+	config := lockmgr.Config{
+		Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),
+		CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile, Token: token[string](c),
+		TokenFile: c.TokenFile, Logger: slog.New(breakable{slog.Default().Handler()}),
+	}
+	if c.IsLazy {
+		return lockmgr.NewClient(c.Endpoints, config, options...)
+	}
+	return lockmgr.ConnectWith(ctx, c.Endpoints, config, options...)
+}
+
+func closeClient(c command) error {
+	if c.Inside == nil {
+		return client.Load().Close()
+	}
+	entered, _ := blocks.Load(*c.Inside)
+	closed := make(chan error)
+	entered.(block).inside <- func() { closed <- client.Load().Close() }
+	return <-closed
 }
 
 func token[T any](c command) (value T) {
@@ -217,13 +249,15 @@ func enter(ctx context.Context, c command) response {
 	for _, lock := range c.Names {
 		names = append(names, lock.Name)
 	}
-	entered, leave, ended := make(chan context.Context), make(chan struct{}), make(chan error)
+	entered, inside, ended := make(chan context.Context), make(chan func()), make(chan error)
 	stay := func(ctx context.Context) error {
 		if err := runWorkers(ctx, c); err != nil {
 			return err
 		}
 		entered <- ctx
-		<-leave
+		for call := range inside {
+			call()
+		}
 		return nil
 	}
 	use := stay
@@ -236,10 +270,19 @@ func enter(ctx context.Context, c command) response {
 		lateLoss = make(chan error, 1)
 		all = append(all, lockmgr.ReleaseWithoutWaiting(func(err error) { lateLoss <- err }))
 	}
+	if c.IsPlain {
+		lock, err := client.Load().AcquireAll(ctx, names, all...)
+		if err != nil {
+			return result(err)
+		}
+		blocks.Store(c.ID, block{ctx: lock.Context(), lateLoss: lateLoss, leave: lock.Release})
+		return response{"token": lock.Token()}
+	}
 	go func() { ended <- client.Load().WithLocks(ctx, names, use, all...) }()
 	select {
 	case held := <-entered:
-		blocks.Store(c.ID, block{ctx: held, lateLoss: lateLoss, leave: func() error { close(leave); return <-ended }})
+		leave := func() error { close(inside); return <-ended }
+		blocks.Store(c.ID, block{ctx: held, lateLoss: lateLoss, inside: inside, leave: leave})
 		return response{"token": lockmgr.Token(held)}
 	case err := <-ended:
 		return result(err)
@@ -262,7 +305,7 @@ func options(c command) []lockmgr.Option {
 	all := []lockmgr.Option{
 		lockmgr.Priority(c.Priority), lockmgr.LockDelay(ms(c.LockDelayMs)), lockmgr.HoldAtLeast(ms(c.HoldAtLeastMs)),
 	}
-	all = slices.Concat(all, c.mode.options(), waitOptions(c))
+	all = slices.Concat(all, c.mode.options(), timeLimits(c))
 	for _, lock := range c.Names {
 		for _, mode := range lock.mode.options() {
 			all = append(all, lockmgr.For(lock.Name, mode))
@@ -284,11 +327,14 @@ func (m mode) options() (all []lockmgr.Option) {
 	return all
 }
 
-func waitOptions(c command) []lockmgr.Option {
-	if c.WaitMs == nil {
-		return nil
+func timeLimits(c command) (all []lockmgr.Option) {
+	if c.WaitMs != nil {
+		all = append(all, lockmgr.Wait(ms(*c.WaitMs)))
 	}
-	return []lockmgr.Option{lockmgr.Wait(ms(*c.WaitMs))}
+	if c.HoldAtMostMs != nil {
+		all = append(all, lockmgr.HoldAtMost(ms(*c.HoldAtMostMs)))
+	}
+	return all
 }
 
 func result(err error) response {

@@ -45,4 +45,18 @@ export const goBugs: readonly Bug[] = [
     replace: "k.do(func() { k.greet(a); served = a.lease })",
     rule: "M4 a move to a node that sends",
   },
+  {
+    name: "closing releases the lock of a running block",
+    file: "clients/go/closing.go",
+    search: " && !c.blocks.has(lock)",
+    replace: "",
+    rule: "E3 closing signals",
+  },
+  {
+    name: "the longest hold ends without a notice",
+    file: "clients/go/hold.go",
+    search: "holdNotice+l.request.lockDelay",
+    replace: "0",
+    rule: "G5 a longest hold ends only",
+  },
 ];
