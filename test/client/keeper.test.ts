@@ -105,6 +105,17 @@ test("a client without a lease has one ttl to replace a token that the service h
   ]);
 });
 
+test("a short wait outlasts the first attempt to connect, but not its failure (C11)", () => {
+  const keeper = startKeeper({ ...settingOf("a:1", {}), incarnation: "i" });
+  receive(keeper, { type: "start" }, 0);
+  receive(keeper, { type: "acquire", call: 1, spec: specOf(demandsOf("a"), { waitMs: 1 }, "") }, 0);
+  receive(keeper, { type: "timeout", timer: "request", id: 1 }, 251);
+  assert.is(keeper.requests.size, 1);
+  receive(keeper, { ...broken, stream: keeper.lastStream }, 300);
+  receive(keeper, { type: "timeout", timer: "request", id: 1 }, 501);
+  assert.is(keeper.requests.size, 0);
+});
+
 test("the deadline of the session's lease counts from its hello", () => {
   const { respond, leaseOfGrant } = acquiring();
   respond("acquire", granted, 500);

@@ -9,7 +9,7 @@ import { dropCall, startCall } from "./calls.ts";
 import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts";
 import { addLock, cancellation, noteEnded } from "./locks.ts";
 import { openLease } from "./openings.ts";
-import { outageError } from "./outage.ts";
+import { hasTriedAll, outageError } from "./outage.ts";
 import {
   cancelTimer,
   firstUnawaited,
@@ -138,7 +138,9 @@ export function onRequestTimeout(keeper: Keeper, request: Request): void {
     return failRequest(keeper, request, stage.error);
   const lock = nameOf(request);
   const fail = (error: ErrorData) => abortRequest(keeper, request, { ...error, details: { lock } });
-  if (keeper.session.type !== "up") return fail(failureFrom(outageError(keeper)));
+  // C11: the first connection can take longer than a short wait, and that is no outage.
+  const isStarting = keeper.disconnectedAt === Number.NEGATIVE_INFINITY && !hasTriedAll(keeper);
+  if (keeper.session.type !== "up" && !isStarting) return fail(failureFrom(outageError(keeper)));
   if (stage.type === "sent") {
     const { lastError: error } = stage.call;
     if (error !== null)

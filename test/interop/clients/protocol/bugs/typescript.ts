@@ -38,4 +38,18 @@ export const typescriptBugs: readonly Bug[] = [
     replace: "",
     rule: "M3",
   },
+  {
+    name: "closing releases the lock of a running block",
+    file: "src/client/keeper/closing.ts",
+    search: "kept.set(lock.number, block);",
+    replace: "releaseLock(keeper, lock);",
+    rule: "E3 closing signals",
+  },
+  {
+    name: "a lock passes on without a notice after its longest hold",
+    file: "src/client/keeper/locks.ts",
+    search: "noticeMs + spec.lockDelayMs",
+    replace: "0 * (noticeMs + spec.lockDelayMs)",
+    rule: "G5 a longest hold ends only",
+  },
 ];
