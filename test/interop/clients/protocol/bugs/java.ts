@@ -47,4 +47,18 @@ export const javaBugs: readonly Bug[] = [
     replace: "attempt.isWanted() && !isSameCluster",
     rule: "M4 a move that outlasts",
   },
+  {
+    name: "closing releases the lock of a running block",
+    file: `${folder}/Closing.java`,
+    search: "if (!kept.contains(grant))",
+    replace: "if (true)",
+    rule: "E3 closing signals",
+  },
+  {
+    name: "a longest hold ends without a notice",
+    file: `${folder}/Grant.java`,
+    search: "NOTICE_MS + request.message.getLockDelayMs()",
+    replace: "0",
+    rule: "G5 a longest hold ends only",
+  },
 ];

@@ -32,6 +32,7 @@ final class Acquisition implements Keeper.Waiter {
   private final String traceparent = Tracing.traceparent();
   private final long startedAt = Clock.now();
   private final List<Grant> enclosing;
+  private final List<Grant> outerBlocks = Scope.blocks();
   private final Executor positions;
   private final CompletableFuture<Void> undone = new CompletableFuture<>();
   private final Loop.Step undo;
@@ -189,6 +190,7 @@ final class Acquisition implements Keeper.Waiter {
         long token = response.getGranted().getToken();
         grant = new Grant(keeper, lease, request, sent, enclosing, token, traceparent);
       }
+      grant.outerBlocks = outerBlocks;
       grant.register(lease.gaps != gaps);
       end();
       result.complete(grant);

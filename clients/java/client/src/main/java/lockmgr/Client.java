@@ -120,7 +120,7 @@ final class Client implements LockClient, RawCalls {
   public <T, E extends Exception> T callWithLock(LockRequest request, Call<T, E> call)
       throws E, InterruptedException {
     Checks.present("the function", call);
-    var grant = acquire(asScoped(request));
+    var grant = acquire(asBlock(request));
     T result;
     Scope scope = null;
     try (var entered = Scope.enter(grant)) {
@@ -129,7 +129,7 @@ final class Client implements LockClient, RawCalls {
       grant.interruptOnLoss(scope);
       result = call.call(grant);
     } catch (Throwable failure) {
-      var lost = lostError(grant, grant.leave(request.waitsForRelease).join(), failure);
+      var lost = lostError(grant, leave(grant, request.waitsForRelease), failure);
       if (lost == null) {
         throw failure;
       }
@@ -138,7 +138,7 @@ final class Client implements LockClient, RawCalls {
       }
       throw lost;
     }
-    var lost = lostError(grant, grant.leave(request.waitsForRelease).join(), null);
+    var lost = lostError(grant, leave(grant, request.waitsForRelease), null);
     if (lost != null) {
       throw lost;
     }
@@ -149,7 +149,7 @@ final class Client implements LockClient, RawCalls {
   public <T> CompletableFuture<T> withLockAsync(
       LockRequest request, Function<? super HeldLock, ? extends CompletionStage<T>> function) {
     Checks.present("the function", function);
-    var acquisition = start(asScoped(request), false);
+    var acquisition = start(asBlock(request), false);
     var future = new CompletableFuture<T>();
     // Either the function gets the grant, or the end of the future undoes it.
     var isDecided = new AtomicBoolean();
@@ -236,17 +236,43 @@ final class Client implements LockClient, RawCalls {
 
   @Override
   public void close() {
+    var thread = Thread.currentThread();
+    var blocks = Scope.blocks();
+    var early = new CompletableFuture<Void>();
     if (!keeper.closed.isDone()) {
-      loop.post(keeper::close);
+      loop.post(() -> keeper.close(thread, blocks, early));
     }
+    CompletableFuture.anyOf(early, keeper.closed).join();
+    if (early.isDone()) {
+      keeper.closed.thenRunAsync(this::finishClosing, workers::callBack);
+    } else {
+      finishClosing();
+      workers.awaitEnd();
+    }
+  }
+
+  /** Returns only after the warnings, because the process may end directly afterwards. */
+  private void finishClosing() {
     var leftovers = keeper.closed.join();
-    // On this thread, because the process may end directly afterwards.
-    if (!hasWarned.getAndSet(true)) {
+    synchronized (hasWarned) {
+      if (hasWarned.getAndSet(true)) {
+        return;
+      }
+      if (keeper.timeoutWarning != null) {
+        Leftovers.warn(Workers.LOGGER, keeper.timeoutWarning);
+      }
       leftovers.forEach(
           (name, rest) ->
               Leftovers.warn(Workers.LOGGER, name, rest, "its release was not confirmed"));
     }
-    workers.awaitEnd();
+  }
+
+  private Optional<LossReason> leave(Grant grant, boolean waits) {
+    var loss = grant.leave(waits).join();
+    if (grant.endsClosing) {
+      finishClosing();
+    }
+    return loss;
   }
 
   @Override
@@ -343,9 +369,8 @@ final class Client implements LockClient, RawCalls {
     return future;
   }
 
-  /** Removes the option that concerns the scope, and not the acquisition. */
-  private static LockRequest asScoped(LockRequest request) {
-    return Checks.present("the request", request).waitForRelease(true);
+  private static LockRequest asBlock(LockRequest request) {
+    return Checks.present("the request", request).asBlock();
   }
 
   private static LockRequest asTry(LockRequest request) {
@@ -393,6 +418,9 @@ final class Client implements LockClient, RawCalls {
         .leave(waits)
         .thenAcceptAsync(
             loss -> {
+              if (grant.endsClosing) {
+                finishClosing();
+              }
               var failure = Futures.causeOf(thrown);
               var lost = lostError(grant, loss, failure);
               if (lost == null && failure == null) {

@@ -39,6 +39,10 @@ final class Grant implements Leadership {
     ENDED
   }
 
+  /** The time between the end of the longest hold and the release, without the lock-delay. */
+  private static final long NOTICE_MS = 500;
+
+  private static final long NEVER = Long.MAX_VALUE;
   private static final String UNVERIFIABLE =
       "it can no longer be verified, because the right to it was withdrawn";
   private static final List<Optional<LossReason>> LOSSES =
@@ -50,7 +54,17 @@ final class Grant implements Leadership {
   /** The locks that it was requested in, innermost first. Empty after its end. */
   volatile List<Grant> enclosing;
 
+  /** The blocks that it was requested in, also those with a lost lock or another task. */
+  volatile List<Grant> outerBlocks = List.of();
+
+  /** The thread that has acquired it; null for a request with a future. */
+  volatile Thread thread;
+
+  /** It is the last lock of a closing that goes on in the background (E5). */
+  volatile boolean endsClosing;
+
   final long grantedAt = Clock.now();
+  final long holdDeadline;
 
   private final Lease lease;
   private final long token;
@@ -84,6 +98,11 @@ final class Grant implements Leadership {
   private final Map<String, YieldAsked> yields = new HashMap<>();
 
   private volatile String lossDetail = "";
+  private volatile boolean isHeldTooLong;
+
+  /** The next step towards the release after the longest hold, if the request names one. */
+  private Loop.Step notice;
+
   private volatile String releaseTrace;
   private final List<Runnable> riskListeners = new ArrayList<>();
   private Calls.Call releaseCall;
@@ -103,6 +122,7 @@ final class Grant implements Leadership {
     this.sent = sent;
     this.enclosing = enclosing;
     this.token = token;
+    holdDeadline = request.holdAtMostMs == 0 ? NEVER : grantedAt + request.holdAtMostMs;
     releaseTrace = traceparent;
     value = request.message.getMetadata();
     followUp = keeper.loop.step(this::followUp);
@@ -143,13 +163,13 @@ final class Grant implements Leadership {
   @Override
   public Duration remaining() {
     return isHeld()
-        ? Duration.ofMillis(Math.max(0, lease.deadline() - Clock.now()))
+        ? Duration.ofMillis(Math.max(0, Math.min(lease.deadline(), holdDeadline) - Clock.now()))
         : Duration.ZERO;
   }
 
   @Override
   public boolean isAtRisk() {
-    return remaining().toMillis() < keeper.settings.atRiskMs() && isHeld();
+    return lease.deadline() - Clock.now() < keeper.settings.atRiskMs() && isHeld();
   }
 
   @Override
@@ -158,7 +178,7 @@ final class Grant implements Leadership {
     keeper.loop.post(
         () -> {
           if (lease.isRiskAnnounced && isAtRisk()) {
-            keeper.workers.callBack(listener);
+            callBack(listener);
           }
           riskListeners.add(listener);
         });
@@ -183,7 +203,7 @@ final class Grant implements Leadership {
   @Override
   public void onLost(Consumer<? super LossReason> listener) {
     Checks.present("the listener", listener);
-    var job = new Job(() -> listener.accept(lossReason().orElseThrow()));
+    var job = jobOf(() -> listener.accept(lossReason().orElseThrow()));
     synchronized (listeners) {
       listeners.add(job);
     }
@@ -196,7 +216,7 @@ final class Grant implements Leadership {
     Checks.present("the listener", listener);
     synchronized (listeners) {
       yieldListeners.add(listener);
-      yields.values().forEach(asked -> keeper.workers.callBack(() -> listener.accept(asked)));
+      yields.values().forEach(asked -> callBack(() -> listener.accept(asked)));
     }
   }
 
@@ -234,7 +254,15 @@ final class Grant implements Leadership {
   @Override
   public Optional<LossReason> release() {
     beginRelease(true);
-    return outcome.join();
+    return awaitOutcome();
+  }
+
+  private Optional<LossReason> awaitOutcome() {
+    var result = outcome.join();
+    if (endsClosing) {
+      keeper.closed.join();
+    }
+    return result;
   }
 
   @Override
@@ -246,7 +274,7 @@ final class Grant implements Leadership {
   @Override
   public void close() {
     boolean isFirst = beginRelease(true);
-    var result = outcome.join();
+    var result = awaitOutcome();
     if (isFirst && result.isPresent()) {
       throw lostError(result.get());
     }
@@ -257,7 +285,32 @@ final class Grant implements Leadership {
     return "lock " + request + " with token " + token;
   }
 
+  private Job jobOf(Runnable listener) {
+    return new Job(() -> Scope.runListener(this, listener));
+  }
+
+  private void callBack(Runnable listener) {
+    keeper.workers.callBack(jobOf(listener));
+  }
+
+  String requestId() {
+    return sent.getRequestId();
+  }
+
+  /** Whether it belongs to a block that has neither ended nor released it. */
+  boolean isRunningBlock() {
+    return request.isBlock && (state == State.HELD || state == State.LOST);
+  }
+
+  boolean awaitsItsBlock() {
+    return isRunningBlock() && releaseCall == null;
+  }
+
   LockException lostError(LossReason reason) {
+    if (isHeldTooLong) {
+      return Errors.lost(
+          request, reason, "it has reached its holdAtMost of " + request.holdAtMostMs + " ms");
+    }
     return Errors.lost(request, reason, reason == LossReason.FORCED ? lossDetail : "");
   }
 
@@ -277,6 +330,7 @@ final class Grant implements Leadership {
 
   /** Is the release at the end of {@code withLock}. The future completes on the loop. */
   CompletableFuture<Optional<LossReason>> leave(boolean waits) {
+    outerBlocks = List.of();
     beginRelease(waits);
     return left;
   }
@@ -301,13 +355,18 @@ final class Grant implements Leadership {
     return true;
   }
 
-  /** Ends the lock for this reason, unless it is null. The loss of the lease comes first. */
+  /**
+   * Ends the lock for this reason, unless it is null. The longest hold and the loss of the lease
+   * come first.
+   */
   void lose(LossReason otherwise) {
     if (state != State.HELD) {
       return;
     }
     var ofLease = lease.loss();
-    var reason = ofLease == null ? otherwise : ofLease;
+    boolean isHoldOver =
+        holdDeadline != NEVER && holdDeadline <= Math.min(Clock.now(), lease.deadline());
+    var reason = isHoldOver ? LossReason.EXPIRED : ofLease == null ? otherwise : ofLease;
     if (reason == null) {
       return;
     }
@@ -315,6 +374,7 @@ final class Grant implements Leadership {
       if (state != State.HELD) {
         return;
       }
+      isHeldTooLong = isHoldOver;
       loss = LOSSES.get(reason.ordinal());
       state = State.LOST;
     }
@@ -326,7 +386,7 @@ final class Grant implements Leadership {
 
   void announceRisk() {
     if (isHeld()) {
-      riskListeners.forEach(keeper.workers::callBack);
+      riskListeners.forEach(this::callBack);
     }
   }
 
@@ -374,6 +434,11 @@ final class Grant implements Leadership {
   void register(boolean mayHaveMissedEvent) {
     lease.add(this);
     keeper.origins.ownTokens.put(token, lease.cluster);
+    if (holdDeadline != NEVER) {
+      notice = keeper.loop.step(this::beginNotice);
+      lease.holdLimits.add(this);
+      keeper.loop.wake();
+    }
     if (mayHaveMissedEvent) {
       keeper.comparison.verify(this);
     }
@@ -383,7 +448,7 @@ final class Grant implements Leadership {
   void onAsked(YieldAsked asked) {
     synchronized (listeners) {
       if (state == State.HELD && !asked.equals(yields.get(asked.lock()))) {
-        yieldListeners.forEach(listener -> keeper.workers.callBack(() -> listener.accept(asked)));
+        yieldListeners.forEach(listener -> callBack(() -> listener.accept(asked)));
         yields.put(asked.lock(), asked);
       }
     }
@@ -422,6 +487,7 @@ final class Grant implements Leadership {
       state = State.ENDED;
     }
     endLatch.countDown();
+    onLeaving();
     finish(null, false);
   }
 
@@ -430,15 +496,38 @@ final class Grant implements Leadership {
     followUp.post();
   }
 
-  void onClose() {
-    lose(LossReason.CLOSED);
-    sendRelease();
+  void onHoldOver() {
+    lose(null);
+    notice.post();
   }
 
-  private void sendRelease() {
+  private void beginNotice() {
+    notice =
+        keeper.loop.schedule(
+            NOTICE_MS + request.message.getLockDelayMs(),
+            () -> {
+              // Otherwise this would revoke a lost lease that the program still uses (L4).
+              if (lease.isValid()) {
+                sendRelease();
+              }
+            });
+  }
+
+  private void onLeaving() {
+    if (notice != null) {
+      lease.holdLimits.remove(this);
+      notice.cancel();
+    }
+    if (keeper.closing != null) {
+      keeper.closing.onLeaving(this);
+    }
+  }
+
+  void sendRelease() {
     if (releaseCall != null || state == State.ENDED) {
       return;
     }
+    onLeaving();
     // A release would skip the lock-delay, or end a later grant with the same token.
     if (!lease.isValid() || lease.grants.get(token) != this) {
       finish(null, false);
@@ -469,8 +558,8 @@ final class Grant implements Leadership {
                     Level.WARNING,
                     "the release of " + request + " was rejected: " + error.getMessage());
               }
-              if (error == null) {
-                keeper.onReleased(this);
+              if (error == null && keeper.closing != null) {
+                keeper.closing.onReleased(this);
               }
               finish(error == null ? takenBy(response.getReleased()) : null, error == null);
             });

@@ -35,8 +35,8 @@ public interface HeldLock extends AutoCloseable {
   Optional<LossReason> lossReason();
 
   /**
-   * Returns how long the lock is safe if no further renewal succeeds. It is zero unless the lock is
-   * held.
+   * Returns how long the lock is safe if no further renewal succeeds, up to its longest hold. It is
+   * zero unless the lock is held.
    */
   Duration remaining();
 

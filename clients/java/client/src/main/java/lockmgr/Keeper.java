@@ -7,11 +7,9 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
-import java.util.function.BinaryOperator;
 import java.util.function.Predicate;
 import lockmgr.Dialer.Attempt;
 import lockmgr.Dialer.Outage;
@@ -19,7 +17,6 @@ import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
 import lockmgr.internal.net.Directory;
 import lockmgr.v1.Lock;
-import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.Hello;
 import lockmgr.v1.Lock.OpenLeaseRequest;
@@ -48,8 +45,7 @@ final class Keeper {
 
   private enum Phase {
     OPEN,
-    RELEASING,
-    REVOKING,
+    CLOSING,
     CLOSED
   }
 
@@ -59,9 +55,6 @@ final class Keeper {
   private static final String NO_LEADER = "";
   private static final int WAITERS_MAX = 9000;
   private static final long CONNECT_MS_DEFAULT = 10_000;
-
-  /** How long closing waits for the next confirmed release. */
-  private static final long CLOSE_MS_MAX = 3000;
 
   /** A session moves to the leader after this many requests for locks. */
   private static final int BUSY_ACQUIRES = 32;
@@ -125,8 +118,11 @@ final class Keeper {
   /** The latest lease whose grants know of its loss. */
   private Lease announced;
 
-  /** The grants at the start of the close whose release is not confirmed. */
-  private final Set<Grant> leaving = new HashSet<>();
+  /** Null until a client with a lease is closed. */
+  Closing closing;
+
+  /** Names the blocks that closing has given up on, or is null. It is set before the end. */
+  volatile String timeoutWarning;
 
   private Map<String, Duration> leftovers;
 
@@ -135,8 +131,7 @@ final class Keeper {
 
   private long openingSentAt;
 
-  /** Limits connecting, and later closing. */
-  private Loop.Step phaseTimer;
+  private Loop.Step connectTimer;
 
   Keeper(Settings settings, Directory directory, Workers workers) {
     this.settings = settings;
@@ -210,8 +205,8 @@ final class Keeper {
   void limitConnecting() {
     long limitMs =
         settings.connectTimeoutMs() > 0 ? settings.connectTimeoutMs() : CONNECT_MS_DEFAULT;
-    if (isConnecting() && phaseTimer == null) {
-      phaseTimer = loop.schedule(limitMs, () -> stop(outage.error()));
+    if (isConnecting() && connectTimer == null) {
+      connectTimer = loop.schedule(limitMs, () -> stop(outage.error()));
     }
   }
 
@@ -236,6 +231,10 @@ final class Keeper {
 
   boolean isOpen() {
     return phase == Phase.OPEN;
+  }
+
+  boolean isClosed() {
+    return phase == Phase.CLOSED;
   }
 
   boolean hasSession() {
@@ -298,12 +297,14 @@ final class Keeper {
             (response, error) -> {
               under.loseIfGone(error);
               onEnd.accept(response, error);
-              continueClosing();
+              if (closing != null) {
+                closing.advance();
+              }
             });
     call.isVital = true;
     call.isPersistent = true;
     call.isUnawaited = isUnawaited;
-    if (phase == Phase.CLOSED) {
+    if (isClosed()) {
       loop.post(() -> onEnd.accept(null, Errors.closed()));
     } else {
       calls.start(call);
@@ -324,7 +325,7 @@ final class Keeper {
     long now = Clock.now();
     boolean resumes = hasLease();
     boolean isWanted = attempt.goal == null ? search != null : resumes && attempt.isWanted();
-    if (phase == Phase.CLOSED || !isWanted) {
+    if (isClosed() || !isWanted) {
       attempt.dismiss();
       return;
     }
@@ -503,7 +504,7 @@ final class Keeper {
     if (connected.isDone()) {
       workers.log(Level.INFO, "reconnected to " + session.node);
     } else {
-      cancel(phaseTimer);
+      cancel(connectTimer);
       connected.complete(null);
     }
   }
@@ -562,7 +563,7 @@ final class Keeper {
       if (latest.isRejected() || latest.isRefused() && settings.connectTimeoutMs() == 0) {
         stop(latest.error());
       }
-    } else if (phase != Phase.CLOSED && session == null) {
+    } else if (!isClosed() && session == null) {
       if (isStarting() && isEverywhere) {
         hasFailedToStart = true;
         workers.log(Level.WARNING, "not connected yet: " + latest.error().getMessage());
@@ -591,6 +592,7 @@ final class Keeper {
         announceRisk.post();
       }
       waitMs = isAtRisk ? leftMs : leftMs - settings.atRiskMs() + 1;
+      waitMs = Math.min(waitMs, lease.holdLimits.watch(now));
       if (session != null) {
         waitMs = Math.min(waitMs, renewal.watch(now));
       }
@@ -600,7 +602,7 @@ final class Keeper {
       afterLoss.post();
       announced = lease;
     }
-    if (isOpen()) {
+    if (!isClosed()) {
       workers.startThreads();
     }
     return waitMs;
@@ -650,60 +652,28 @@ final class Keeper {
     stopIfLeaseIsOver();
   }
 
-  // Closing. The locks are released first, because a revocation would start their lock-delays.
-  // After it, a cancellation could no longer end a minimum hold either.
+  // Closing.
 
   void close() {
-    if (lease == null) {
-      stop(Errors.closed());
-      return;
+    if (isOpen() && lease != null) {
+      closing = new Closing(this, lease);
+      phase = Phase.CLOSING;
     }
-    if (isOpen()) {
-      leaving.addAll(lease.grants.values());
-      limitClosing();
-      phase = Phase.RELEASING;
-    }
-    if (phase == Phase.RELEASING) {
+    if (phase == Phase.CLOSING) {
       List.copyOf(waiters).forEach(Waiter::onClose);
-      lease.copyOfGrants().forEach(Grant::onClose);
+      closing.start();
     }
-    continueClosing();
-    if (phase == Phase.CLOSED || !lease.isValid()) {
+    if (isClosed() || !hasLease()) {
       stop(Errors.closed());
     }
   }
 
-  private void continueClosing() {
-    if (phase == Phase.OPEN || phase == Phase.CLOSED) {
-      return;
+  /** Completes the call early if one of these blocks, or one of its thread, delays the end (E5). */
+  void close(Thread thread, List<Grant> blocks, CompletableFuture<Void> call) {
+    close();
+    if (closing != null) {
+      closing.addCall(thread, blocks, call);
     }
-    if (!calls.hasVitalCalls()) {
-      if (phase == Phase.REVOKING) {
-        stop(Errors.closed());
-        return;
-      }
-      phase = Phase.REVOKING;
-      revoke(lease);
-    }
-  }
-
-  void onReleased(Grant grant) {
-    if (leaving.remove(grant) && phase == Phase.RELEASING) {
-      limitClosing();
-    }
-  }
-
-  private void limitClosing() {
-    cancel(phaseTimer);
-    phaseTimer =
-        loop.schedule(
-            Math.min(settings.requestTimeoutMs(), CLOSE_MS_MAX),
-            () -> {
-              workers.log(
-                  Level.WARNING,
-                  "the service has not confirmed the end of the lease, which will expire");
-              stop(Errors.closed());
-            });
   }
 
   /** A new session would open a new lease. */
@@ -718,14 +688,15 @@ final class Keeper {
       return;
     }
     if (leftovers == null) {
-      leftovers = isOpen() ? Map.of() : leftovers();
+      timeoutWarning = closing == null ? null : closing.timeoutWarning();
+      leftovers = closing == null ? Map.of() : closing.leftovers();
     }
     phase = Phase.CLOSED;
     whyClosed = why;
     List.copyOf(waiters).forEach(Waiter::onClose);
     connected.completeExceptionally(why);
     dialer.stop();
-    cancel(phaseTimer);
+    cancel(connectTimer);
     if (lease != null) {
       lease.lose(LossReason.CLOSED);
       watch();
@@ -735,31 +706,5 @@ final class Keeper {
     loop.dismiss();
     workers.dismiss();
     closed.complete(leftovers);
-  }
-
-  /** An unconfirmed cancellation may leave a grant behind, too. */
-  private Map<String, Duration> leftovers() {
-    var rests = new TreeMap<String, Duration>();
-    if (lease.loss() != LossReason.REVOKED) {
-      leaving.stream()
-          .filter(Grant::mayStayHeld)
-          .forEach(grant -> addLeftover(rests, grant.request.message, grant.grantedAt));
-      calls.claimsUnder(lease).forEach(call -> addLeftover(rests, call.claim, Clock.now()));
-    }
-    return rests;
-  }
-
-  private void addLeftover(Map<String, Duration> rests, AcquireRequest request, long grantedAt) {
-    // A renewal or a hello may have arrived, even if its response has not.
-    long now = Clock.now();
-    long leaseEnd = Math.min(now, lease.deadline()) + settings.ttlMs();
-    long end =
-        Math.max(leaseEnd + request.getLockDelayMs(), grantedAt + request.getHoldAtLeastMs());
-    var rest = Duration.ofMillis(end - now);
-    if (!rest.isNegative()) {
-      for (var demand : request.getDemandsList()) {
-        rests.merge(demand.getLock(), rest, BinaryOperator.maxBy(Duration::compareTo));
-      }
-    }
   }
 }

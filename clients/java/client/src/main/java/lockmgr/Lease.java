@@ -46,6 +46,8 @@ final class Lease {
   /** By token: the grants that the program has not released, lost or not. */
   final Map<Long, Grant> grants = new HashMap<>();
 
+  final HoldLimits holdLimits = new HoldLimits();
+
   /** The tokens of grants that ended while they were not known. They may be on their way. */
   private final Set<Long> endedTokens = new HashSet<>();
 

@@ -166,9 +166,17 @@ public interface LockClient extends AutoCloseable {
   Verdict verify(String name, long token);
 
   /**
-   * Ends all waits and watches, releases all locks, and ends the lease. Locks that are still held
-   * are lost, so let their users finish first. If the service does not respond within a few
-   * seconds, they expire with the lease.
+   * Ends all waits and watches, tells all holders that their locks are lost, releases the locks,
+   * and ends the lease. If the service does not respond within a few seconds, they expire with the
+   * lease.
+   *
+   * <p>The lock of a running block ({@code withLock}, {@code callWithLock}, {@code withLockAsync})
+   * is released only when that block has ended, and this method waits for that up to the
+   * {@linkplain LockClientBuilder#closeTimeout close timeout}. All other locks are released at
+   * once, also those in a {@code try} statement, so let their users finish first.
+   *
+   * <p>A call from the function of a block, or from a listener of its lock, does not wait for that
+   * block. The end of the block then finishes the closing.
    */
   @Override
   void close();

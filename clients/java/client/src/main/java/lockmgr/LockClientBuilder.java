@@ -19,6 +19,8 @@ public final class LockClientBuilder {
   private long ttlMs = 10_000;
   private long connectTimeoutMs;
   private long requestTimeoutMs = 10_000;
+  private long closeTimeoutMs = 10_000;
+  private Boolean closesAtOnce;
   private boolean followsLeader = true;
   private Boolean sharesTask;
   private boolean usesTls;
@@ -73,6 +75,25 @@ public final class LockClientBuilder {
   /** Sets the timeout of calls that do not wait for a lock. The default is 10 s. */
   public LockClientBuilder requestTimeout(Duration timeout) {
     requestTimeoutMs = Checks.span("the request timeout", timeout, 1, SPAN_MS_MAX);
+    return this;
+  }
+
+  /**
+   * Sets how long {@link LockClient#close} waits for running blocks. It then warns, and leaves
+   * their locks to expire with the lease. The default is 10 s, and zero does not wait.
+   */
+  public LockClientBuilder closeTimeout(Duration timeout) {
+    closeTimeoutMs = Checks.span("the close timeout", timeout, 0, SPAN_MS_MAX);
+    return this;
+  }
+
+  /**
+   * Sets whether {@link LockClient#close} releases the locks of blocks that still run. Their work
+   * can then overlap with that of the next holder. The default is the environment variable {@code
+   * LOCKMGR_CLOSE_AT_ONCE}, or false.
+   */
+  public LockClientBuilder closeAtOnce(boolean releases) {
+    closesAtOnce = releases;
     return this;
   }
 
@@ -163,7 +184,15 @@ public final class LockClientBuilder {
               endpoints,
               new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile));
       var settings =
-          Settings.of(owner, metadata, ttlMs, connectTimeoutMs, requestTimeoutMs, followsLeader);
+          Settings.of(
+              owner,
+              metadata,
+              ttlMs,
+              connectTimeoutMs,
+              requestTimeoutMs,
+              followsLeader,
+              closeTimeoutMs,
+              closesAtOnce == null ? Checks.flagVariable("LOCKMGR_CLOSE_AT_ONCE") : closesAtOnce);
       return start.apply(
           new Keeper(settings, directory, new Workers()),
           new Tasks(sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask));

@@ -27,19 +27,37 @@ public final class LockRequest {
   static final long WAIT_MS_MAX = 86_400_000;
 
   private static final LockRequest EMPTY =
-      new LockRequest(AcquireRequest.getDefaultInstance(), false, null, true);
+      new LockRequest(AcquireRequest.getDefaultInstance(), false, null, true, 0, false);
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
   final IntConsumer onQueued;
   final boolean waitsForRelease;
 
+  /** 0 if there is no limit. */
+  final long holdAtMostMs;
+
+  /** Whether the client sees the end of the work under the locks. */
+  final boolean isBlock;
+
   private LockRequest(
-      AcquireRequest message, boolean hasWaitLimit, IntConsumer onQueued, boolean waitsForRelease) {
+      AcquireRequest message,
+      boolean hasWaitLimit,
+      IntConsumer onQueued,
+      boolean waitsForRelease,
+      long holdAtMostMs,
+      boolean isBlock) {
+    if (holdAtMostMs > 0 && holdAtMostMs < message.getHoldAtLeastMs()) {
+      throw Checks.invalid(
+          "holdAtMost (%s ms) must not be less than holdAtLeast (%s ms)"
+              .formatted(holdAtMostMs, message.getHoldAtLeastMs()));
+    }
     this.message = message;
     this.hasWaitLimit = hasWaitLimit;
     this.onQueued = onQueued;
     this.waitsForRelease = waitsForRelease;
+    this.holdAtMostMs = holdAtMostMs;
+    this.isBlock = isBlock;
   }
 
   /** Requests exclusive locks. */
@@ -96,7 +114,12 @@ public final class LockRequest {
   public LockRequest waitAtMost(Duration limit) {
     long waitMs = Checks.span("the wait", limit, 0, WAIT_MS_MAX);
     return new LockRequest(
-        message.toBuilder().setWaitMs(waitMs).build(), true, onQueued, waitsForRelease);
+        message.toBuilder().setWaitMs(waitMs).build(),
+        true,
+        onQueued,
+        waitsForRelease,
+        holdAtMostMs,
+        isBlock);
   }
 
   /** Serves the request before those with a lower priority: 0 (the default) to 9. */
@@ -118,6 +141,16 @@ public final class LockRequest {
   public LockRequest holdAtLeast(Duration span) {
     return with(
         message.toBuilder().setHoldAtLeastMs(Checks.span("the minimum hold", span, 0, 86_400_000)));
+  }
+
+  /**
+   * Gives up the locks this long after the grant: from 1 ms to 24 hours, and not less than {@link
+   * #holdAtLeast}. They are then lost with {@link LossReason#EXPIRED}. The client releases them
+   * after a notice of 500 ms plus the {@link #lockDelay}, even if the work still runs.
+   */
+  public LockRequest holdAtMost(Duration span) {
+    long limitMs = Checks.span("holdAtMost", span, 1, 86_400_000);
+    return new LockRequest(message, hasWaitLimit, onQueued, waitsForRelease, limitMs, isBlock);
   }
 
   /** Sets what others see with the locks: up to 4096 bytes. */
@@ -142,7 +175,12 @@ public final class LockRequest {
   /** Reports the queue position, from 1, when the wait begins and after a change of the leader. */
   public LockRequest onQueued(IntConsumer listener) {
     return new LockRequest(
-        message, hasWaitLimit, Checks.present("the listener", listener), waitsForRelease);
+        message,
+        hasWaitLimit,
+        Checks.present("the listener", listener),
+        waitsForRelease,
+        holdAtMostMs,
+        isBlock);
   }
 
   /**
@@ -155,7 +193,7 @@ public final class LockRequest {
    * calls the listeners of {@link HeldLock#onLost}.
    */
   public LockRequest waitForRelease(boolean waits) {
-    return new LockRequest(message, hasWaitLimit, onQueued, waits);
+    return new LockRequest(message, hasWaitLimit, onQueued, waits, holdAtMostMs, isBlock);
   }
 
   /** Returns the names of the locks. */
@@ -169,12 +207,18 @@ public final class LockRequest {
     return names().stream().map(Checks::quote).collect(Collectors.joining(", "));
   }
 
+  /** Also removes the option that concerns the end of the block, and not the acquisition. */
+  LockRequest asBlock() {
+    return new LockRequest(message, hasWaitLimit, onQueued, true, holdAtMostMs, true);
+  }
+
   boolean isTry() {
     return hasWaitLimit && message.getWaitMs() == 0;
   }
 
   LockRequest with(AcquireRequest.Builder changed) {
-    return new LockRequest(changed.build(), hasWaitLimit, onQueued, waitsForRelease);
+    return new LockRequest(
+        changed.build(), hasWaitLimit, onQueued, waitsForRelease, holdAtMostMs, isBlock);
   }
 
   private static LockRequest all(Collection<String> names, Mode mode) {

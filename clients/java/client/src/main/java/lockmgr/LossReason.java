@@ -2,7 +2,10 @@ package lockmgr;
 
 /** Why a lock was lost. */
 public enum LossReason {
-  /** The lease was not renewed in time, for example because the process was stopped. */
+  /**
+   * The lease was not renewed in time, for example because the process was stopped. Or the lock has
+   * reached its {@link LockRequest#holdAtMost}.
+   */
   EXPIRED,
   /** No renewal reached the service, or it rejected the credentials. */
   UNREACHABLE,

@@ -12,6 +12,14 @@ import lockmgr.v1.Lock.PartyId;
 public final class Nesting {
   private Nesting() {}
 
+  /**
+   * Returns a request whose grant closing treats as a block of the acquiring thread, until its
+   * release.
+   */
+  public static LockRequest asBlock(LockRequest request) {
+    return request.asBlock();
+  }
+
   /** Returns a request that these 1 to 64 tasks of the lease wait for, too. */
   public static LockRequest within(LockRequest request, long leaseId, List<String> tasks) {
     var enclosing = Enclosing.newBuilder();

@@ -1,7 +1,9 @@
 package lockmgr;
 
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.Stream;
 
 /**
  * The time in which a thread runs the function of {@code withLock}. Its requests are nested in that
@@ -9,6 +11,9 @@ import java.util.concurrent.locks.ReentrantLock;
  */
 final class Scope implements AutoCloseable {
   private static final ThreadLocal<Scope> INNERMOST = new ThreadLocal<>();
+
+  /** The lock whose listener this thread runs. Its block may wait for that listener. */
+  private static final ThreadLocal<Grant> LISTENED = new ThreadLocal<>();
 
   private final Scope outer = INNERMOST.get();
   private final Scope outermost = outer == null ? this : outer.outermost;
@@ -40,6 +45,29 @@ final class Scope implements AutoCloseable {
   /** Returns the lock of the innermost scope of this thread. */
   static Optional<Grant> grant() {
     return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.grant);
+  }
+
+  /** Returns the running blocks that may wait for this thread, of all clients. */
+  static List<Grant> blocks() {
+    var inner = grant().orElseGet(LISTENED::get);
+    return inner == null
+        ? List.of()
+        : Stream.concat(Stream.of(inner), inner.outerBlocks.stream())
+            .filter(Grant::isRunningBlock)
+            .toList();
+  }
+
+  static void runListener(Grant grant, Runnable listener) {
+    try {
+      LISTENED.set(grant);
+    } catch (OutOfMemoryError full) {
+      // The listener must still learn of the loss.
+    }
+    try {
+      listener.run();
+    } finally {
+      LISTENED.remove();
+    }
   }
 
   /** Interrupts the thread, unless it has left the scope. */

@@ -20,7 +20,9 @@ record Settings(
     long connectTimeoutMs,
     long requestTimeoutMs,
     long patienceMs,
-    boolean followsLeader) {
+    boolean followsLeader,
+    long closeTimeoutMs,
+    boolean closesAtOnce) {
 
   /** The owner and the metadata may be null. */
   static Settings of(
@@ -29,7 +31,9 @@ record Settings(
       long ttlMs,
       long connectTimeoutMs,
       long requestTimeoutMs,
-      boolean followsLeader) {
+      boolean followsLeader,
+      long closeTimeoutMs,
+      boolean closesAtOnce) {
     var host = hostName();
     long pid = ProcessHandle.current().pid();
     var process = Map.of("host", host, "pid", pid, "version", LockClient.VERSION);
@@ -40,7 +44,9 @@ record Settings(
         connectTimeoutMs,
         requestTimeoutMs,
         Math.min(Math.max(ttlMs / 6, 300), 3000),
-        followsLeader);
+        followsLeader,
+        closeTimeoutMs,
+        closesAtOnce);
   }
 
   long attemptGapMs(int earlierAttempts) {

@@ -73,8 +73,9 @@ final class Tasks {
 
   /** Notes that a blocking request of this thread has got the grant, and returns it. */
   Grant hold(LockRequest request, Grant grant) {
+    grant.thread = Thread.currentThread();
     if (belongsToThread(request)) {
-      var thread = Thread.currentThread();
+      var thread = grant.thread;
       var first = new Task(grant.request.message.getContext(), 1);
       byThread.merge(thread, first, (task, unused) -> task.plus(1));
       grant.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.plus(-1)));

@@ -59,7 +59,7 @@ class FutureTest extends NodeTestBase {
     var credentials = new Credentials(false, null, null, null, null, null, null);
     var keeper =
         new Keeper(
-            Settings.of("test", "", longMs, longMs, longMs, true),
+            Settings.of("test", "", longMs, longMs, longMs, true, longMs, false),
             Directory.of(ENDPOINT, credentials),
             new Workers());
     keeper.start();

@@ -57,6 +57,11 @@ class HolderTest {
 
   /** Renewals and attempts are frequent, and nothing times out. */
   private LockClient connect() throws NetException {
+    client = Client.connect(newKeeper(300), new Tasks(false));
+    return client;
+  }
+
+  private Keeper newKeeper(long ttlMs) throws NetException {
     var none = new Credentials(false, null, null, null, null, null, null);
     var workers =
         new Workers(
@@ -68,10 +73,10 @@ class HolderTest {
               threads.add(thread);
               return thread;
             });
-    var settings = new Settings("holder", "", 300, 600_000, 600_000, 600_000, true);
+    var settings =
+        new Settings("holder", "", ttlMs, 600_000, 600_000, 600_000, true, 600_000, false);
     keeper = new Keeper(settings, Directory.of(service.endpoint(), none), workers);
-    client = Client.connect(keeper, new Tasks(false));
-    return client;
+    return keeper;
   }
 
   private void awaitRenewals(int count) throws InterruptedException {
@@ -180,6 +185,16 @@ class HolderTest {
     } catch (InterruptedException unexpected) {
       throw new AssertionError(unexpected);
     }
+  }
+
+  @Test
+  void slowStartIsNoOutageForAShortWait() throws Exception {
+    service.holdsBack = ClientMessage::hasHello;
+    client = new Client(newKeeper(600_000), new Tasks(false));
+    var lock = client.acquireAsync(LockRequest.of("a").waitAtMost(Duration.ofMillis(1)));
+    var hello = service.await(ClientMessage::hasHello, 1);
+    keeper.loop.schedule(300, () -> service.respond(hello));
+    assertTrue(lock.get().isHeld());
   }
 
   @Test

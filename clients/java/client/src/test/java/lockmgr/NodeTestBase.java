@@ -27,7 +27,11 @@ abstract class NodeTestBase {
   LockClient other;
 
   static LockClientBuilder patient(String endpoint) {
-    return LockClient.builder(endpoint).ttl(LONG).connectTimeout(LONG).requestTimeout(LONG);
+    return LockClient.builder(endpoint)
+        .ttl(LONG)
+        .connectTimeout(LONG)
+        .requestTimeout(LONG)
+        .closeTimeout(LONG);
   }
 
   static LockException assertFails(LockException.Code code, Executable call) {

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.condition.EnabledForJreRange;
 import org.junit.jupiter.api.condition.JRE;
 
 class ThreadTest extends NodeTestBase {
-  private static List<Thread> threadsOfClients() {
+  static List<Thread> threadsOfClients() {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(thread -> thread.getName().matches("lockmgr-.*"))
         .toList();

@@ -19,6 +19,11 @@ public final class Leftovers {
     String line =
         "the lock %s may stay held until %s: %s"
             .formatted(LockRequest.of(name), TIME.format(Instant.now().plus(rest)), reason);
+    warn(log, line);
+  }
+
+  /** Warns with a line that names the locks itself. */
+  public static void warn(System.Logger log, String line) {
     // A shutdown hook of java.util.logging removes all handlers, also the bridge of Spring Boot.
     if (isShuttingDown() || !isLogged(log, line)) {
       System.err.println("WARNING lockmgr: " + line);

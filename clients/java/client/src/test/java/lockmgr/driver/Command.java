@@ -54,6 +54,8 @@ record Command(JsonObject fields) {
     span("connectTimeoutMs").ifPresent(builder::connectTimeout);
     span("requestTimeoutMs").ifPresent(builder::requestTimeout);
     field("followLeader").map(JsonElement::getAsBoolean).ifPresent(builder::followLeader);
+    span("closeTimeoutMs").ifPresent(builder::closeTimeout);
+    field("closeAtOnce").map(JsonElement::getAsBoolean).ifPresent(builder::closeAtOnce);
     path("caFile").ifPresent(builder::caFile);
     path("certFile").ifPresent(file -> builder.certificate(file, path("keyFile").orElse(null)));
     path("tokenFile").ifPresent(builder::tokenFile);
@@ -103,6 +105,7 @@ record Command(JsonObject fields) {
     var request = span("waitMs").map(locks::waitAtMost).orElse(locks);
     request = span("lockDelayMs").map(request::lockDelay).orElse(request);
     request = span("holdAtLeastMs").map(request::holdAtLeast).orElse(request);
+    request = span("holdAtMostMs").map(request::holdAtMost).orElse(request);
     request = field("priority").map(JsonElement::getAsInt).map(request::priority).orElse(request);
     if (fields.has("waitForRelease")) {
       request = request.waitForRelease(fields.get("waitForRelease").getAsBoolean());

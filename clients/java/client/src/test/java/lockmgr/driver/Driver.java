@@ -10,9 +10,11 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -29,6 +31,8 @@ import lockmgr.YieldAsked;
 
 /** The driver for the shared scenarios. test/interop/clients/driver.ts describes the commands. */
 public final class Driver {
+  private static final Runnable LEAVE = () -> {};
+
   private final PrintStream output = new PrintStream(System.out, true, StandardCharsets.UTF_8);
   private final Map<Long, Thread> threads = new ConcurrentHashMap<>();
   private final Map<Long, HeldLock> locks = new ConcurrentHashMap<>();
@@ -38,8 +42,8 @@ public final class Driver {
   private final AtomicInteger disconnections = new AtomicInteger();
   private volatile LockClient client;
 
-  /** The result of a block is the response to unlock. */
-  private record Block(CompletableFuture<Void> leave, CompletableFuture<JsonObject> result) {}
+  /** A block runs its steps until {@link #LEAVE}. Its result is the response to unlock. */
+  private record Block(BlockingQueue<Runnable> steps, CompletableFuture<JsonObject> result) {}
 
   private record Reader(Watch<?> watch, Supplier<JsonObject> next) {}
 
@@ -106,10 +110,20 @@ public final class Driver {
       case "connect" ->
           client =
               command.flag("isLazy") ? command.settings().create() : command.settings().connect();
-      case "lock" -> enter(command);
+      case "lock" -> {
+        if (command.flag("isPlain")) {
+          locks.put(id, client.acquire(command.locks()));
+          return object("token", locks.get(id).token());
+        }
+        enter(command);
+      }
       case "unlock" -> {
         var block = blocks.get(command.number("lock"));
-        block.leave().complete(null);
+        if (block == null) {
+          lockOf(command).close();
+          return object();
+        }
+        block.steps().add(LEAVE);
         return block.result().join();
       }
       case "cancel" ->
@@ -126,7 +140,15 @@ public final class Driver {
       case "lost" -> {
         var loss = new CompletableFuture<LossReason>();
         lockOf(command).onLost(loss::complete);
-        return object("reason", loss.join());
+        var response = object("reason", loss.join());
+        if (command.flag("withMessage")) {
+          try {
+            lockOf(command).throwIfLost();
+          } catch (LockException lost) {
+            response.addProperty("message", lost.getMessage());
+          }
+        }
+        return response;
       }
       case "atRisk" -> {
         var risk = new CompletableFuture<JsonObject>();
@@ -167,7 +189,15 @@ public final class Driver {
         return Responses.verdict(client.verify(command.text("name"), command.number("token")));
       }
       case "block" -> Thread.sleep(command.number("ms"));
-      case "close" -> client.close();
+      case "close" -> {
+        if (command.field("inside").isPresent()) {
+          CompletableFuture.runAsync(
+                  client::close, blocks.get(command.number("inside")).steps()::add)
+              .join();
+        } else {
+          client.close();
+        }
+      }
       default -> throw new IllegalArgumentException("unknown command " + command);
     }
     return object();
@@ -217,13 +247,19 @@ public final class Driver {
     }
   }
 
-  /** Ignores the interrupt that reports a loss. */
   private void stay(long id, HeldLock lock) {
-    var block = new Block(new CompletableFuture<>(), new CompletableFuture<>());
+    var block = new Block(new LinkedBlockingQueue<>(), new CompletableFuture<>());
     locks.put(id, lock);
     blocks.put(id, block);
     respond(id, object("token", lock.token()));
-    block.leave().join();
+    for (Runnable step = null; step != LEAVE; ) {
+      try {
+        step = block.steps().take();
+        step.run();
+      } catch (InterruptedException loss) {
+        // The block stays open until unlock.
+      }
+    }
   }
 
   private <T> void addReader(long id, Watch<T> watch, Function<T, JsonObject> translate) {
