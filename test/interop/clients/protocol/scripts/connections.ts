@@ -365,6 +365,16 @@ export const connectionScripts: readonly Script[] = [
     },
   },
   {
+    rule: "C11 a slow first welcome is no outage for first calls with a short wait",
+    connect: null,
+    isTimed: true,
+    run: async ({ node, connect, hold }) => {
+      node.on("hello", ({ respond }) => setTimeout(respond, 800));
+      await expect(connect({ isLazy: true }));
+      await Promise.all([hold("a", { waitMs: 0 }), hold("b", { waitMs: 50 })]);
+    },
+  },
+  {
     rule: "C11 in an outage, a first wait outlasts all timeouts, and other calls fail",
     connect: null,
     run: async ({ node, connect, request, send }) => {
