@@ -1,6 +1,5 @@
 package lockmgr.junit;
 
-import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Objects;
@@ -15,7 +14,9 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * Runs a real node: for all tests of a class if the field is static, otherwise for each test.
+ * Provides a real node: to all tests of a class if the field is static, otherwise to one test. The
+ * next class or test gets the same node and endpoints, without the locks and waits that were left
+ * behind. Extensions that are in use at the same time have a node each.
  *
  * <pre>{@code
  * @RegisterExtension static final LockmgrExtension node = new LockmgrExtension();
@@ -30,12 +31,12 @@ public final class LockmgrExtension
   private final Map<String, String> environment;
   private final Consumer<? super LockClientBuilder> settings;
 
-  /** The classes and tests that are running. The first opens the node, and the last closes it. */
+  /** The classes and tests that are running. The first takes the site, and the last leaves it. */
   private final Set<String> users = new HashSet<>();
 
-  private Node node;
-  private Relay relay;
-  private Operator operator;
+  private boolean hasOwnNode;
+  private Site site;
+  private Site previous;
   private LockClient client;
   private volatile boolean isDev;
 
@@ -54,14 +55,28 @@ public final class LockmgrExtension
     this.settings = Objects.requireNonNull(settings, "the settings must not be null");
   }
 
-  /** Returns a connected client, which the extension closes. */
+  /**
+   * Uses a new node and new endpoints for each class or test, which the clients of other tests
+   * cannot reach. Returns this extension.
+   */
+  public synchronized LockmgrExtension withOwnNode() {
+    hasOwnNode = true;
+    return this;
+  }
+
+  /** Returns a connected client, which the extension closes without waiting for its blocks. */
   public synchronized LockClient client() {
     return running(client);
   }
 
   /** Returns the endpoint for other clients. {@link #cutOff} affects them, too. */
   public synchronized String endpoint() {
-    return running(relay).endpoint();
+    return running(site).relay.endpoint();
+  }
+
+  /** Returns an endpoint that stays connected during {@link #cutOff}, to show a takeover. */
+  public synchronized String directEndpoint() {
+    return running(site).node.endpoint();
   }
 
   /**
@@ -74,14 +89,16 @@ public final class LockmgrExtension
     operator().takeAway(Objects.requireNonNull(lock, "the lock must not be null"));
   }
 
-  /** Lets the node stop answering its clients, until {@link #reconnect}. Their leases run out. */
+  /**
+   * Lets the node stop answering at {@link #endpoint}, until {@link #reconnect}. Leases run out.
+   */
   public synchronized void cutOff() {
-    running(relay).setCut(true);
+    running(site).relay.setCut(true);
   }
 
   /** Lets the node answer again. */
   public synchronized void reconnect() {
-    running(relay).setCut(false);
+    running(site).relay.setCut(false);
   }
 
   /**
@@ -123,38 +140,35 @@ public final class LockmgrExtension
   synchronized void enter(String user) throws Exception {
     users.add(user);
     if (users.size() == 1) {
-      node = Node.open(environment, Path.of("").toAbsolutePath());
-      relay = new Relay(node.grpc());
-      operator = new Operator(node.grpc());
-      isDev = operator.isDev();
-      var builder = LockClient.builder(relay.endpoint()).connectTimeout(Node.PATIENCE);
+      site = hasOwnNode ? new Site(environment) : Site.take(environment, previous);
+      isDev = site.operator.isDev();
+      // Other processes may use a node that was running already.
+      if (site.node.process() != null) {
+        site.operator.sweep();
+      }
+      var builder = LockClient.builder(endpoint()).connectTimeout(Node.PATIENCE).closeAtOnce(true);
       settings.accept(builder);
       client = builder.connect();
     }
   }
 
   synchronized void leave(String user) throws Exception {
-    if (!users.remove(user) || !users.isEmpty()) {
+    if (!users.remove(user) || !users.isEmpty() || site == null) {
       return;
     }
-    try (var first = node;
-        var second = relay;
-        var third = operator;
-        var last = client) {
+    try (var last = client) {
       // A client that is cut off would wait for its releases.
-      if (relay != null) {
-        reconnect();
-      }
+      reconnect();
     } finally {
-      node = null;
-      relay = null;
-      operator = null;
+      previous = site;
+      site = null;
       client = null;
+      previous.leave();
     }
   }
 
   private synchronized Operator operator() {
-    return running(operator);
+    return running(site).operator;
   }
 
   private static <T> T running(T part) {

@@ -31,6 +31,11 @@ record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
     return url.isEmpty() ? start(program(environment, directory)) : new Node(locate(url), null);
   }
 
+  String endpoint() {
+    String host = grpc.getHostString();
+    return (host.contains(":") ? "[" + host + "]" : host) + ":" + grpc.getPort();
+  }
+
   @Override
   public void close() {
     if (process != null) {

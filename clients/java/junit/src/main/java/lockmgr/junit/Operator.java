@@ -69,17 +69,35 @@ final class Operator implements AutoCloseable {
     }
   }
 
+  /** Frees each lock once. Unlike {@link #clear}, it tolerates code that acquires it again. */
+  void sweep() {
+    var request = ListLocksRequest.newBuilder();
+    do {
+      var page = locks().listLocks(request.build());
+      for (var lock : page.getLocksList()) {
+        for (long left = lock.getQueueLength(); left > 0; ) {
+          int cancelled = cancelWaiters(lock.getName());
+          left = cancelled == 0 ? 0 : left - cancelled;
+        }
+        force(lock.getName());
+      }
+      request.setPageToken(page.getNextPageToken());
+    } while (!request.getPageToken().isEmpty());
+  }
+
   @Override
   public void close() {
     channel.shutdownNow();
   }
 
-  private void cancelWaiters(String name) {
+  /** Cancels one page of waiters, and returns their number. */
+  private int cancelWaiters(String name) {
     var queue = locks().listWaiters(ListWaitersRequest.newBuilder().setLock(name).build());
     for (var waiter : queue.getWaitersList()) {
       var request = CancelRequest.newBuilder().setRequestId(waiter.getRequest()).setListed(true);
       locks().cancel(request.build());
     }
+    return queue.getWaitersCount();
   }
 
   private List<Long> force(String name) {

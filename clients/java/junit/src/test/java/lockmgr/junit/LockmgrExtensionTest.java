@@ -3,6 +3,7 @@ package lockmgr.junit;
 import static java.util.stream.Collectors.toSet;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -164,7 +165,11 @@ class LockmgrExtensionTest {
       var lock = running.client().acquire("a");
       running.reset();
       assertTrue(lock.awaitEnd(LONG));
+      running.client().acquire(LockRequest.of("b").holdAtLeast(LONG)).close();
       running.leave("test");
+      running.enter("next");
+      assertEquals(1, running.client().check("b").delays().size(), "only reset clears this node");
+      running.leave("next");
       assertTrue(server.isAlive());
     } finally {
       server.toHandle().destroy();
@@ -173,9 +178,85 @@ class LockmgrExtensionTest {
   }
 
   @Test
-  void nodeRunsFromTheFirstUserToTheLast() throws Exception {
+  void clientAtTheDirectEndpointTakesOverDuringTheCut() throws Exception {
+    var builder = bePatient(LockClient.builder(NODE.endpoint())).ttl(Duration.ofSeconds(2));
+    try (var first = builder.connect();
+        var second = bePatient(LockClient.builder(NODE.directEndpoint())).connect()) {
+      var lock = first.acquire("a");
+      NODE.cutOff();
+      assertTrue(second.acquire("a").token() > lock.token());
+      assertFalse(lock.isHeld());
+      NODE.reconnect();
+    }
+  }
+
+  @Test
+  void nextClassHasTheSameEndpointsWithoutWhatWasLeftBehind() throws Exception {
+    var first = with("LOCKMGR_SERVER", SERVER);
+    var second = with("LOCKMGR_SERVER", SERVER);
+    first.enter("class");
+    var endpoints = List.of(first.endpoint(), first.directEndpoint());
+    try (var application = bePatient(LockClient.builder(first.endpoint())).connect()) {
+      var held = application.acquire(LockRequest.of("held").lockDelay(LONG));
+      var queued = new CountDownLatch(1);
+      var waiter =
+          application.acquireAsync(LockRequest.of("held").onQueued(at -> queued.countDown()));
+      queued.await();
+      // They fill more than one page of the list of locks.
+      for (int batch = 0; batch < 3; batch++) {
+        var request = LockRequest.of("nightly/" + batch);
+        for (int job = 0; job < 60; job++) {
+          request = request.and("nightly/" + batch + "/" + job);
+        }
+        application.acquire(request.holdAtLeast(LONG)).close();
+      }
+      first.leave("class");
+      second.enter("class");
+      assertEquals(endpoints, List.of(second.endpoint(), second.directEndpoint()));
+      var next = application.tryAcquire(LockRequest.of("held", "nightly/2/9").task("next"));
+      assertTrue(next.orElseThrow().token() > held.token());
+      assertThrows(ExecutionException.class, waiter::get);
+    } finally {
+      second.leave("class");
+    }
+  }
+
+  @Test
+  void extensionsThatAreInUseAtOnceHaveANodeEach() throws Exception {
+    var lock = client.acquire("a");
+    var other = with("LOCKMGR_SERVER", SERVER);
+    other.enter("test");
+    assertNotEquals(NODE.endpoint(), other.endpoint());
+    assertTrue(other.client().tryAcquire("a").isPresent());
+    other.cutOff();
+    assertTrue(client.verify("a", lock.token()).current());
+    other.leave("test");
+  }
+
+  @Test
+  void blockThatATestLeavesRunningDoesNotDelayItsEnd() throws Exception {
+    var other =
+        new LockmgrExtension(
+            Map.of("LOCKMGR_SERVER", SERVER), builder -> bePatient(builder).closeTimeout(LONG));
+    other.enter("test");
+    var held = new CompletableFuture<HeldLock>();
+    other
+        .client()
+        .withLockAsync(
+            LockRequest.of("a"),
+            lock -> {
+              held.complete(lock);
+              return new CompletableFuture<>();
+            });
+    var lock = held.get();
+    other.leave("test");
+    assertEquals(Optional.of(LossReason.CLOSED), lock.lossReason());
+  }
+
+  @Test
+  void ownNodeRunsFromTheFirstUserToTheLast() throws Exception {
     var before = ProcessHandle.current().children().collect(toSet());
-    var own = with("LOCKMGR_SERVER", SERVER);
+    var own = with("LOCKMGR_SERVER", SERVER).withOwnNode();
     own.enter("class");
     own.enter("test");
     own.leave("test");
