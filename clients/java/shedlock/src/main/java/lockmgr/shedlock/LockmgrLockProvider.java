@@ -23,7 +23,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * <pre>{@code
  * @Bean
  * LockProvider lockProvider() {
- *   return new LockmgrLockProvider("localhost:9090");
+ *   return LockmgrLockProvider.create("localhost:9090");
  * }
  * }</pre>
  *
@@ -60,10 +60,18 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
     this.client = client;
     if (!(client instanceof RawCalls connected)) {
       throw new IllegalArgumentException(
-          "the client must be one that LockClient has connected, not " + client);
+          "the client must be one that LockClient has connected or created, not " + client);
     }
     this.calls = connected;
     this.ownsClient = ownsClient;
+  }
+
+  /**
+   * Returns a provider with a client of its own, which connects for the first job. So the
+   * application also starts during an outage.
+   */
+  public static LockmgrLockProvider create(String endpoints) {
+    return new LockmgrLockProvider(LockClient.create(endpoints), true);
   }
 
   /**

@@ -223,6 +223,20 @@ class LockmgrLockProviderTest {
   }
 
   @Test
+  void aProviderThatIsCreatedDuringAnOutageRunsJobsAfterIt() throws Exception {
+    assertThrows(LockException.class, () -> LockmgrLockProvider.create("localhost:port"));
+    try (var cable = new Cable(ENDPOINT)) {
+      cable.plug(false);
+      try (var created = LockmgrLockProvider.create(cable.endpoint())) {
+        cable.plug(true);
+        var lock = lock(created, ofHours(5), ZERO).orElseThrow();
+        assertTrue(isTaken());
+        lock.unlock();
+      }
+    }
+  }
+
+  @Test
   void aJobThatEndsAfterTheProviderIsClosedUnlocks() throws Exception {
     var owning = new LockmgrLockProvider(ENDPOINT);
     var lock = lock(owning, ofHours(5), ZERO).orElseThrow();

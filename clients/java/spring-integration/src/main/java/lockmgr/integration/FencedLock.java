@@ -13,6 +13,7 @@ import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
+import lockmgr.Nesting;
 
 /**
  * A fair lock that is re-entrant per thread, and has a fencing token. The object has no state: all
@@ -33,7 +34,8 @@ public final class FencedLock implements Lock {
   FencedLock(Holds holds, String name, Duration lockDelay) {
     this.holds = holds;
     this.name = name;
-    this.request = LockRequest.of(name).lockDelay(lockDelay);
+    // Closing the client must not hand on the lock of a thread that still works.
+    this.request = Nesting.asBlock(LockRequest.of(name).lockDelay(lockDelay));
   }
 
   /**

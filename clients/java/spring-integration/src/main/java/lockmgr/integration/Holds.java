@@ -31,16 +31,19 @@ final class Holds {
   private static final class Hold {
     final HeldLock grant;
     final int task;
+    final Runnable onRelease;
     long count = 1;
     volatile boolean isReleasing;
 
-    Hold(HeldLock grant, int task) {
+    Hold(HeldLock grant, int task, Runnable onRelease) {
       this.grant = grant;
       this.task = task;
+      this.onRelease = onRelease;
     }
   }
 
   final Admission admission = new Admission();
+  private final TransactionCheck transactions = new TransactionCheck();
   private final LockClient client;
   private final boolean ownsClient;
   private final Map<Key, Hold> holds = new HashMap<>();
@@ -61,9 +64,10 @@ final class Holds {
 
   /** Records a new grant of this thread. */
   void enter(String name, HeldLock grant, int task) {
+    Runnable onRelease = transactions.onGrant(name);
     synchronized (this) {
       if (!isClosed) {
-        holds.put(new Key(name), new Hold(grant, task));
+        holds.put(new Key(name), new Hold(grant, task, onRelease));
         ThreadTasks.addGrant(task);
         return;
       }
@@ -92,6 +96,7 @@ final class Holds {
       return;
     }
     hold.isReleasing = true;
+    hold.onRelease.run();
     Optional<LossReason> loss = hold.grant.release();
     ThreadTasks.removeGrant(hold.task);
     synchronized (this) {
@@ -151,7 +156,7 @@ final class Holds {
         "the registry is closed while " + reason + "; a lock-delay may follow");
   }
 
-  /** Closing the client would release the locks of threads that still work. */
+  /** Closing the client would end the locks of threads that still work. */
   private void closeClientIfUnused() {
     synchronized (this) {
       if (!ownsClient || !isClosed || !holds.isEmpty()) {

@@ -3,6 +3,7 @@ package lockmgr.integration;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import lockmgr.LockClient;
 import lockmgr.LockRequest;
 import org.springframework.integration.support.locks.ExpirableLockRegistry;
@@ -16,9 +17,12 @@ import org.springframework.integration.util.CheckedRunnable;
  * <pre>{@code
  * @Bean
  * LockmgrLockRegistry lockRegistry() {
- *   return new LockmgrLockRegistry("localhost:9090", "orders/");
+ *   return LockmgrLockRegistry.create("localhost:9090", "orders/");
  * }
  * }</pre>
+ *
+ * <p>Take a lock around a transaction. The registry warns once of a lock that is taken inside one,
+ * and released before its end.
  */
 public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoCloseable {
   /** Four heartbeats of a LockRegistryLeaderInitiator, which learns of a loss only at the next. */
@@ -32,9 +36,13 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
 
   /** Connects to the nodes, given as {@code "host:port,host:port"}, with a client of its own. */
   public LockmgrLockRegistry(String endpoints, String prefix) {
+    this(LockClient::connect, endpoints, prefix);
+  }
+
+  private LockmgrLockRegistry(Function<String, LockClient> open, String endpoints, String prefix) {
     this.prefix = Objects.requireNonNull(prefix, "the prefix must not be null");
     this.lockDelay = LOCK_DELAY;
-    this.holds = new Holds(LockClient.connect(endpoints), true);
+    this.holds = new Holds(open.apply(endpoints), true);
   }
 
   /** Uses the client, and never closes it. */
@@ -52,6 +60,14 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
     this.lockDelay = lockDelay;
     this.prefix = Objects.requireNonNull(prefix, "the prefix must not be null");
     this.holds = new Holds(Objects.requireNonNull(client, "the client must not be null"), false);
+  }
+
+  /**
+   * Returns a registry with a client of its own, which connects at the first use. So the
+   * application also starts during an outage.
+   */
+  public static LockmgrLockRegistry create(String endpoints, String prefix) {
+    return new LockmgrLockRegistry(LockClient::create, endpoints, prefix);
   }
 
   /**

@@ -15,6 +15,8 @@ import io.grpc.InsecureChannelCredentials;
 import java.lang.ref.WeakReference;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -26,6 +28,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -34,6 +37,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import java.util.logging.Logger;
 import lockmgr.LockClient;
+import lockmgr.LockClientBuilder;
 import lockmgr.LockException;
 import lockmgr.LossReason;
 import lockmgr.v1.Lock.ForceReleaseRequest;
@@ -65,11 +69,14 @@ class LockmgrLockRegistryTest {
   }
 
   private static LockClient newClient() {
+    return builder().connect();
+  }
+
+  private static LockClientBuilder builder() {
     return LockClient.builder(ENDPOINT)
         .ttl(ofMinutes(5))
         .connectTimeout(ofMinutes(2))
-        .requestTimeout(ofMinutes(2))
-        .connect();
+        .requestTimeout(ofMinutes(2));
   }
 
   @AfterAll
@@ -452,6 +459,43 @@ class LockmgrLockRegistryTest {
     } catch (ConcurrentModificationException e) {
       assertFalse(e.getMessage().contains("CLOSED"), e::toString);
     }
+  }
+
+  @Test
+  void closingTheClientKeepsALockUntilItsThreadUnlocks() throws Exception {
+    var passed = builder().closeTimeout(ofMinutes(60)).create();
+    var held = new LockmgrLockRegistry(passed, PREFIX, ZERO).obtain(key);
+    held.lock();
+    var plain = passed.acquire(PREFIX + key + "/plain");
+    var closing = new Worker<>(Executors.callable(passed::close));
+    until(() -> !client.verify(PREFIX + key + "/plain", plain.token()).current());
+    assertFalse(held.isHeldByCurrentThread());
+    assertTrue(client.verify(PREFIX + key, held.token()).current());
+    assertThrows(ConcurrentModificationException.class, held::unlock);
+    closing.get();
+    until(() -> client.check(PREFIX + key).holders().isEmpty());
+  }
+
+  @Test
+  void aLockStaysAfterTheTimeLimitsOfTheRegistryAndItsClient() throws Exception {
+    var passed = builder().closeTimeout(ZERO).connect();
+    var closed = new LockmgrLockRegistry(passed, PREFIX, ZERO);
+    var held = closed.obtain(key);
+    long token = new Worker<>(() -> held.tryLock() ? held.token() : 0).get();
+    closed.close(ZERO);
+    passed.close();
+    assertTrue(client.verify(PREFIX + key, token).current());
+  }
+
+  @Test
+  void onlyTheConstructorNeedsTheService() throws Exception {
+    try (var refusing = new Socket()) {
+      refusing.bind(new InetSocketAddress("127.0.0.1", 0));
+      String away = "127.0.0.1:" + refusing.getLocalPort();
+      LockmgrLockRegistry.create(away, PREFIX).close();
+      assertThrows(LockException.class, () -> new LockmgrLockRegistry(away, PREFIX));
+    }
+    assertThrows(LockException.class, () -> LockmgrLockRegistry.create("localhost:port", PREFIX));
   }
 
   @Test
