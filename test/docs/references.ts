@@ -56,7 +56,7 @@ export function brokenReferences(path: string, page = read(path)): string[] {
       .filter((file) => !tracked.some((known) => `/${known}`.endsWith(`/${file}`)))
       .map((file) => `file ${file}`),
     ...blocks
-      .filter(({ language }) => !languages.includes(language.replace(/ fragment$/, "")))
+      .filter(({ language }) => !languages.includes(language.replace(/ (fragment|spring)$/, "")))
       .map(({ language }) => `language ${language}`),
     ...blocks
       .filter(({ language, text }) => language === "" && commandStart.test(text))

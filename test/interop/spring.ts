@@ -42,7 +42,7 @@ const modules = ["shedlock", "spring-integration"];
 const lockName = "hourly report/eu";
 
 export async function runSpring(report: Report): Promise<void> {
-  await report.rule("spring: the migration pages show code that this part runs", comparePages);
+  await report.rule("spring: the pages show code that this part runs", comparePages);
   const reason = (await buildJava()).reason || (await download(older)) || (await download(newer));
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
   const olderPath = await compile(older, programs);
@@ -226,9 +226,10 @@ function start(classpath: string, endpoints: string): Instance {
 function comparePages(): void {
   const withoutSpace = (text: string) => text.replace(/\s/g, "");
   const tested = withoutSpace(programs.map((file) => readFileSync(file, "utf8")).join(""));
-  for (const page of ["SHEDLOCK.md", "REDISSON-CURATOR.md"]) {
-    const blocks = blocksOf(readFileSync(join(root, "docs", "use", "migration", page), "utf8"));
-    const shown = blocks.filter(({ language }) => language === "java");
+  const pages = { "migration/SHEDLOCK.md": "java", "migration/REDISSON-CURATOR.md": "java", "JAVA.md": "java spring" };
+  for (const [page, marker] of Object.entries(pages)) {
+    const blocks = blocksOf(readFileSync(join(root, "docs", "use", page), "utf8"));
+    const shown = blocks.filter(({ language }) => language === marker);
     assert.notEqual(shown.length, 0, `${page} shows no code`);
     for (const { line, text } of shown) {
       assert.ok(tested.includes(withoutSpace(text)), `${page}:${line} is not in test/interop/spring`);

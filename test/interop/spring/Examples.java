@@ -11,7 +11,12 @@ import lockmgr.integration.LockmgrLockRegistry;
 import lockmgr.shedlock.LockmgrLockProvider;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.springframework.beans.factory.annotation.Value;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.integration.transaction.PseudoTransactionManager;
+import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
  * The code of the migration pages. Each piece of work checks that its token holds the lock. The beans have the default
@@ -23,12 +28,12 @@ class Examples {
 
   @Bean
   LockProvider lockProvider(@Value("${lockmgr.endpoints}") String endpoints) {
-    return new LockmgrLockProvider(endpoints);
+    return LockmgrLockProvider.create(endpoints);
   }
 
   @Bean
   LockmgrLockRegistry lockRegistry(@Value("${lockmgr.endpoints}") String endpoints) {
-    return new LockmgrLockRegistry(endpoints, "billing/");
+    return LockmgrLockRegistry.create(endpoints, "billing/");
   }
 
   void runAll(String endpoints, LockClient client, LockmgrLockRegistry registry) throws Exception {
@@ -38,6 +43,7 @@ class Examples {
     reenter(registry);
     takeOtherModes(client);
     lead(client);
+    new Shop(client).run();
     System.out.println("> worked " + String.join(" ", worked));
   }
 
@@ -68,6 +74,46 @@ class Examples {
     try (Leadership leadership = client.campaign("scheduler", "10.0.0.7:8080")) {
       while (leadership.isHeld() && hasWork()) {
         scheduleNext(leadership.token());
+      }
+    }
+  }
+
+  /** The transaction of JAVA.md. */
+  record Shop(LockClient client) {
+    private static int count;
+
+    @EnableTransactionManagement
+    static class Transactions {}
+
+    void run() throws InterruptedException {
+      count = 10;
+      Class<?>[] beans = {Transactions.class, PseudoTransactionManager.class, Stock.class};
+      try (var context = new AnnotationConfigApplicationContext(beans)) {
+        sell(context.getBean(Stock.class));
+      }
+      if (count != 9) {
+        throw new IllegalStateException("nothing was written with a token in a transaction");
+      }
+    }
+
+    void sell(Stock stock) throws InterruptedException { // Neither this method nor its callers are @Transactional.
+      client.withLock("stock", lock -> stock.takeOne(lock.token()));
+    }
+
+    static class Stock {
+      @Transactional
+      public void takeOne(long token) {
+        writeCount(readCount() - 1, token);
+      }
+    }
+
+    private static int readCount() {
+      return count;
+    }
+
+    private static void writeCount(int value, long token) {
+      if (token > 0 && TransactionSynchronizationManager.isActualTransactionActive()) {
+        count = value;
       }
     }
   }
