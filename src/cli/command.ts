@@ -64,6 +64,7 @@ const durationLimits: Readonly<Record<string, { readonly min?: string; readonly 
   "--ttl": { min: "1s" },
   [waitFlag]: { max: "1d" },
   "--hold-at-least": { max: "1d" },
+  "--hold-at-most": { min: "1ms", max: "1d" },
   "--delay": { max: "1h" },
   "--timeout": { min: "1s", max: "1d" },
 };

@@ -22,6 +22,10 @@ export function addRunCommand(program: Command): void {
       "0",
     )
     .option(
+      "--hold-at-most <duration>",
+      "for jobs that may hang: stop the command this long after the grant, then release the lock (default: no limit)",
+    )
+    .option(
       "--ttl <duration>",
       "how long the lock outlasts a crash of lockmgr or an outage of the service; 1m suits long jobs",
       "10s",

@@ -30,6 +30,7 @@ interface Plan {
   readonly graceMs: number;
   readonly delayMs: number;
   readonly holdAtLeastMs: number;
+  readonly holdAtMostMs: number | null;
   readonly leavesDaemons: boolean;
 }
 
@@ -37,6 +38,8 @@ interface Plan {
 interface Ending {
   /** `abandoned`: the lock is lost, and the survivors still run. */
   readonly outcome: Outcome | { readonly type: "abandoned" };
+  /** Why this process first asked the guardian to stop the command, although the lock was not lost. */
+  readonly stopCause: string | null;
   /** The processes that SIGKILL did not end. */
   readonly survivors: string | null;
   /** The reason why processes of the command may have been missed. */
@@ -120,6 +123,7 @@ function planOf(call: Call): Plan {
     command,
     mode: modeOf(call),
     holdAtLeastMs,
+    holdAtMostMs: call.options.holdAtMost === undefined ? null : durationOf(call, "holdAtMost", "--hold-at-most"),
     waitMs: holdAtLeastMs > 0 && call.options.wait === undefined ? 0 : waitOf(call),
     ttlMs: durationOf(call, "ttl", "--ttl"),
     graceMs: durationOf(call, "grace", "--grace"),
@@ -130,6 +134,11 @@ function planOf(call: Call): Plan {
   if (holdAtLeastMs > 0 && plan.waitMs > 0) {
     throw usageError(
       "--hold-at-least cannot be combined with -w/--wait: a host that waits would run the command again",
+    );
+  }
+  if (plan.holdAtMostMs !== null && plan.holdAtMostMs < holdAtLeastMs) {
+    throw usageError(
+      `--hold-at-most ${textOf(call, "holdAtMost")} must not be below --hold-at-least ${textOf(call, "holdAtLeast")}`,
     );
   }
   if (!isTtlLongEnough(plan.ttlMs, plan.graceMs)) {
@@ -173,7 +182,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
 /** Runs the command. Resolves when none of its processes runs any more, or the lock is lost and some survive. */
 async function hold(
   call: Call,
-  { command, name, ttlMs, graceMs, delayMs, leavesDaemons }: Plan,
+  { command, name, ttlMs, graceMs, delayMs, holdAtMostMs, leavesDaemons }: Plan,
   client: Client,
   lock: Lock,
   guard: Guard,
@@ -226,17 +235,26 @@ async function hold(
   };
   lock.signal.addEventListener("abort", onLost);
   if (lock.signal.aborted) onLost();
+  let stopCause: string | null = null;
+  // Not the option of the SDK, which would release the lock even if a process of the command cannot be stopped.
+  const onHeldTooLong = () => {
+    stopCause ??= `${escaped(name)} was held for longer than --hold-at-most ${textOf(call, "holdAtMost")}`;
+    guard.terminate(graceMs);
+  };
+  const longestHold = holdAtMostMs === null ? undefined : setTimeout(onHeldTooLong, holdAtMostMs);
   const stopListening = lock.on("yield", (asked: YieldAsked) => {
     call.output.note(
       `stopping the command, because the release of ${escaped(asked.lock)} was requested: ${escaped(asked.reason)}`,
     );
+    stopCause ??= `${escaped(name)} was released on request`;
     guard.terminate(asked.graceMs > 0 ? Math.max(0, asked.graceMs - margin) : graceMs);
   });
   try {
     const outcome = await Promise.race([guard.outcome, abandoned]);
-    return { outcome, survivors, blindSpot: guard.blindSpot(), connectionError: client.connectionError };
+    return { outcome, stopCause, survivors, blindSpot: guard.blindSpot(), connectionError: client.connectionError };
   } finally {
     clearInterval(heartbeat);
+    clearTimeout(longestHold);
     stopListening();
     lock.signal.removeEventListener("abort", onLost);
   }
@@ -248,7 +266,7 @@ function exitCodeOf(
   { lock, wasTaken }: { readonly lock: Lock; readonly wasTaken: boolean },
 ): number {
   const program = escaped(command[0] ?? "");
-  const { outcome } = ending;
+  const { outcome, stopCause } = ending;
   const stopped = (why: string) =>
     new CommandError("LOST", exitCodes.lost, `${resultOfStopping(ending)}: ${why}${rejectionIn(ending)}`);
   switch (outcome.type) {
@@ -272,6 +290,8 @@ function exitCodeOf(
       throw stopped(lossMessage(lock));
     case "unguarded":
       if (lock.state === "lost") throw stopped(lossMessage(lock));
+      // This process kills a guardian that does not stop the command in time.
+      if (stopCause !== null) throw stopped(stopCause);
       throw new CommandError(
         "INTERNAL",
         exitCodes.server,
@@ -282,8 +302,8 @@ function exitCodeOf(
         return outcome.code ?? signalBase + constants.signals[outcome.signal ?? "SIGKILL"];
       if (lock.signal.aborted) throw stopped(lossMessage(lock));
       throw stopped(
-        outcome.stopReason === "request"
-          ? `${escaped(name)} was released on request`
+        outcome.stopReason === "request" && stopCause !== null
+          ? stopCause
           : `the lease of ${escaped(name)} could not be renewed in time`,
       );
     }
