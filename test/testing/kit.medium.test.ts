@@ -1,17 +1,17 @@
 // `lockmgr/testing` with real nodes. The tests set variables of the process.
 
 import { once } from "node:events";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import * as assert from "uvu/assert";
-import type { Lock } from "../../src/client/index.ts";
-import { startTestNode, type TestNode } from "../../src/client/testing/index.cts";
+import { connect as connectClient, type Lock } from "../../src/client/index.ts";
+import { type RunningTestNode, sharedTestNode, startTestNode, type TestNode } from "../../src/client/testing/index.cts";
 import { until } from "../cluster/nodes/cluster.ts";
 import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
-import { root } from "../interop/run.ts";
+import { root, run } from "../interop/run.ts";
 import { patienceMs } from "../patience.ts";
 import { suite } from "../suite.ts";
 
@@ -29,7 +29,7 @@ async function lossOf({ signal }: Lock): Promise<string> {
   return signal.reason.code;
 }
 
-let node: TestNode;
+let node: RunningTestNode;
 test.before(async () => {
   const project = temporaryDirectory();
   for (const folder of ["node_modules", "below"]) mkdirSync(join(project, folder));
@@ -111,6 +111,42 @@ test("a client that is cut off loses its lock, and works again afterwards", asyn
   } finally {
     await own.close();
   }
+});
+
+test("a client of the direct endpoint takes over from one that is cut off", async () => {
+  await using first = await connectClient(node.endpoint, { ...patient, ttlMs: 1_000, connectTimeoutMs: patienceMs });
+  await using second = await connectClient(node.directEndpoint, { ...patient, connectTimeoutMs: patienceMs });
+  const lock = await first.acquire("takeover");
+  node.cutOff();
+  const next = await second.acquire("takeover", { waitMs: patienceMs }).finally(node.reconnect);
+  assert.ok(next.token > lock.token);
+  assert.is(lock.state, "lost");
+});
+
+test("the shared node outlasts a test, whose close reconnects and does not wait for a running block", async () => {
+  process.env.LOCKMGR_SERVER = join(root, "dist/src/cli/main.js");
+  const [first, second] = await Promise.all([sharedTestNode(patient), sharedTestNode(patient)]);
+  try {
+    await new Promise((started) => void failureOf(first.client.withLock("left", () => new Promise(started))));
+    await first.close();
+    assert.is(second.endpoint, first.endpoint);
+    await second.client.acquire("left", { waitMs: patienceMs });
+    second.cutOff();
+  } finally {
+    await second.close();
+  }
+  await using third = await sharedTestNode(patient);
+  assert.is(third.endpoint, first.endpoint);
+});
+
+test("the shared node lets its process end, and ends with it", async () => {
+  const env = { LOCKMGR_SERVER: join(root, "dist/src/cli/main.js"), TMPDIR: temporaryDirectory() };
+  const program = `require("./dist/src/client/testing/index.cjs").sharedTestNode()
+    .then((node) => node.close()).then(() => console.log(fs.readdirSync(os.tmpdir())))`;
+  const { code, output } = await run(process.execPath, ["-e", program], { cwd: root, env });
+  assert.is(code, 0, output);
+  assert.match(output, "lockmgr-dev-");
+  await until("the node has removed its directory", () => !readdirSync(env.TMPDIR).join().includes("lockmgr-dev-"));
 });
 
 test("a running node without --dev is used, keeps its lock-delays, and is neither reset nor stopped", async () => {

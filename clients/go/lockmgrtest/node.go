@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,38 +36,85 @@ func WithToken(ctx context.Context, token uint64) context.Context {
 
 // A Node is the node of one test. TakeAway and Reset fail that test with Fatal, so call them from its goroutine.
 type Node struct {
-	Client   *lockmgr.Client // Has the default settings, and is connected to Endpoint.
-	Endpoint string          // For further clients. CutOff affects all of them.
+	Client         *lockmgr.Client // Connected to Endpoint. Has CloseAtOnce, so the cleanup waits for no function.
+	Endpoint       string          // For further clients. CutOff affects all of them.
+	DirectEndpoint string          // For clients that stay connected during CutOff.
 
-	t        testing.TB
-	host     string // Of the HTTP API, with the port.
-	isDev    bool
-	isCutOff atomic.Bool
+	t testing.TB
+	*service
+}
+
+// A service is a node and the relay in front of it.
+type service struct {
+	host            string // Of the HTTP API, with the port.
+	relayed, direct string
+	isDev           bool
+	isCutOff        atomic.Bool
 }
 
 // Start runs `lockmgr serve --dev` until the end of the test. It takes that program from LOCKMGR_SERVER, from
 // node_modules or from PATH. If LOCKMGR_TEST_NODE is the HTTP URL of a running node, Start uses that node as it is.
 func Start(t testing.TB) *Node {
 	t.Helper()
+	return connect(t, func() (*service, error) { return openService(t.Cleanup) })
+}
+
+// Shared is like Start, but all tests of the process get the same node and endpoints. Only Client ends with the test.
+// CutOff and Reset affect all these tests, so a test that calls them must not be parallel.
+func Shared(t testing.TB) *Node {
+	t.Helper()
+	return connect(t, sharedService)
+}
+
+// SharedEndpoint returns the Endpoint of [Shared], and starts that node if necessary. It is meant for TestMain.
+func SharedEndpoint() (string, error) {
+	s, err := sharedService()
+	if err != nil {
+		return "", err
+	}
+	return s.relayed, nil
+}
+
+// It needs no cleanup, because a node with --dev ends with its parent process.
+var sharedService = sync.OnceValues(func() (*service, error) { return openService(func(func()) {}) })
+
+func openService(cleanup func(func())) (s *service, err error) {
 	text := os.Getenv("LOCKMGR_TEST_NODE")
 	if text == "" {
-		text = serve(t)
+		if text, err = serve(cleanup); err != nil {
+			return nil, err
+		}
 	}
 	address, err := url.Parse(text)
 	if err != nil || address.Scheme != "http" || address.Host == "" {
-		t.Fatalf("LOCKMGR_TEST_NODE must be http://host:port, not %q", text)
+		return nil, fmt.Errorf("LOCKMGR_TEST_NODE must be http://host:port, not %q", text)
 	}
-	n := &Node{t: t, host: address.Host}
-	state := n.call("/v1/cluster", "").Node
+	cluster, err := request(address.Host, "/v1/cluster", "")
+	if err != nil {
+		return nil, err
+	}
+	s = &service{host: address.Host, isDev: cluster.Node.Dev}
 	mapped := address.Query().Get("grpc")
-	target := cmp.Or(mapped, net.JoinHostPort(address.Hostname(), strconv.Itoa(state.GRPCPort)))
-	if _, port, err := net.SplitHostPort(target); err != nil || port == "0" {
-		t.Fatalf("the gRPC port of %s is unknown: end the URL with ?grpc=host:port", n.host)
+	s.direct = cmp.Or(mapped, net.JoinHostPort(address.Hostname(), strconv.Itoa(cluster.Node.GRPCPort)))
+	if _, port, err := net.SplitHostPort(s.direct); err != nil || port == "0" {
+		return nil, fmt.Errorf("the gRPC port of %s is unknown: end the URL with ?grpc=host:port", s.host)
 	}
-	n.isDev, n.Endpoint = state.Dev, startRelay(t, target, &n.isCutOff)
-	if n.Client, err = lockmgr.Connect(t.Context(), n.Endpoint, lockmgr.Config{ConnectTimeout: waitMax}); err != nil {
-		t.Fatalf("cannot connect to the node at %s: %v", target, err)
+	s.relayed, err = startRelay(cleanup, s.direct, &s.isCutOff)
+	return s, err
+}
+
+func connect(t testing.TB, open func() (*service, error)) *Node {
+	t.Helper()
+	s, err := open()
+	if err != nil {
+		t.Fatalf("%v", err)
 	}
+	config := lockmgr.Config{ConnectTimeout: waitMax}
+	client, err := lockmgr.ConnectWith(t.Context(), s.relayed, config, lockmgr.CloseAtOnce(true))
+	if err != nil {
+		t.Fatalf("cannot connect to the node at %s: %v", s.direct, err)
+	}
+	n := &Node{Client: client, Endpoint: s.relayed, DirectEndpoint: s.direct, t: t, service: s}
 	t.Cleanup(func() {
 		n.Reconnect()
 		_ = n.Client.Close() // If the node does not confirm it, the lease expires.
@@ -155,24 +204,31 @@ type response struct {
 // Unlike the default client, this one uses no proxy, and leaves no goroutine behind.
 var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitMax}
 
-// call sends a POST if there is a body, and otherwise a GET.
-func (n *Node) call(path, body string) (result response) {
+func (n *Node) call(path, body string) response {
 	n.t.Helper()
+	result, err := request(n.host, path, body)
+	if err != nil {
+		n.t.Fatalf("%v", err)
+	}
+	return result
+}
+
+// request sends a POST if there is a body, and otherwise a GET.
+func request(host, path, body string) (result response, err error) {
 	var received *http.Response
-	var err error
 	if body == "" {
-		received, err = httpClient.Get("http://" + n.host + path)
+		received, err = httpClient.Get("http://" + host + path)
 	} else {
-		received, err = httpClient.Post("http://"+n.host+path, "application/json", strings.NewReader(body))
+		received, err = httpClient.Post("http://"+host+path, "application/json", strings.NewReader(body))
 	}
 	if err == nil {
 		defer received.Body.Close()
 		err = json.NewDecoder(received.Body).Decode(&result)
 	}
 	if err != nil {
-		n.t.Fatalf("no response from the HTTP API of a node at %s: %v", n.host, err)
+		err = fmt.Errorf("no response from the HTTP API of a node at %s: %w", host, err)
 	} else if received.StatusCode != http.StatusOK {
-		n.t.Fatalf("%s failed with status %d: %s", path, received.StatusCode, result.Message)
+		err = fmt.Errorf("%s failed with status %d: %s", path, received.StatusCode, result.Message)
 	}
-	return result
+	return result, err
 }

@@ -149,6 +149,54 @@ func TestCutOffAndReset(t *testing.T) {
 	requireFree(t, node, "job", "delay", "hold", "queue")
 }
 
+func TestAClientOfTheDirectEndpointTakesOverFromOneThatIsCutOff(t *testing.T) {
+	node, ctx := Shared(t), t.Context()
+	first := must(lockmgr.Connect(ctx, node.Endpoint, lockmgr.Config{TTL: time.Second, ConnectTimeout: startMax}))
+	defer first.Close()
+	lock := must(first.Acquire(ctx, "takeover"))
+	node.CutOff()
+	defer node.Reconnect()
+	second := must(lockmgr.Connect(ctx, node.DirectEndpoint, lockmgr.Config{ConnectTimeout: startMax}))
+	defer second.Close()
+	if next := must(second.Acquire(ctx, "takeover")); next.Token() <= lock.Token() {
+		t.Fatalf("the token %d follows %d", next.Token(), lock.Token())
+	}
+	<-lock.Context().Done()
+}
+
+func TestOneClientServesAllTestsOfTheSharedNode(t *testing.T) {
+	endpoint := must(SharedEndpoint())
+	application := must(lockmgr.Connect(t.Context(), endpoint, lockmgr.Config{TTL: startMax, ConnectTimeout: startMax}))
+	defer application.Close()
+	for _, name := range []string{"first", "second"} {
+		t.Run(name, func(t *testing.T) {
+			node := Shared(t)
+			if node.Endpoint != endpoint {
+				t.Fatalf("got the endpoint %s, want %s", node.Endpoint, endpoint)
+			}
+			lock := must(application.Acquire(t.Context(), name))
+			node.TakeAway(name)
+			<-lock.Context().Done()
+			node.CutOff()
+		})
+	}
+}
+
+func TestTheCleanupReleasesTheLockOfAFunctionThatStillRuns(t *testing.T) {
+	node, started := Shared(t), make(chan struct{})
+	t.Run("test", func(inner *testing.T) {
+		go Shared(inner).Client.WithLock(t.Context(), "left", func(context.Context) error {
+			close(started)
+			<-t.Context().Done()
+			return nil
+		}, lockmgr.LockDelay(time.Hour)) // It would follow an expiry.
+		<-started
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
+	defer cancel()
+	must(node.Client.Acquire(ctx, "left"))
+}
+
 func TestARunningNodeNeedsNoServerAndRefusesAReset(t *testing.T) {
 	address := os.Getenv("LOCKMGR_HTTP")
 	t.Setenv("LOCKMGR_SERVER", "/missing")

@@ -4,19 +4,18 @@ package lockmgrtest
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 )
 
-// startRelay returns the endpoint of a relay, which ends with the test, as do all its goroutines.
-func startRelay(t testing.TB, target string, isSilent *atomic.Bool) string {
-	t.Helper()
+// startRelay returns the endpoint of a relay. It passes cleanup a function that ends the relay and all its goroutines.
+func startRelay(cleanup func(func()), target string, isSilent *atomic.Bool) (string, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		t.Fatalf("cannot listen on loopback: %v", err)
+		return "", fmt.Errorf("cannot listen on loopback: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -36,13 +35,13 @@ func startRelay(t testing.TB, target string, isSilent *atomic.Bool) string {
 			})
 		}
 	})
-	t.Cleanup(func() {
+	cleanup(func() {
 		listener.Close()
 		cancel()
 		isSilent.Store(false)
 		running.Wait()
 	})
-	return listener.Addr().String()
+	return listener.Addr().String(), nil
 }
 
 func pass(source, target net.Conn, isSilent *atomic.Bool) {

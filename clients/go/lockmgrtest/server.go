@@ -1,4 +1,4 @@
-// Finds the program of the server, and runs it for one test.
+// Finds the program of the server, and runs it.
 
 package lockmgrtest
 
@@ -7,11 +7,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
-	"testing"
 	"time"
 )
 
@@ -30,17 +30,15 @@ func findServer() (string, error) {
 	return exec.LookPath("lockmgr")
 }
 
-// serve returns the URL of a new node.
-func serve(t testing.TB) string {
-	t.Helper()
+// serve returns the URL of a new node. It passes cleanup the functions that stop the node.
+func serve(cleanup func(func())) (string, error) {
 	program, err := findServer()
 	if err != nil {
-		t.Fatalf("cannot find the program lockmgr (%v): install it with `npm install git+file:///path/to/lockmgr`, "+
-			"or set LOCKMGR_SERVER to its path", err)
+		return "", fmt.Errorf("cannot find the program lockmgr (%w): install it with "+
+			"`npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER to its path", err)
 	}
-	// Not the context of the test, because the node must outlive the cleanup of its clients.
 	ctx, cancel := context.WithCancel(context.Background())
-	t.Cleanup(cancel)
+	cleanup(cancel)
 	server := exec.CommandContext(ctx, program, "serve", "--dev")
 	var log bytes.Buffer
 	server.Stderr, server.WaitDelay = &log, waitMax
@@ -55,7 +53,7 @@ func serve(t testing.TB) string {
 		err = server.Start()
 	}
 	if err != nil {
-		t.Fatalf("cannot run %s: %v", program, err)
+		return "", fmt.Errorf("cannot run %s: %w", program, err)
 	}
 	stop := func() {
 		cancel()
@@ -67,8 +65,8 @@ func serve(t testing.TB) string {
 	var address struct{ HTTP string }
 	if json.Unmarshal(line, &address) != nil || address.HTTP == "" {
 		stop()
-		t.Fatalf("`%s` ended, or printed no address within %v:\n%s%s", server, startMax, line, &log)
+		return "", fmt.Errorf("`%s` ended, or printed no address within %v:\n%s%s", server, startMax, line, &log)
 	}
-	t.Cleanup(stop)
-	return address.HTTP
+	cleanup(stop)
+	return address.HTTP, nil
 }

@@ -7,7 +7,9 @@ import socket
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -92,6 +94,40 @@ def test_a_client_that_is_cut_off_loses_its_lock_and_recovers(lockmgr_node: Node
                 connection.recv(1)
         lockmgr_node.reconnect()
         assert client.acquire("job", wait=PATIENCE).token > lock.token
+
+
+def test_a_client_of_the_direct_endpoint_takes_over_from_one_that_is_cut_off(lockmgr_node: Node) -> None:
+    with lockmgr.connect(lockmgr_node.endpoint, ttl=1, connect_timeout=PATIENCE) as first:
+        lock = first.acquire("job")
+        lockmgr_node.cut_off()
+        with lockmgr.connect(lockmgr_node.direct_endpoint, connect_timeout=PATIENCE) as second:
+            assert second.acquire("job", wait=PATIENCE).token > lock.token
+        assert lock.wait_lost(PATIENCE)
+        lockmgr_node.reconnect()
+
+
+def test_close_releases_the_lock_of_a_block_that_still_runs(lockmgr_node: Node, application: lockmgr.Client) -> None:
+    with suppress(lockmgr.LockError), lockmgr_node.client.lock("job"):
+        lockmgr_node.close()
+        successor = application.acquire("job", wait=PATIENCE)
+    successor.release()
+
+
+@pytest.fixture(scope="session")
+def application(lockmgr_endpoint: str) -> Iterator[lockmgr.Client]:
+    with lockmgr.connect(lockmgr_endpoint, ttl=PATIENCE, connect_timeout=PATIENCE) as client:
+        yield client
+
+
+@pytest.mark.parametrize("attempt", [1, 2, 3])  # One of two processes gets several.
+def test_one_client_serves_all_tests(
+    application: lockmgr.Client, lockmgr_endpoint: str, lockmgr_node: Node, attempt: int
+) -> None:
+    assert lockmgr_node.endpoint == lockmgr_endpoint
+    with application.lock("job", wait=PATIENCE) as lock:
+        assert lockmgr_node.client.verify("job", lock.token).current
+    lockmgr_node.client.close()
+    lockmgr_node.cut_off()
 
 
 def test_reset_leaves_no_lock_waiter_delay_or_hold(lockmgr_node: Node) -> None:

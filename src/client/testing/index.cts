@@ -2,12 +2,13 @@
 // depends on no test runner, and uses only the HTTP routes that every node has.
 
 import { uptime } from "node:os";
+import { Worker } from "node:worker_threads";
 import { type Client, type ConnectOptions, connect } from "../index.cts";
 import { type Relay, startRelay } from "./relay.cts";
-import { call, type HostAndPort, openServer, patienceMs, setTimeout } from "./server.cts";
+import { call, type HostAndPort, openServer, patienceMs, type Server, setTimeout } from "./server.cts";
 
 export interface TestNode extends AsyncDisposable {
-  /** Connected to `endpoint`. */
+  /** Connected to `endpoint`. It has `closeAtOnce`, so `close` does not wait for a block that a test left running. */
   readonly client: Client;
   /** For further clients. */
   readonly endpoint: string;
@@ -21,41 +22,89 @@ export interface TestNode extends AsyncDisposable {
   reconnect(): void;
   /** Reconnects, and ends all waits, locks, lock-delays and minimum holds. Rejects for a node without `--dev`. */
   reset(): Promise<void>;
-  /** Closes `client`, and stops the node unless LOCKMGR_TEST_NODE names it. */
+  /** Closes `client`, and stops the node unless it is shared or LOCKMGR_TEST_NODE names it. */
   close(): Promise<void>;
 }
 
+export interface RunningTestNode extends TestNode {
+  /** For clients that stay connected during `cutOff`. */
+  readonly directEndpoint: string;
+}
+
 /** Starts a node, or uses the one that LOCKMGR_TEST_NODE names. `options` are those of its `client`. */
-export async function startTestNode(options: ConnectOptions = {}): Promise<TestNode> {
-  const { url, stop } = await openServer();
-  let relay: Relay | undefined;
+export async function startTestNode(options: ConnectOptions = {}): Promise<RunningTestNode> {
+  const service = await openService();
+  return withClient(service, options, () => Promise.all([service.relay.close(), service.server.stop()]));
+}
+
+// Jest gives each test file its own modules and globals, but all files get the same classes of Node.js.
+const sharedKey = Symbol.for("lockmgr.testing.shared");
+const processWide = Worker as { [sharedKey]?: Promise<Service> };
+
+/**
+ * Connects a new `client` to the node of this process, which the first call starts. The node keeps its endpoints until
+ * the process ends, and does not keep the process alive.
+ */
+export async function sharedTestNode(options: ConnectOptions = {}): Promise<RunningTestNode> {
+  processWide[sharedKey] ??= openService().then((service) => {
+    service.server.unref();
+    service.relay.unref();
+    return service;
+  });
+  return withClient(await processWide[sharedKey], options, async () => undefined);
+}
+
+/** A node, and the relay in front of it. */
+interface Service {
+  readonly server: Server;
+  readonly relay: Relay;
+  readonly directEndpoint: string;
+  readonly isDev: boolean;
+}
+
+async function openService(): Promise<Service> {
+  const server = await openServer();
   try {
-    const { node } = await call<{ node: { dev?: boolean; grpc_port?: number } }>(url, "/v1/cluster");
-    relay = await startRelay(grpcAddressOf(url, node.grpc_port));
-    const { endpoint, setCutOff, close: closeRelay } = relay;
-    const client = await connect(endpoint, { connectTimeoutMs: patienceMs, ...options });
-    async function close(): Promise<void> {
-      setCutOff(false);
-      await client.close().finally(() => Promise.all([closeRelay(), stop()]));
-    }
-    return {
-      client,
-      endpoint,
-      takeAway: (lock) => takeAway(url, lock),
-      cutOff: () => setCutOff(true),
-      reconnect: () => setCutOff(false),
-      reset: async () => {
-        if (node.dev !== true) throw new Error(`cannot reset ${url.origin}: it was not started with --dev`);
-        setCutOff(false);
-        await repeat("cannot reset the node", () => clearSome(url));
-      },
-      close,
-      [Symbol.asyncDispose]: close,
-    };
+    const { node } = await call<{ node: { dev?: boolean; grpc_port?: number } }>(server.url, "/v1/cluster");
+    const { host, port } = grpcAddressOf(server.url, node.grpc_port);
+    const directEndpoint = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    return { server, relay: await startRelay({ host, port }), directEndpoint, isDev: node.dev === true };
   } catch (error) {
-    await Promise.all([relay?.close(), stop()]);
+    await server.stop();
     throw error;
   }
+}
+
+/** `stop` runs when the client has closed, or cannot connect. */
+async function withClient(
+  { server: { url }, relay: { endpoint, setCutOff }, directEndpoint, isDev }: Service,
+  options: ConnectOptions,
+  stop: () => Promise<unknown>,
+): Promise<RunningTestNode> {
+  const defaults = { connectTimeoutMs: patienceMs, closeAtOnce: true };
+  const client = await connect(endpoint, { ...defaults, ...options }).catch(async (error) => {
+    await stop();
+    throw error;
+  });
+  async function close(): Promise<void> {
+    setCutOff(false);
+    await client.close().finally(stop);
+  }
+  return {
+    client,
+    endpoint,
+    directEndpoint,
+    takeAway: (lock) => takeAway(url, lock),
+    cutOff: () => setCutOff(true),
+    reconnect: () => setCutOff(false),
+    reset: async () => {
+      if (!isDev) throw new Error(`cannot reset ${url.origin}: it was not started with --dev`);
+      setCutOff(false);
+      await repeat("cannot reset the node", () => clearSome(url));
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  };
 }
 
 function grpcAddressOf(url: URL, port: number | undefined): HostAndPort {

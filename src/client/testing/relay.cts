@@ -10,6 +10,8 @@ export interface Relay {
   readonly endpoint: string;
   readonly setCutOff: (isCutOff: boolean) => void;
   readonly close: () => Promise<unknown>;
+  /** Lets the process end while the relay runs. */
+  readonly unref: () => void;
 }
 
 export async function startRelay(target: HostAndPort): Promise<Relay> {
@@ -21,6 +23,7 @@ export async function startRelay(target: HostAndPort): Promise<Relay> {
     endpoint: `127.0.0.1:${port}`,
     setCutOff: (isCutOff) => void Atomics.add(changes, 0, Number(isCutOff !== isOdd(changes))),
     close: () => worker.terminate(),
+    unref: () => worker.unref(),
   };
 }
 

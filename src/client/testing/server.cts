@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { request } from "node:http";
+import type { Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import * as timers from "node:timers";
@@ -22,6 +23,8 @@ export interface Server {
   /** In the form of LOCKMGR_TEST_NODE. */
   readonly url: URL;
   readonly stop: () => Promise<unknown>;
+  /** Lets the process end while the node runs. The node then ends by itself. */
+  readonly unref: () => void;
 }
 
 export async function openServer(): Promise<Server> {
@@ -29,7 +32,7 @@ export async function openServer(): Promise<Server> {
   if (!named) return start(process.env.LOCKMGR_SERVER || installedUnder(process.cwd()) || "lockmgr");
   if (!named.startsWith("http://") || !URL.canParse(named))
     throw new Error(`invalid LOCKMGR_TEST_NODE: ${named} (expected http://host:port)`);
-  return { url: new URL(named), stop: async () => undefined };
+  return { url: new URL(named), stop: async () => undefined, unref: () => undefined };
 }
 
 /** Not the entry in `.bin`, which on Windows needs a shell. */
@@ -45,6 +48,9 @@ function start(program: string): Promise<Server> {
   const stop = (): Promise<unknown> => {
     child.kill();
     return ended;
+  };
+  const unref = (): void => {
+    for (const handle of [child, child.stdout as Socket, child.stderr as Socket]) handle.unref();
   };
   let output = "";
   let errors = "";
@@ -66,7 +72,7 @@ function start(program: string): Promise<Server> {
       if (!output.includes("\n")) return;
       clearTimeout(timer);
       try {
-        resolve({ url: new URL(JSON.parse(output).http), stop });
+        resolve({ url: new URL(JSON.parse(output).http), stop, unref });
       } catch {
         fail(`did not print its addresses, but: ${output}`);
       }

@@ -7,6 +7,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
+from copy import copy
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from tempfile import TemporaryFile
@@ -31,8 +32,10 @@ class Node:
 
     endpoint: str
     """For further clients, also those of `connect_async`. `cut_off` affects all of them."""
+    direct_endpoint: str
+    """For clients that stay connected during `cut_off`."""
     client: Client
-    """A client with the default settings, connected to `endpoint`."""
+    """Connected to `endpoint`. It has `close_at_once`, so `close` does not wait for a block that still runs."""
 
     def __init__(self, url: str | None = None) -> None:
         with ExitStack() as stack:
@@ -44,11 +47,11 @@ class Node:
             mapped = urlsplit("//" + parse_qs(self._url.query).get("grpc", [""])[0])
             if not (port := mapped.port if mapped.netloc else state.get("grpc_port")):
                 raise RuntimeError(f"the gRPC port of {self._url.netloc} is unknown: end the URL with ?grpc=host:port")
-            self._relay = stack.enter_context(closing(Relay(mapped.hostname or self._url.hostname, port)))
+            host = mapped.hostname or self._url.hostname
+            self._relay = stack.enter_context(closing(Relay(host, port)))
             self.endpoint = self._relay.endpoint
-            self.client = stack.enter_context(connect(self.endpoint, connect_timeout=_WAIT_SECONDS))
-            stack.callback(self.reconnect)
-            self._stack = stack.pop_all()
+            self.direct_endpoint = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+            self._connect(stack)
 
     def take_away(self, lock: str) -> None:
         """Force-releases a held lock. Returns when it is free, or a waiter has it. The holder learns it soon after."""
@@ -85,7 +88,7 @@ class Node:
         raise RuntimeError(f"cannot reset the node in {_WAIT_SECONDS} s: a client still acquires {locks[0]['name']!r}")
 
     def close(self) -> None:
-        """Closes `client` and `endpoint`, and stops the node if this object has started it."""
+        """Closes `client`, and also `endpoint` and the node if this object has started them."""
         self._stack.close()
 
     def __enter__(self) -> Self:
@@ -93,6 +96,18 @@ class Node:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _connect(self, stack: ExitStack) -> None:
+        """Connects `client`. From then on, `close` closes it and the contents of `stack`."""
+        self.client = stack.enter_context(connect(self.endpoint, connect_timeout=_WAIT_SECONDS, close_at_once=True))
+        stack.callback(self.reconnect)
+        self._stack = stack.pop_all()
+
+    def _with_new_client(self) -> Self:
+        """The same node and endpoints. Closing the result closes only its client."""
+        node = copy(self)
+        node._connect(ExitStack())
+        return node
 
     def _force(self, lock: str) -> Any:
         # With this reason, a node with --dev also ends the lock-delays.

@@ -1,7 +1,7 @@
-"""The pytest fixture of lockmgr.
+"""The pytest fixtures of lockmgr.
 
 pytest loads this module in every run. So it is outside the package `lockmgr`, and imports that only for a test that
-uses the fixture.
+uses a fixture.
 """
 
 from collections.abc import Iterator
@@ -14,28 +14,30 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture(scope="session")
-def _lockmgr_server() -> Iterator[tuple[str, bool]]:
-    """The URL of the node, and whether it belongs to this process."""
-    from lockmgr.testing import _running_node, _serve
+def _lockmgr_server() -> Iterator[tuple["Node", bool]]:
+    """The node, and whether it belongs to this process."""
+    from lockmgr.testing import Node, _running_node
 
-    if url := _running_node():
-        yield url, False
-    else:
-        with _serve() as url:
-            yield url, True
+    with Node() as node:
+        node.client.close()  # Each test gets its own.
+        yield node, not _running_node()
+
+
+@pytest.fixture(scope="session")
+def lockmgr_endpoint(_lockmgr_server: tuple["Node", bool]) -> str:
+    """The `endpoint` of `lockmgr_node`, which is the same in all tests of a process. For fixtures of any scope."""
+    return _lockmgr_server[0].endpoint
 
 
 @pytest.fixture
-def lockmgr_node(_lockmgr_server: tuple[str, bool]) -> Iterator["Node"]:
+def lockmgr_node(_lockmgr_server: tuple["Node", bool]) -> Iterator["Node"]:
     """A real lockmgr node with a connected client: see `lockmgr.testing.Node`.
 
     Each test process starts one node, which is reset before each test. The node in LOCKMGR_TEST_NODE is not, because
     other processes may use it.
     """
-    from lockmgr.testing import Node
-
-    url, is_own = _lockmgr_server
-    with Node(url) as node:
+    shared, is_own = _lockmgr_server
+    with shared._with_new_client() as node:
         if is_own:
             node.reset()
         yield node
