@@ -145,7 +145,7 @@ final class Closing {
       return null;
     }
     var names = new TreeSet<String>();
-    kept.forEach(grant -> names.add(grant.request.toString()));
+    kept.forEach(grant -> grant.names().stream().map(Checks::quote).forEach(names::add));
     return "the work under "
         + String.join(", ", names)
         + " has not ended within the closeTimeout of "
