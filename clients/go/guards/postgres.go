@@ -1,0 +1,97 @@
+// Package guards checks fencing tokens in PostgreSQL: a transaction with a stale token is rolled back. It uses the
+// program's driver for database/sql, and shares its table with the guards of the other languages.
+package guards
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math"
+	"time"
+
+	"lockmgr"
+)
+
+// PostgresFenceTable creates the table with the highest token of each resource. Run it once. Never delete its rows:
+// without its row, a resource accepts any token.
+const PostgresFenceTable = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL)"
+
+const (
+	idleLimit = 24 * 24 * time.Hour // PostgreSQL counts milliseconds in 31 bits.
+	limitIdle = "SELECT set_config('idle_in_transaction_session_timeout', $1, true)"
+	// The row stays locked until the transaction ends, so other holders wait here.
+	raise = `INSERT INTO lock_fences AS fence (resource, token) VALUES ($1, $2)
+		ON CONFLICT (resource) DO UPDATE SET token = GREATEST(fence.token, EXCLUDED.token) RETURNING token`
+)
+
+// A Fence names a protected resource and the fencing token of the caller.
+type Fence struct {
+	_ struct{} // Literals must name their fields, so that fields can be added.
+
+	Resource string // Usually the name of the lock. A resource must always be protected by the same lock.
+	Token    uint64
+	// PostgreSQL ends a transaction that is idle for this long. Without a limit, a holder that is paused within its
+	// transaction blocks the next one. Zero keeps the setting of the database.
+	IdleMax time.Duration
+}
+
+// FencedPostgresTransaction runs change in a new transaction, unless a greater token has been used: then it returns
+// [lockmgr.ErrStaleToken]. It protects what change reads and writes through its argument, and nothing that uses db.
+//
+// It rolls back if change fails or panics. If the connection breaks or ctx ends during the commit, only the database
+// knows whether the change was made.
+func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, change func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := RaisePostgresFence(ctx, tx, fence); err != nil {
+		return err
+	}
+	if err := change(tx); err != nil {
+		return err
+	}
+	// If change has ignored a failed statement, both pgx and lib/pq report the rollback as an error.
+	return tx.Commit()
+}
+
+// RaisePostgresFence records the token in a transaction of the caller. Call it before the first read, and roll back
+// after an error. It returns [lockmgr.ErrStaleToken] if a greater token has been used.
+func RaisePostgresFence(ctx context.Context, tx *sql.Tx, fence Fence) error {
+	if err := fence.check(); err != nil {
+		return err
+	}
+	if fence.IdleMax > 0 {
+		// Rounded up, because 0 would turn the limit off.
+		idleMs := (fence.IdleMax + time.Millisecond - 1).Milliseconds()
+		if _, err := tx.ExecContext(ctx, limitIdle, fmt.Sprint(idleMs)); err != nil {
+			return err
+		}
+	}
+	var latest uint64
+	if err := tx.QueryRowContext(ctx, raise, fence.Resource, int64(fence.Token)).Scan(&latest); err != nil {
+		return err
+	}
+	if latest != fence.Token {
+		return newError(lockmgr.ErrStaleToken, "fencing token %d for %q is stale: the store has already accepted token %d",
+			fence.Token, fence.Resource, latest)
+	}
+	return nil
+}
+
+func (f Fence) check() error {
+	switch {
+	case f.Resource == "":
+		return newError(lockmgr.ErrInvalid, "invalid Resource: it must not be empty")
+	case f.Token == 0 || f.Token > math.MaxInt64:
+		return newError(lockmgr.ErrInvalid, "invalid fencing token: %d (expected 1 to %d)", f.Token, int64(math.MaxInt64))
+	case f.IdleMax < 0 || f.IdleMax > idleLimit:
+		return newError(lockmgr.ErrInvalid, "invalid IdleMax: %v (expected 0 to 24 days)", f.IdleMax)
+	}
+	return nil
+}
+
+func newError(code lockmgr.Code, format string, args ...any) error {
+	return &lockmgr.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,146 @@
+"""Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back.
+
+The guard uses the driver of the program, and shares its table with the guards of the other languages.
+"""
+
+import importlib
+import json
+import math
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager, suppress
+from typing import Any, Protocol
+
+from ._errors import LockError
+
+__all__ = ["POSTGRES_FENCE_TABLE", "PostgresConnection", "fenced_postgres_transaction", "raise_postgres_fence"]
+
+POSTGRES_FENCE_TABLE = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL)"
+"""Creates the table with the highest token of each resource. Without its row, a resource accepts any token."""
+
+_TOKEN_MAX = 2**63 - 1
+_IDLE_SECONDS_MAX = 24 * 24 * 3600  # PostgreSQL counts milliseconds in 31 bits.
+_STATUSES_IN_TRANSACTION = (1, 2, 3)  # PQTRANS_ACTIVE, PQTRANS_INTRANS and PQTRANS_INERROR of libpq.
+_ALREADY_OPEN = "the connection is already in a transaction: end it first, or call raise_postgres_fence in it"
+_TRANSACTION_ID = "SELECT txid_current()::text"
+
+# The row stays locked until the transaction ends, so other holders wait here.
+_RAISE = """
+    INSERT INTO lock_fences AS fence (resource, token) SELECT %s::text, %s::bigint WHERE txid_current()::text = %s
+    ON CONFLICT (resource) DO UPDATE SET token = GREATEST(fence.token, EXCLUDED.token) RETURNING token::text
+"""
+
+
+class PostgresConnection(Protocol):
+    """One synchronous connection of a DB-API driver with `%s` as its placeholder, or `django.db.connection`."""
+
+    def cursor(self) -> Any: ...
+
+
+@contextmanager
+def fenced_postgres_transaction(
+    connection: PostgresConnection, resource: str, token: int, *, idle_max: float | None = None
+) -> Iterator[None]:
+    """Runs the block in a new transaction, unless a greater token has been used: that raises STALE_TOKEN.
+
+    It protects what the block reads and writes on this connection, which is one of psycopg 3, psycopg2 or Django. The
+    block must neither commit nor roll back. An exception rolls back, and so does a failed statement that it has caught.
+
+    PostgreSQL ends a transaction that is idle for `idle_max` seconds, and its connection. Without that limit, a holder
+    that is paused in the block blocks the next one.
+    """
+    _check(connection, resource, token, idle_max)
+    begin = _django_transaction if hasattr(connection, "in_atomic_block") else _psycopg_transaction
+    with begin(connection):
+        transaction_id = _raise_fence(connection, resource, token, idle_max)
+        yield
+        # After a failed statement this query fails, whereas a commit would roll back without an error.
+        if _query(connection, _TRANSACTION_ID) != transaction_id:
+            raise LockError("INVALID", "the block has ended the fenced transaction: it must not commit or roll back")
+
+
+def raise_postgres_fence(
+    connection: PostgresConnection, resource: str, token: int, *, idle_max: float | None = None
+) -> None:
+    """Records the token in a transaction of the caller. Call it before the first read, and roll back on STALE_TOKEN.
+
+    The arguments are those of `fenced_postgres_transaction`. Without a transaction it raises INVALID, because a pause
+    could then separate the check from the write.
+    """
+    _check(connection, resource, token, idle_max)
+    _raise_fence(connection, resource, token, idle_max)
+
+
+def _check(connection: object, resource: object, token: object, idle_max: object) -> None:
+    if not hasattr(connection, "cursor") or hasattr(connection, "__aenter__"):
+        kind = type(connection).__name__
+        raise LockError("INVALID", f"invalid connection: {kind} (expected one synchronous DB-API connection)")
+    if not isinstance(resource, str) or not resource:
+        raise LockError("INVALID", f"invalid resource: {resource!r} (expected a text that is not empty)")
+    if type(token) is not int or not 1 <= token <= _TOKEN_MAX:
+        raise LockError("INVALID", f"invalid fencing token: {token!r} (expected a whole number from 1 to {_TOKEN_MAX})")
+    if idle_max is not None and not (isinstance(idle_max, int | float) and 0 < idle_max <= _IDLE_SECONDS_MAX):
+        raise LockError("INVALID", f"invalid idle_max: {idle_max!r} (expected seconds above 0, at most 24 days)")
+
+
+def _raise_fence(connection: PostgresConnection, resource: str, token: int, idle_max: float | None) -> str | None:
+    """Returns the id of the transaction. With autocommit each statement has another id, and nothing is inserted."""
+    if idle_max is not None:
+        idle_ms = str(math.ceil(idle_max * 1000))
+        _query(connection, "SELECT set_config('idle_in_transaction_session_timeout', %s, true)", idle_ms)
+    transaction_id = _query(connection, _TRANSACTION_ID)
+    latest = _query(connection, _RAISE, resource, token, transaction_id)
+    if latest is None:
+        raise LockError("INVALID", "the fence must be raised inside a transaction, but the connection has autocommit")
+    if int(latest) != token:
+        name = json.dumps(resource, ensure_ascii=False)
+        message = f"fencing token {token} for {name} is stale: the store has already accepted token {latest}"
+        raise LockError("STALE_TOKEN", message)
+    return transaction_id
+
+
+def _query(connection: PostgresConnection, statement: str, *values: object) -> str | None:
+    """Returns the only value of the result. The program decides whether rows are tuples, dicts or scalars."""
+    with closing(connection.cursor()) as cursor:
+        cursor.execute(statement, values)
+        row = cursor.fetchone()
+    if row is None or isinstance(row, str):
+        return row
+    (value,) = row.values() if isinstance(row, Mapping) else row
+    return str(value)
+
+
+@contextmanager
+def _psycopg_transaction(connection: Any) -> Iterator[None]:
+    status = getattr(getattr(connection, "info", None), "transaction_status", None)
+    if status is None:
+        message = "only psycopg and Django show whether a transaction is open: begin one, and call raise_postgres_fence"
+        raise LockError("UNSUPPORTED", message)
+    if status in _STATUSES_IN_TRANSACTION:
+        raise LockError("INVALID", _ALREADY_OPEN)
+    # After a plain BEGIN, a block that ends the transaction would commit its further statements without a fence.
+    autocommit, connection.autocommit = connection.autocommit, False
+    try:
+        yield
+        connection.commit()
+    except BaseException:
+        # If this fails too, the connection is broken, and PostgreSQL rolls back.
+        with suppress(connection.Error):
+            connection.rollback()
+            connection.autocommit = autocommit
+        raise
+    connection.autocommit = autocommit
+
+
+@contextmanager
+def _django_transaction(connection: Any) -> Iterator[None]:
+    # With manual transaction management, `atomic` only makes a savepoint, and never commits.
+    if not connection.in_atomic_block and not connection.get_autocommit():
+        raise LockError("INVALID", _ALREADY_OPEN)
+    # A durable block refuses to be nested, except in the transaction of a TestCase.
+    atomic = importlib.import_module("django.db.transaction").atomic(using=connection.alias, durable=True)
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(atomic)
+        except RuntimeError as error:
+            raise LockError("INVALID", _ALREADY_OPEN) from error
+        yield
