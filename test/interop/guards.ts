@@ -7,6 +7,8 @@ import { patienceMs } from "../patience.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./clients/replica.ts";
 import { findOrInstall, postgres, redis } from "./debian.ts";
 import { type Drivers, postgresRules, redisRules, s3Rules } from "./guard-rules.ts";
+import { runOtherLanguages } from "./guards/languages.ts";
+import { checkShutdown } from "./guards/recipes.ts";
 import type { Report } from "./report.ts";
 import { root, run } from "./run.ts";
 import { type Server, startPostgres, startRedis, startS3 } from "./servers.ts";
@@ -96,12 +98,18 @@ export async function runGuards(report: Report, endpoint: string): Promise<void>
         );
         match(lines.at(-1) ?? "", last);
       });
-      if (name === "postgres") await migration(report, { ...server.env, LOCKMGR_ENDPOINTS: endpoint });
+      if (name === "postgres") {
+        await migration(report, { ...server.env, LOCKMGR_ENDPOINTS: endpoint });
+        await runOtherLanguages(report, drivers, { ...server.env, LOCKMGR_ENDPOINTS: endpoint });
+      }
     } finally {
       await server.stop();
     }
   }
   await otherExamples(report, { LOCKMGR_ENDPOINTS: endpoint });
+  await report.rule("examples/shutdown.mjs: at SIGTERM, the lock passes on only after the work", () =>
+    checkShutdown(endpoint),
+  );
   await report.rule(replicaRule, () => checkReplica([process.execPath, join(replicaFolder, "replica.mjs")], endpoint));
 }
 

@@ -21,7 +21,8 @@ export interface RunOptions {
   readonly uid?: number;
 }
 
-const children = new Set<ChildProcess>();
+/** The processes that are killed when this one ends. */
+export const children: Set<ChildProcess> = new Set();
 process.once("exit", () => {
   for (const child of children) child.kill("SIGKILL");
 });

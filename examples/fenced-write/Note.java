@@ -1,0 +1,37 @@
+import java.sql.DriverManager;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Scanner;
+import lockmgr.LockClient;
+import lockmgr.LockException;
+import lockmgr.PostgresFence;
+
+/** Locks a note, reads a line, and stores it in PostgreSQL behind a fence. */
+public final class Note {
+  private static final String STORE =
+      "INSERT INTO notes VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body";
+
+  private Note() {}
+
+  /** The argument is the name of the note. */
+  public static void main(String[] args) throws SQLException, InterruptedException {
+    var name = args[0];
+    var endpoints = System.getenv().getOrDefault("LOCKMGR_ENDPOINTS", "localhost:9090");
+    try (var database = DriverManager.getConnection(System.getenv("JDBC_URL"));
+        var store = database.prepareStatement(STORE);
+        var client = LockClient.connect(endpoints);
+        var lock = client.acquire(name)) {
+      System.out.println("holds token " + lock.token() + "; type the note");
+      store.setString(1, name);
+      store.setString(2, new Scanner(System.in).nextLine());
+      var fence = PostgresFence.of(name, lock.token()).idleMax(Duration.ofMinutes(1));
+      fence.transaction(database, () -> store.executeUpdate());
+      System.out.println("stored");
+    } catch (LockException error) {
+      if (error.code() != LockException.Code.STALE_TOKEN) {
+        throw error;
+      }
+      System.out.println("rejected: a later holder has written");
+    }
+  }
+}

@@ -1,0 +1,33 @@
+// Locks the note that its argument names, reads a line, and stores it in PostgreSQL behind a fence.
+
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { connect } from "lockmgr";
+import { fencedPostgresTransaction } from "lockmgr/guards";
+import pg from "pg";
+
+const store = "INSERT INTO notes VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body";
+const name = process.argv[2];
+
+// One connection. From a pool, take one with pool.connect().
+const database = new pg.Client();
+await database.connect();
+const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
+try {
+  await client.withLock(name, async ({ token }) => {
+    console.log(`holds token ${token}; type the note`);
+    const input = createInterface({ input: process.stdin });
+    const [body] = await once(input, "line");
+    input.close();
+    await fencedPostgresTransaction(database, { resource: name, token, idleMsMax: 60_000 }, () =>
+      database.query(store, [name, body]),
+    );
+    console.log("stored");
+  });
+} catch (error) {
+  if (error.code !== "STALE_TOKEN") throw error;
+  console.log("rejected: a later holder has written");
+} finally {
+  await client.close();
+  await database.end();
+}

@@ -1,0 +1,24 @@
+"""Locks the note that its argument names, reads a line, and stores it in PostgreSQL behind a fence."""
+
+import os
+import sys
+
+import psycopg
+
+import lockmgr
+from lockmgr.guards import fenced_postgres_transaction
+
+STORE = "INSERT INTO notes VALUES (%s, %s) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body"
+name = sys.argv[1]
+
+with psycopg.connect() as database, lockmgr.connect(os.environ.get("LOCKMGR_ENDPOINTS", "localhost:9090")) as client:
+    try:
+        with client.lock(name) as lock:
+            body = input(f"holds token {lock.token}; type the note\n")
+            with fenced_postgres_transaction(database, name, lock.token, idle_max=60):
+                database.execute(STORE, (name, body))
+            print("stored")
+    except lockmgr.LockError as error:
+        if error.code != "STALE_TOKEN":
+            raise
+        print("rejected: a later holder has written")
