@@ -159,7 +159,27 @@ class Closing(Case, unittest.IsolatedAsyncioTestCase):
             await task
 
 
-class LongestHolds(Case):
+class LongestHolds(Case, unittest.IsolatedAsyncioTestCase):
+    async def test_the_thread_that_a_cancelled_decorator_has_returned_gets_the_notice(self) -> None:
+        client = await self.enterAsyncContext(lockmgr.create_async_client(ENDPOINTS, **PATIENT))
+        work, inside = Future[None](), asyncio.Event()
+        work.set_running_or_notify_cancel()
+
+        @client.lock(self.name, hold_at_most=PATIENCE)
+        async def job() -> Future[None]:
+            inside.set()
+            return work
+
+        task = asyncio.create_task(job())
+        await inside.wait()
+        with patch("lockmgr._lock.now", lambda: now() + PATIENCE):
+            await asyncio.to_thread(until, lambda: task.cancelling() or task.done())
+        await asyncio.sleep(0.1)
+        self.assertEqual((task.done(), self.is_held()), (False, True))
+        work.set_result(None)
+        with self.raises("LOST", "hold_at_most"):
+            await task
+
     def test_the_program_sees_the_end_without_its_keeper_and_no_risk_before_it(self) -> None:
         lock = self.connect(ttl=3 * LONG_TTL).acquire(self.name, hold_at_most=PATIENCE)
         self.assertEqual(lock.state, "held")

@@ -179,8 +179,9 @@ async def _finish_async(result: object, lock: BaseLock) -> None:
         while work.is_running():
             await asyncio.sleep(_POLL_SECONDS)
     except asyncio.CancelledError:
-        # A cancellation stops no thread and no process, and closing keeps the lock for them.
-        while lock.loss_reason == "closed" and not lock._call.done.message and [*work.unfinished()]:
+        # A cancellation stops no thread and no process. Closing and the notice of a longest hold wait for them.
+        is_kept = lock.loss_reason == "closed" or lock._call.is_overdue
+        while is_kept and not lock._call.done.message and [*work.unfinished()]:
             await asyncio.sleep(_POLL_SECONDS)
         raise
     finally:
