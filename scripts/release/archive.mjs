@@ -1,0 +1,62 @@
+// `npm run archive [-- FOLDER]`: packs the server with its libraries and with the Node.js that runs this script, for
+// machines of the same platform that have no Node.js. It writes to dist/release by default.
+
+import { createHash } from "node:crypto";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { root, setUp } from "../setup.mjs";
+import { fail, outputOf } from "./commands.mjs";
+import { checkLibraries, licenseFile } from "./node-runtime.mjs";
+import { runtimeLibraries, stageServer } from "./server-tree.mjs";
+
+/** Paths in a library that the packed Node.js never loads. Nested libraries have their own entries in the lock file. */
+const unused = /^(node_modules|tests?|docs?|examples?|benchmarks?|\.github|build\/esnext)$|\.(map|[cm]?ts)$|musl/;
+
+const [target = join(root, "dist/release"), ...surplus] = process.argv.slice(2);
+if (target.startsWith("-") || surplus.length > 0) fail("usage: npm run archive [-- FOLDER]");
+checkLibraries(process.execPath);
+const nodeLicense = licenseFile(process.execPath);
+await setUp();
+
+const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+const scratch = mkdtempSync(join(tmpdir(), "lockmgr-archive-"));
+process.once("exit", () => rmSync(scratch, { recursive: true }));
+const tree = join(scratch, `lockmgr-${version}-${process.platform}-${process.arch}`);
+await stage(tree);
+mkdirSync(target, { recursive: true });
+publish(writeTarball(tree));
+
+async function stage(folder) {
+  const copy = (from, to, filter = () => true) =>
+    cpSync(resolve(root, from), join(folder, to), { recursive: true, dereference: true, filter });
+  await stageServer(folder);
+  copy("packages/lockmgr-server/package.json", "package.json");
+  copy("scripts/release/launcher.sh", "bin/lockmgr");
+  copy("deploy/systemd", "deploy/systemd");
+  copy(process.execPath, "libexec/node");
+  copy(nodeLicense, "libexec/LICENSE");
+  // Adds the bytecode of `lockmgr run`.
+  copy("dist/src/commonjs", "dist/src/commonjs");
+  for (const { path } of runtimeLibraries()) copy(path, path, (file) => !unused.test(relative(join(root, path), file)));
+  outputOf(["chmod", "-R", "u+w,go-w,a+rX", folder]);
+}
+
+function writeTarball(folder) {
+  // When root unpacks the archive, the files get the owner that it names.
+  const owner = process.platform === "darwin" ? ["--uid=0", "--gid=0"] : ["--owner=0", "--group=0"];
+  outputOf(["tar", "-czf", `${folder}.tar.gz`, ...owner, "--numeric-owner", "--no-xattrs", basename(folder)], {
+    cwd: dirname(folder),
+    env: { ...process.env, COPYFILE_DISABLE: "1" },
+  });
+  return `${folder}.tar.gz`;
+}
+
+/** Copies a finished file to the target, with a checksum for `sha256sum -c`. */
+function publish(file) {
+  const path = join(target, basename(file));
+  cpSync(file, path);
+  const checksum = createHash("sha256").update(readFileSync(file)).digest("hex");
+  writeFileSync(`${path}.sha256`, `${checksum}  ${basename(file)}\n`);
+  console.log(path);
+}

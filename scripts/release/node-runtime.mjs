@@ -1,0 +1,34 @@
+// Decides whether a Node.js can be given to other machines. The builds of Homebrew, conda and most distributions cannot:
+// they load libraries such as OpenSSL and ICU from further packages.
+
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fail, outputOf } from "./commands.mjs";
+
+const platforms = {
+  linux: {
+    lister: ["ldd"],
+    system: /^(linux-vdso|(\/usr)?\/lib(64)?\/([\w-]+\/)?(ld-linux[\w-]*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)))\.so/,
+  },
+  darwin: { lister: ["otool", "-L"], system: /^\/(usr\/lib|System\/Library)\// },
+};
+
+const refuse = (node, reason) =>
+  fail(`cannot pack ${node}: ${reason}. Use Node.js 20, 22 or 24 from nodejs.org, on macOS or on Linux with glibc.`);
+
+export function checkLibraries(node, platform = process.platform) {
+  const { lister, system } = platforms[platform] ?? refuse(node, `there is no archive for ${platform}`);
+  const foreign = outputOf([...lister, node])
+    .split("\n")
+    .filter((line) => !line.endsWith(":"))
+    .map((line) => line.replace(/^.* => (?=\/)| \(.*\)$/g, "").trim())
+    .filter((library) => !system.test(library));
+  if (foreign.length > 0) refuse(node, `it needs libraries that other machines may lack: ${foreign.join(", ")}`);
+}
+
+/** The path of the licence of Node.js, which includes those of its libraries. */
+export function licenseFile(node) {
+  const places = ["LICENSE", "share/doc/nodejs/LICENSE"].map((path) => join(node, "../..", path));
+  const found = places.find((path) => existsSync(path) && readFileSync(path, "utf8").startsWith("Node.js is licensed"));
+  return found ?? refuse(node, `its licence is neither in ${places.join(" nor in ")}`);
+}
