@@ -8,6 +8,7 @@ import { getHeapStatistics } from "node:v8";
 import { wallTime } from "./actors/core/scalars.ts";
 import { accessWarnings, protectionOf, withPorts } from "./config/addresses.ts";
 import { readFlags } from "./config/flags.ts";
+import { readNodeFolder } from "./config/node-folder.ts";
 import { type OwnProcess, readSettings, type SettingsToCheck } from "./config/parse.ts";
 import type { Settings } from "./config/settings.ts";
 import { banner } from "./host/banner.ts";
@@ -41,10 +42,15 @@ const own: OwnProcess = {
   restoreIdIn,
 };
 const argv = process.argv.slice(2);
-const isDev = readFlags(argv).given.has("dev");
+const flags = readFlags(argv).given;
+const isDev = flags.has("dev");
 const source: Source = { argv, env: isDev ? devEnvironment : process.env, read: (env) => readSettings(argv, env, own) };
 const problem = workingDirectoryProblem();
-const result = problem === null ? source.read(source.env) : { problems: [problem] };
+const { values, problems } =
+  problem === null ? readNodeFolder(flags, process.env, own.heapBytes) : { values: {}, problems: [problem] };
+// Libraries read some variables themselves, such as those of OpenTelemetry.
+Object.assign(process.env, values);
+const result = problems.length === 0 ? source.read(source.env) : { problems };
 
 if ("help" in result) writeSync(stdout, `${result.help}\n`);
 else if ("version" in result) writeSync(stdout, `${result.version}\n`);

@@ -5,6 +5,7 @@ import { defaultEndpoints, type GlobalOptions } from "./connection.ts";
 import { parseDuration } from "./durations.ts";
 import { usageError } from "./exit.ts";
 import { newOutput, type Output } from "./output.ts";
+import { profileOptions } from "./profile.ts";
 
 /** One invocation of a command. Option values are unparsed: strings, lists of them, or true for flags. */
 export interface Call {
@@ -19,6 +20,11 @@ export type Action = (call: Call) => Promise<number | undefined>;
 
 export const addGlobalOptions = (program: Command): Command =>
   program
+    .addOption(
+      new Option("--profile <folder>", "folder with addresses and credentials, as init writes it").env(
+        "LOCKMGR_PROFILE",
+      ),
+    )
     .addOption(
       new Option("--endpoints <list>", "nodes to connect to: host:port, separated by commas")
         .env("LOCKMGR_ENDPOINTS")
@@ -38,7 +44,10 @@ export const addGlobalOptions = (program: Command): Command =>
 
 export function setAction(command: Command, action: Action): Command {
   return command.action(async () => {
-    const options = command.optsWithGlobals<Call["options"] & GlobalOptions>();
+    const options = {
+      ...command.optsWithGlobals<Call["options"] & GlobalOptions>(),
+      ...profileOptions(command, process.env),
+    };
     const output = newOutput({ isJson: options.json === true });
     process.exitCode = (await action({ shared: options, output, args: command.args, options })) ?? 0;
   });

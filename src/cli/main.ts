@@ -8,7 +8,7 @@ const args = process.argv.slice(2);
 
 /** The first word that is neither a global option nor its value. A test compares this with the parser's options. */
 function commandIn([first = "", ...rest]: readonly string[]): string {
-  if (/^--(endpoints|ca|cert|key|token-file)$/.test(first)) return commandIn(rest.slice(1));
+  if (/^--(profile|endpoints|ca|cert|key|token-file)$/.test(first)) return commandIn(rest.slice(1));
   return /^--(json$|[\w-]+=)/.test(first) ? commandIn(rest) : first;
 }
 

@@ -12,7 +12,7 @@ export interface Flags {
 }
 
 const bare = Object.entries(otherFlags).flatMap(([flag, { takes }]) => (takes === null ? [flag] : []));
-const valued = [...[...variables, ...retiredVariables].map(flagOf), ...Object.keys(addressFlags), "join"];
+const valued = [...[...variables, ...retiredVariables].map(flagOf), ...Object.keys(addressFlags), "dir"];
 const known = new Set([...valued, ...bare]);
 const nearestFlag = nearestOf([...known], 4);
 

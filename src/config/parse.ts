@@ -1,7 +1,8 @@
 // Parses the settings from flags and environment. It reports all problems at once instead of guessing, and the result
 // is frozen. Everything that depends on the process, such as its environment, is an argument.
 
-import { existsSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { dirname, resolve, sep } from "node:path";
 import { retention } from "../actors/core/config.ts";
 import { memberId, millis, type NodeId, regionId, type WallTime } from "../actors/core/scalars.ts";
 import { formatLevel } from "../actors/formats/members.ts";
@@ -100,11 +101,17 @@ export function readSettings(
   warnings.push(...warningsOf(given, env, draft), ...identityWarnings(draft, addresses, own.hostname));
   warnings.push(...familyWarnings(draft.values, addresses));
   const values = withoutSelf(withCreatedFile(draft.values, exists), addresses, own.hostname);
+  const writesCreatedFile = values.CREATE_CLUSTER === "once" && canCreate(resolve(values.CREATED_FILE));
+  if (values.CREATE_CLUSTER === "once" && !writesCreatedFile)
+    warnings.push(
+      `${draft.nameOf("CREATED_FILE")}: this node cannot write ${values.CREATED_FILE}; create that file yourself as soon as the cluster exists`,
+    );
   // A check does not look into the data directory.
   const process = given.has("check") ? { ...own, restoreIdIn: () => null } : own;
   const settings = freeze({
     ...settingsOf(values, addresses, process, given.has("dev")),
     otlpProtocol,
+    ...(writesCreatedFile && { writesCreatedFile, neverFounds: true }),
     ...(isTemporary && { isTemporary }),
     ...(warnings.length > 0 && { warnings }),
   });
@@ -113,7 +120,12 @@ export function readSettings(
 
 /** A file that cannot be looked up must not count as missing, because the node might create a second cluster. */
 function createdFileProblems({ values, wrong, nameOf }: Draft): string[] {
-  if (wrong.has("CREATED_FILE") || values.CREATED_FILE === "") return [];
+  if (wrong.has("CREATED_FILE") || wrong.has("DATA_DIR")) return [];
+  const isKept = () =>
+    values.CREATED_FILE !== "" && !resolve(values.CREATED_FILE).startsWith(resolve(values.DATA_DIR) + sep);
+  if (values.CREATE_CLUSTER === "once" && !isKept())
+    return [`${nameOf("CREATE_CLUSTER")}: once needs a CREATED_FILE outside of DATA_DIR`];
+  if (values.CREATED_FILE === "") return [];
   try {
     statSync(values.CREATED_FILE, { throwIfNoEntry: false });
     return [];
@@ -121,6 +133,16 @@ function createdFileProblems({ values, wrong, nameOf }: Draft): string[] {
     return [
       `${nameOf("CREATED_FILE")}: cannot tell whether this file exists: ${(error as NodeJS.ErrnoException).code}`,
     ];
+  }
+}
+
+function canCreate(file: string): boolean {
+  const folder = dirname(file);
+  try {
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ENOENT" && folder !== file && canCreate(folder);
   }
 }
 
@@ -244,6 +266,7 @@ function settingsOf(
             : isDev && peers.length === 0
               ? "atOnce"
               : "afterAsking",
+        ...(values.CREATE_CLUSTER === "once" && restoreId === null && { needsAllFounders: true }),
         peerAddresses: peers.map(addressText),
         hashSeed: own.hashSeed,
         ...((restoreId !== null || values.FIRST_TOKEN === "clock") && { counter: counterAt(own.startedAt) }),

@@ -53,10 +53,12 @@ export interface Settings {
   readonly peers: readonly Peer[];
   /** The gRPC addresses of a cluster that this node joins. Empty if it does not join one. */
   readonly join: readonly Address[];
-  /** Whether this node creates no cluster if its directory is empty. */
+  /** Whether this node creates no cluster if it loses its data. */
   readonly neverFounds: boolean;
   /** `neverFounds` is true for every start at which this file exists. */
   readonly createdFile?: string;
+  /** Whether this node writes `createdFile` as soon as it is a member. */
+  readonly writesCreatedFile?: true;
   /** Whether `dataDir` is deleted when the node ends. The node then stays alone: a cluster would lose a voter for good. */
   readonly isTemporary?: true;
   readonly joinTokenFile: string | null;

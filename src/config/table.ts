@@ -111,14 +111,14 @@ export const table = {
   ),
   JOIN: row(addresses, "", "gRPC addresses of members of an existing cluster, which a new node joins"),
   CREATE_CLUSTER: row(
-    oneOf("true", "false"),
+    oneOf("true", "false", "once"),
     "true",
-    "false: without data, this node waits for an existing cluster and never creates one; set it once the cluster exists",
+    "false: without data, this node waits for an existing cluster; once: it creates one only with all its peers, and then writes CREATED_FILE",
   ),
   CREATED_FILE: row(
     path,
     "",
-    "once this file exists, CREATE_CLUSTER is false; it must be on another disk than DATA_DIR",
+    "once this file exists, CREATE_CLUSTER is false; with CREATE_CLUSTER=true, it must be on another disk than DATA_DIR",
   ),
   FIRST_TOKEN: row(
     oneOf("1", "clock"),
@@ -284,6 +284,7 @@ export const otherFlags = {
     takes: null,
     description: "a node for tests: free ports, a temporary directory, no settings from the environment",
   },
+  dir: { takes: "folder", description: "the folder of this node, with its settings in lockmgr.env and its data" },
   help: { takes: null, description: "print this and exit" },
   version: { takes: null, description: "print the version and exit" },
 } as const;

@@ -65,6 +65,8 @@ export interface NodeConfig {
    * is for hosts that know that none exists. `joinInAnyRegion`: its region counts only once the cluster confirms it.
    */
   readonly founding: "afterAsking" | "atOnce" | "never" | "join" | "joinInAnyRegion";
+  /** Whether `afterAsking` needs an answer from every peer. Otherwise an unreachable one counts as new. */
+  readonly needsAllFounders?: true;
   /** The addresses of other nodes in its settings, as host:port. */
   readonly peerAddresses?: readonly string[];
   /** Different at every start, and unknown to clients. See `LargeMap`. */

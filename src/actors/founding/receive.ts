@@ -37,7 +37,7 @@ function receive(state: FoundingState, message: Inbox<"founding">): FoundingEffe
     case "asked":
       return onAsked(state, message);
     case "timeout":
-      return onAsked(state, { place: ownPort, hasCluster: false });
+      return onNoClusterAt(state, ownPort);
     case "inquired":
       return onInquired(state, message);
     case "logRead":
@@ -63,7 +63,8 @@ function onMembers(state: FoundingState, { membership, since }: Message<"members
   if (earlyCaller && mustGiveWay(state, earlyCaller)) return giveWay(state, earlyCaller);
   if (phase.type === "member") state.earlyCaller = null;
   const effects = [report(state)];
-  if (wasAlone && (membership?.members.length ?? 0) > 1 && startsAlone(config)) effects.push(note("joinedByOthers"));
+  if (wasAlone && (membership?.members.length ?? 0) > 1 && startsAlone(config) && !config.node.needsAllFounders)
+    effects.push(note("joinedByOthers"));
   if (phase.type === before.type) return effects;
   if (phase.type === "asking") effects.push(setTimer("listen", listenMs));
   if (phase.type === "waiting" && membership === null && before.type === "loading") effects.push(note("neverCreates"));
@@ -90,12 +91,22 @@ function phaseWith({ config, phase, membership }: FoundingState, isMember: boole
 }
 
 function onAsked(state: FoundingState, { place, hasCluster }: Omit<Message<"asked">, "type">): FoundingEffect[] {
-  const { config, phase } = state;
+  const { config } = state;
   if (hasCluster && restoreIdOf(config) === null) return onClusterFound(state, place);
-  if (phase.type !== "asking" || !phase.places.delete(place) || phase.places.size > 0) return [];
-  state.phase = { type: "mayCreate" };
-  return [allowVoting(true)];
+  return config.node.needsAllFounders ? [] : onNoClusterAt(state, place);
 }
+
+function onNoClusterAt(state: FoundingState, place: string): FoundingEffect[] {
+  const { config, phase } = state;
+  if (phase.type !== "asking" || !phase.places.delete(place)) return [];
+  const progress = config.node.needsAllFounders ? [report(state)] : [];
+  if (phase.places.size > 0) return progress;
+  state.phase = { type: "mayCreate" };
+  return [allowVoting(true), ...progress];
+}
+
+/** Whether a node that this one has called has accepted it, and has no cluster. */
+const answersAsNew = ({ isCaller, uid }: Contact): boolean => !isCaller && uid === null;
 
 /** One node that has a cluster ends the founding until this process stops, even if it has proved nothing. */
 function onClusterFound(state: FoundingState, peer: string): FoundingEffect[] {
@@ -120,6 +131,7 @@ function onMet(state: FoundingState, { contact: theirs, ticket }: Message<"met">
     ...(isStranger ? [send("peers", { type: "stranger", stranger: strangerOf(theirs) })] : []),
     ...(mustStop ? [note("doubtfulCall", theirs.node)] : []),
     ...(hasCluster(state, theirs) ? onClusterFound(state, theirs.node) : []),
+    ...(config.node.needsAllFounders && answersAsNew(theirs) ? onNoClusterAt(state, theirs.address) : []),
     ...answer(ticket, isShown ? "showCluster" : "goOn"),
   ];
 }
@@ -172,15 +184,18 @@ const report = (state: FoundingState): FoundingEffect =>
     type: "cluster",
     uid: state.membership?.uid ?? null,
     isMember: state.phase.type === "member",
-    waitingReason: state.membership === null ? waitingReason(state.phase) : null,
+    waitingReason: state.membership === null ? waitingReason(state) : null,
   });
 
 /** What a node whose log defines no members waits for, with the remedy. Null if it may create a cluster. */
-function waitingReason(phase: Phase): string | null {
+function waitingReason({ config, phase }: FoundingState): string | null {
+  const missing = phase.type === "asking" ? [...phase.places].filter((place) => place !== ownPort) : [];
+  if (config.node.needsAllFounders && missing.length > 0)
+    return `this node has no data, and creates a cluster only with all its peers. It waits for ${missing.join(", ")}`;
   if (phase.type === "joining")
     return "this node has no data, and waits until the cluster in JOIN adds it. If that takes long, see the log of this node";
   if (phase.type !== "waiting") return null;
   const remedy = "If it is a member, start a quorum of the others. If it is new, start it with JOIN";
   if (phase.hasFoundCluster) return `this node has no data, and waits for the cluster that it has found. ${remedy}`;
-  return `this node has no data, and waits for a call of its cluster. ${remedy}. Only if no cluster exists yet, start it without CREATE_CLUSTER=false`;
+  return `this node has no data, and waits for a call of its cluster. ${remedy}. Only if no cluster exists yet, start it without CREATE_CLUSTER=false, and delete its CREATED_FILE if it has one`;
 }

@@ -1,8 +1,11 @@
-// Watches CREATED_FILE, so that a running founder reports whether its next start could create a cluster. The other nodes
-// learn that from a handshake. It never changes what this process does.
+// Writes CREATED_FILE, or watches it, so that a running founder reports whether its next start could create a cluster.
+// The other nodes learn that from a handshake. It never changes what this process does.
 
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Logger } from "pino";
 import type { Settings } from "../../config/settings.ts";
+import { flushDirectory } from "../../storage/flush.ts";
 
 const checkMs = 1_000;
 
@@ -17,6 +20,19 @@ interface CreatedFileOptions {
   /** The time limit of a handshake. */
   readonly helloMs: number;
   readonly reconnect: () => void;
+}
+
+/** For a member. A failure does not stop it, because a cluster without this file is only less protected. */
+export function writeCreatedFile({ createdFile, writesCreatedFile }: Settings, log: Logger): void {
+  if (!writesCreatedFile || createdFile === undefined || existsSync(createdFile)) return;
+  try {
+    const newFolder = mkdirSync(dirname(createdFile), { recursive: true });
+    writeFileSync(createdFile, "While this file exists, the node creates no cluster.\n", { flush: true });
+    flushDirectory(dirname(createdFile));
+    if (newFolder !== undefined) flushDirectory(dirname(newFolder));
+  } catch (err) {
+    log.error({ err }, "cannot write CREATED_FILE: create it yourself, or set CREATE_CLUSTER=false");
+  }
 }
 
 export function watchCreatedFile({ createdFile, neverFounds }: Settings, options: CreatedFileOptions): CreatedFile {

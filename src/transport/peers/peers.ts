@@ -11,7 +11,7 @@ import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
 import { type Certificates, openCertificates, peerSettingNames } from "../security/certificates.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
-import { watchCreatedFile } from "./created-file.ts";
+import { watchCreatedFile, writeCreatedFile } from "./created-file.ts";
 import {
   areOfTwoClusters,
   contactOf,
@@ -250,6 +250,7 @@ export async function startPeers(
     if (identity === null) warnAboutNonMembers(next);
     const former = identity === null ? [] : targetsOf(settings, identity);
     identity = next;
+    if (next.since.index > 0) writeCreatedFile(settings, log);
     connections.connectTo([...targetsOf(settings, next), ...former]);
     clearTimeout(leaving);
     // A removed node still receives the responses to the requests of its clients, such as the one to remove it.

@@ -1,0 +1,33 @@
+// `--profile`: takes the addresses and credentials from a folder. It never changes the environment, which `run` passes on.
+
+import type { Command } from "commander";
+import { readEnvFile } from "../config/env-file.ts";
+import type { Environment } from "../config/table.ts";
+import type { GlobalOptions } from "./connection.ts";
+import { usageError } from "./exit.ts";
+
+const optionOf = new Map([
+  ["LOCKMGR_ENDPOINTS", "endpoints"],
+  ["LOCKMGR_CA", "ca"],
+  ["LOCKMGR_CERT", "cert"],
+  ["LOCKMGR_KEY", "key"],
+  ["LOCKMGR_TOKEN_FILE", "tokenFile"],
+]);
+
+/** The options that the profile sets. `--profile` overrides variables, which may be left from another cluster. */
+export function profileOptions(command: Command, env: Environment): Partial<GlobalOptions> {
+  const { profile } = command.optsWithGlobals<{ profile?: string }>();
+  const isTyped = (option: string): boolean => command.getOptionValueSourceWithGlobals(option) === "cli";
+  if (profile === "" && isTyped("profile")) throw usageError("--profile must not be empty");
+  if (!profile) return {};
+  const { values, problems } = readEnvFile(profile, {
+    env,
+    isPath: (name) => name !== "LOCKMGR_ENDPOINTS" && optionOf.has(name),
+    problemOf: (name) => (optionOf.has(name) ? null : `a profile can only set ${[...optionOf.keys()].join(", ")}`),
+  });
+  if (problems[0] !== undefined) throw usageError(problems[0]);
+  if (!values.LOCKMGR_ENDPOINTS) throw usageError(`the profile ${profile} does not set LOCKMGR_ENDPOINTS`);
+  const isSet = (name: string): boolean => Boolean(env[name] || (name === "LOCKMGR_TOKEN_FILE" && env.LOCKMGR_TOKEN));
+  const applying = [...optionOf].filter(([name, option]) => !isTyped(option) && (isTyped("profile") || !isSet(name)));
+  return Object.fromEntries(applying.map(([name, option]) => [option, values[name] ?? ""]));
+}
