@@ -145,7 +145,7 @@ export interface Client extends AsyncDisposable {
   readonly owner: string;
   /** The id of the client's lease. After the lease is lost, the id changes when there is a new one. 0: it has none. */
   readonly leaseId: number;
-  /** Tells clusters apart, whose lease ids may be equal. Empty with nodes of release 9e4d005c. */
+  /** Tells clusters apart, whose lease ids may be equal. Empty until a node has named its cluster. */
   readonly clusterUid: string;
   /** Why the client is not connected, according to its last attempts. Null while it is connected. */
   readonly connectionError: LockError | null;

@@ -158,7 +158,7 @@ export interface paths {
   "/v1/leases/{lease_id}:setTtl": {
     /**
      * Gives a lease another ttl, and starts it again
-     * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+     * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes support it.
      */
     post: operations["setLeaseTtl"];
   };
@@ -641,7 +641,7 @@ export interface components {
     readonly Event: {
       /**
        * Format: int64
-       * @description The revision, which increases. Events that happened at the same time have the same revision and arrive together.
+       * @description The position in the order of all changes. The events of one change have the same revision, and can be spread over several pages. So resume a watch after the `revision` of a WatchResponse, not after that of an event.
        */
       readonly revision: number;
       /** @description The kind of the event. */
@@ -924,7 +924,7 @@ export interface components {
       readonly connected: boolean;
       /** @description The last round trip, in milliseconds; absent before the first. With one region, each call starts a measurement, and the next call returns it. */
       readonly round_trip_ms?: number;
-      /** @description Its HTTP API and its console, with the host by which this node reaches it, for instance "http://10.0.0.2:8080". Absent if it has an older version, or has not been connected to this node. */
+      /** @description Its HTTP API and its console, with the host by which this node reaches it, for instance "http://10.0.0.2:8080". Absent until it has reported this address to this node. */
       readonly http_url?: string;
     };
     /** @description The last requests that were rejected because of a deadlock. */
@@ -1047,7 +1047,7 @@ export interface components {
       readonly last_contact_ms?: number;
       /** @description The version of lockmgr that it runs, as in NodeState. Empty if the leader does not know it. */
       readonly version: string;
-      /** @description Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data. Absent if it has an older version, or has not been connected to the node that responds. Only ListMembers and GetCluster set this field and the next two. */
+      /** @description Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data. Absent until it has reported this to the node that responds. Only ListMembers and GetCluster set this field and the next two. */
       readonly may_create_cluster?: boolean;
       /** @description Whether its loss would stop a cluster of three or more members: for ten seconds, the other voters that the responding node reaches have been no quorum without it. */
       readonly critical?: boolean;
@@ -1080,7 +1080,7 @@ export interface components {
       readonly node_id: string;
       /** @description Its region. */
       readonly region_id: string;
-      /** @description The version of lockmgr that it runs. From 0.2.0 on, "+" and the commit follow if the build knows it. */
+      /** @description The version of lockmgr that it runs. A "+" and the commit follow if the build knows it. */
       readonly version: string;
       /**
        * Format: int64
@@ -2255,7 +2255,7 @@ export interface operations {
         page_size?: number;
         /** @description The `next_page_token` of the previous page; empty for the first page. */
         page_token?: string;
-        /** @description With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later. */
+        /** @description With `lease_id`: leaves out the holders of other leases. Ignored until all nodes support it. */
         without_other_holders?: boolean;
       };
     };
@@ -2727,7 +2727,7 @@ export interface operations {
   };
   /**
    * Gives a lease another ttl, and starts it again
-   * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes run 0.2.0 or later.
+   * @description Gives a lease another ttl, and starts it again. Unlike a renewal, it is written to the log. It fails with UNIMPLEMENTED until all nodes support it.
    */
   setLeaseTtl: {
     parameters: {

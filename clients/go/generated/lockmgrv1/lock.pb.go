@@ -1921,7 +1921,7 @@ type ListLocksRequest struct {
 	PageSize uint32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous page; empty for the first page.
 	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later.
+	// With `lease_id`: leaves out the holders of other leases. Ignored until all nodes support it.
 	WithoutOtherHolders *bool `protobuf:"varint,7,opt,name=without_other_holders,json=withoutOtherHolders,proto3,oneof" json:"without_other_holders,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -3814,7 +3814,7 @@ type Hello struct {
 	// `lease_id`, but fails with NOT_FOUND: there the same number may be the lease of another client.
 	ClusterUid *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
 	// With `open`: the session needs no lease, so none is opened, and the welcome has none. The welcome and each pong then
-	// show that the node reaches a leader. A node of release 9e4d005c ignores this field, and opens the lease.
+	// show that the node reaches a leader.
 	WithoutLease  *bool `protobuf:"varint,5,opt,name=without_lease,json=withoutLease,proto3,oneof" json:"without_lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4395,7 +4395,7 @@ type Welcome struct {
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Identifies the cluster, if the hello has this field. A cluster that is restored from a backup is another one.
 	ClusterUid *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
-	// The term of Raft at this node, which changes with the leader. Absent before 0.2.0.
+	// The term of Raft at this node, which changes with the leader.
 	Term *uint64 `protobuf:"varint,5,opt,name=term,proto3,oneof" json:"term,omitempty"`
 	// The leader, if it is another node in the region of this one, and reachable. It has this `node_id` in its welcome.
 	// A session at the leader has shorter waits.

@@ -1259,7 +1259,8 @@ func (x *Lease) GetPrincipal() string {
 // An event of a watch.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The revision, which increases. Events that happened at the same time have the same revision and arrive together.
+	// The position in the order of all changes. The events of one change have the same revision, and can be spread over
+	// several pages. So resume a watch after the `revision` of a WatchResponse, not after that of an event.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The kind of the event.
 	Kind EventKind `protobuf:"varint,2,opt,name=kind,proto3,enum=lockmgr.v1.EventKind" json:"kind,omitempty"`

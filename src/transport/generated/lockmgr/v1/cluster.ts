@@ -114,7 +114,7 @@ export interface NodeState {
   nodeId: string;
   /** Its region. */
   regionId: string;
-  /** The version of lockmgr that it runs. From 0.2.0 on, "+" and the commit follow if the build knows it. */
+  /** The version of lockmgr that it runs. A "+" and the commit follow if the build knows it. */
   version: string;
   /** The time since it started, in milliseconds. */
   uptimeMs: bigint;
@@ -147,7 +147,7 @@ export interface Link {
   roundTripMs?: number | undefined;
   /**
    * Its HTTP API and its console, with the host by which this node reaches it, for instance "http://10.0.0.2:8080".
-   * Absent if it has an older version, or has not been connected to this node.
+   * Absent until it has reported this address to this node.
    */
   httpUrl?: string | undefined;
 }
@@ -279,8 +279,8 @@ export interface Member {
   version: string;
   /**
    * Whether it has neither CREATE_CLUSTER=false nor JOIN, and so may create a second cluster if it loses its data.
-   * Absent if it has an older version, or has not been connected to the node that responds. Only ListMembers and
-   * GetCluster set this field and the next two.
+   * Absent until it has reported this to the node that responds. Only ListMembers and GetCluster set this field and the
+   * next two.
    */
   mayCreateCluster?: boolean | undefined;
   /**

@@ -396,7 +396,7 @@ export interface ListLocksRequest {
   pageSize: number;
   /** The `next_page_token` of the previous page; empty for the first page. */
   pageToken: string;
-  /** With `lease_id`: leaves out the holders of other leases. Ignored until all nodes run 0.2.0 or later. */
+  /** With `lease_id`: leaves out the holders of other leases. Ignored until all nodes support it. */
   withoutOtherHolders?: boolean | undefined;
 }
 
@@ -698,7 +698,7 @@ export interface Hello {
   clusterUid?: string | undefined;
   /**
    * With `open`: the session needs no lease, so none is opened, and the welcome has none. The welcome and each pong then
-   * show that the node reaches a leader. A node of release 9e4d005c ignores this field, and opens the lease.
+   * show that the node reaches a leader.
    */
   withoutLease?: boolean | undefined;
 }
@@ -775,7 +775,7 @@ export interface Welcome {
   revision: bigint;
   /** Identifies the cluster, if the hello has this field. A cluster that is restored from a backup is another one. */
   clusterUid?: string | undefined;
-  /** The term of Raft at this node, which changes with the leader. Absent before 0.2.0. */
+  /** The term of Raft at this node, which changes with the leader. */
   term?: bigint | undefined;
   /**
    * The leader, if it is another node in the region of this one, and reachable. It has this `node_id` in its welcome.

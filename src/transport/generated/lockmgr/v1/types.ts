@@ -313,7 +313,10 @@ export interface Lease {
 
 /** An event of a watch. */
 export interface Event {
-  /** The revision, which increases. Events that happened at the same time have the same revision and arrive together. */
+  /**
+   * The position in the order of all changes. The events of one change have the same revision, and can be spread over
+   * several pages. So resume a watch after the `revision` of a WatchResponse, not after that of an event.
+   */
   revision: bigint;
   /** The kind of the event. */
   kind: EventKind;
