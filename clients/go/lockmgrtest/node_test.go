@@ -217,7 +217,7 @@ func TestTheServerIsFoundByVariableThenNodeModulesThenPath(t *testing.T) {
 	t.Chdir(must(os.MkdirTemp(project, "below")))
 	t.Setenv("PATH", filepath.Join(project, "bin"))
 	t.Setenv("LOCKMGR_SERVER", "")
-	failsWith(t, "npm install", func(t testing.TB) { Start(t) })
+	failsWith(t, "unpack its archive", func(t testing.TB) { Start(t) })
 	for _, place := range []string{"bin/lockmgr", "node_modules/.bin/lockmgr", "named"} {
 		path := filepath.Join(project, place)
 		script := []byte("#!/bin/sh\necho failure of " + place + " >&2\n")

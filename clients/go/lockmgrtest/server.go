@@ -34,8 +34,8 @@ func findServer() (string, error) {
 func serve(cleanup func(func())) (string, error) {
 	program, err := findServer()
 	if err != nil {
-		return "", fmt.Errorf("cannot find the program lockmgr (%w): install it with "+
-			"`npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER to its path", err)
+		return "", fmt.Errorf("cannot find the program lockmgr (%w): unpack its archive, and set LOCKMGR_SERVER to "+
+			"its bin/lockmgr (`npm run archive` in a checkout of lockmgr writes the archive to dist/release)", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cleanup(cancel)

@@ -169,17 +169,22 @@ def test_a_running_node_needs_no_server_and_refuses_a_reset(monkeypatch: pytest.
         Node("localhost:8080")
 
 
-def test_the_server_is_found_by_variable_then_node_modules_then_path(
+def test_the_server_is_found_by_variable_then_wheel_then_node_modules_then_path(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (tmp_path / "below").mkdir()
     monkeypatch.chdir(tmp_path / "below")
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
     monkeypatch.delenv("LOCKMGR_SERVER")
-    with pytest.raises(RuntimeError, match=r"npm install .*LOCKMGR_SERVER"):
+    with pytest.raises(RuntimeError, match=r"pip install /path/.*LOCKMGR_SERVER"):
         Node()
-    for place in ("bin/lockmgr", "node_modules/.bin/lockmgr", "named"):
+    wheel = "site/lockmgr_server/server/bin/lockmgr"
+    for place in ("bin/lockmgr", "node_modules/.bin/lockmgr", wheel, "named"):
         script(tmp_path / place, f"echo failure of {place} >&2")
+        if place == wheel:
+            (tmp_path / "site/lockmgr_server-1.dist-info").mkdir()
+            (tmp_path / "site/lockmgr_server-1.dist-info/METADATA").write_text("Name: lockmgr-server")
+            monkeypatch.syspath_prepend(tmp_path / "site")
         if place == "named":
             monkeypatch.setenv("LOCKMGR_SERVER", str(tmp_path / place))
         with pytest.raises(RuntimeError, match=f"failure of {place}"):

@@ -6,9 +6,10 @@ import shutil
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from copy import copy
 from http.client import HTTPConnection, HTTPException
+from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from tempfile import TemporaryFile
 from threading import Timer
@@ -147,13 +148,16 @@ def _running_node() -> str | None:
 def _find_server() -> str:
     named = os.environ.get("LOCKMGR_SERVER")
     installed = [str(folder / "node_modules/.bin/lockmgr") for folder in (Path.cwd(), *Path.cwd().parents)]
+    # The script of the wheel is on PATH only in an activated environment. A project's own module may have its name.
+    with suppress(PackageNotFoundError):
+        installed.insert(0, str(distribution("lockmgr-server").locate_file("lockmgr_server/server/bin/lockmgr")))
     for candidate in [named] if named else [*installed, "lockmgr"]:
         if program := shutil.which(candidate):
             return program
-    place = f"at {named!r}" if named else "in node_modules/.bin or on PATH"
+    place = f"at {named!r}" if named else "in this Python environment, in node_modules/.bin or on PATH"
     raise RuntimeError(
-        f"cannot find the program lockmgr {place}: install it with `npm install git+file:///path/to/lockmgr`, "
-        "or set LOCKMGR_SERVER to its path"
+        f"cannot find the program lockmgr {place}: install its wheel with `pip install /path/to/lockmgr_server-*.whl` "
+        "(`npm run archive` in a checkout of lockmgr writes it to dist/release), or set LOCKMGR_SERVER to the program"
     )
 
 

@@ -66,8 +66,8 @@ record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
     String missing =
         "cannot find the program lockmgr "
             + (named.isEmpty() ? "in node_modules/.bin or on PATH" : "at " + named)
-            + ": install it with `npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER"
-            + " to its path";
+            + ": unpack its archive, and set LOCKMGR_SERVER to its bin/lockmgr (`npm run archive`"
+            + " in a checkout of lockmgr writes the archive to dist/release)";
     return (named.isEmpty() ? candidates : Stream.of(new File(named)))
         .filter(file -> file.isFile() && file.canExecute())
         .findFirst()

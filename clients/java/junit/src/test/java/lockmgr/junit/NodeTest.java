@@ -31,7 +31,7 @@ class NodeTest {
 
   @Test
   void errorWithoutServerTellsHowToInstallIt() {
-    assertFails("or on PATH: install it with `npm install ", Map.of(), folder);
+    assertFails("or on PATH: unpack its archive", Map.of(), folder);
     var wrong = Map.of("LOCKMGR_SERVER", folder.toString());
     assertFails("cannot find the program lockmgr at " + folder, wrong, folder);
   }
