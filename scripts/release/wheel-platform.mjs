@@ -30,7 +30,8 @@ function linuxTag(binaries) {
 }
 
 /** From macOS 11, installers accept only tags of major versions, so 13.5 becomes 14. */
-const macosTag = (binaries) => `macosx_${Math.max(11, ...binaries.map((it) => Math.ceil(oldestMacos(it) / 2 ** 16)))}_0`;
+const macosTag = (binaries) =>
+  `macosx_${Math.max(11, ...binaries.map((it) => Math.ceil(oldestMacos(it) / 2 ** 16)))}_0`;
 
 /** Reads the load commands of <mach-o/loader.h>. The major version is in the upper 16 bits of the result. */
 function oldestMacos(binary) {

@@ -30,7 +30,12 @@ export function writeWheel(tree, folder) {
     "License: MIT. The licences of Node.js and the libraries are in lockmgr_server/server.",
     "Requires-Python: >=3.11",
   );
-  files[`${name}.dist-info/WHEEL`] = textOf("Wheel-Version: 1.0", "Generator: lockmgr", "Root-Is-Purelib: false", `Tag: ${tag}`);
+  files[`${name}.dist-info/WHEEL`] = textOf(
+    "Wheel-Version: 1.0",
+    "Generator: lockmgr",
+    "Root-Is-Purelib: false",
+    `Tag: ${tag}`,
+  );
   files[`${name}.dist-info/entry_points.txt`] = textOf("[console_scripts]", "lockmgr = lockmgr_server:_main");
   files[`${name}.dist-info/RECORD`] = textOf(...Object.entries(files).map(recordOf), `${name}.dist-info/RECORD,,`);
 
@@ -43,4 +48,7 @@ const recordOf = ([path, { bytes }]) =>
   `"${path.replaceAll('"', '""')}",sha256=${createHash("sha256").update(bytes).digest("base64url")},${bytes.length}`;
 
 /** Installers take the mode only from entries of Unix (3) that are marked as regular files. */
-const zipEntryOf = ([path, { bytes, isExecutable }]) => [path, [bytes, { os: 3, attrs: (isExecutable ? 0o100755 : 0o100644) * 2 ** 16 }]];
+const zipEntryOf = ([path, { bytes, isExecutable }]) => [
+  path,
+  [bytes, { os: 3, attrs: (isExecutable ? 0o100755 : 0o100644) * 2 ** 16 }],
+];

@@ -18,6 +18,7 @@ import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "python");
+const wheelFolder = join(root, "packages", "wheel");
 
 /** What `buildPythonDriver` has installed, which the checks use. */
 const installed = { developerPrograms: "", python: "", client: "", mypyCache: "" };
@@ -88,9 +89,18 @@ async function runTests(file: string, env: RunOptions["env"], python = "python")
 
 export const pythonChecks = {
   "ruff and mypy find nothing": async () => {
-    await develop("ruff", ["format", "--no-cache", "--diff", "--config", "pyproject.toml", ".", replicaFolder]);
-    await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", replicaFolder]);
-    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests", replicaFolder]);
+    await develop("ruff", [
+      "format",
+      "--no-cache",
+      "--diff",
+      "--config",
+      "pyproject.toml",
+      ".",
+      replicaFolder,
+      wheelFolder,
+    ]);
+    await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", replicaFolder, wheelFolder]);
+    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests", replicaFolder, wheelFolder]);
   },
   [replicaRule]: (endpoint: string) => checkReplica(pythonCommand(join(replicaFolder, "replica.py")), endpoint),
   "the stubs match the schema": async () => {
