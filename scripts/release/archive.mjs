@@ -1,5 +1,5 @@
 // `npm run archive [-- FOLDER]`: packs the server with its libraries and with the Node.js that runs this script, for
-// machines of the same platform that have no Node.js. It writes to dist/release by default.
+// machines of the same platform that have no Node.js. It writes an archive and a wheel, to dist/release by default.
 
 import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +9,7 @@ import { root, setUp } from "../setup.mjs";
 import { fail, outputOf } from "./commands.mjs";
 import { checkLibraries, licenseFile } from "./node-runtime.mjs";
 import { runtimeLibraries, stageServer } from "./server-tree.mjs";
+import { writeWheel } from "./wheel.mjs";
 
 /** Paths in a library that the packed Node.js never loads. Nested libraries have their own entries in the lock file. */
 const unused = /^(node_modules|tests?|docs?|examples?|benchmarks?|\.github|build\/esnext)$|\.(map|[cm]?ts)$|musl/;
@@ -26,6 +27,7 @@ const tree = join(scratch, `lockmgr-${version}-${process.platform}-${process.arc
 await stage(tree);
 mkdirSync(target, { recursive: true });
 publish(writeTarball(tree));
+publish(writeWheel(tree, scratch));
 
 async function stage(folder) {
   const copy = (from, to, filter = () => true) =>
