@@ -1,4 +1,4 @@
-// Decides whether a Node.js can be given to other machines. The builds of Homebrew, conda and most distributions cannot:
+// Decides whether a Node.js can run on other machines. The builds of Homebrew, conda and most distributions cannot:
 // they load libraries such as OpenSSL and ICU from further packages.
 
 import { existsSync, readFileSync } from "node:fs";
@@ -8,13 +8,14 @@ import { fail, outputOf } from "./commands.mjs";
 const platforms = {
   linux: {
     lister: ["ldd"],
-    system: /^(linux-vdso|(\/usr)?\/lib(64)?\/([\w-]+\/)?(ld-linux[\w-]*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)))\.so/,
+    system:
+      /^(linux-vdso|(\/usr)?\/lib(64)?\/([\w-]+\/)?(ld-linux[\w-]*|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)))\.so/,
   },
   darwin: { lister: ["otool", "-L"], system: /^\/(usr\/lib|System\/Library)\// },
 };
 
 const refuse = (node, reason) =>
-  fail(`cannot pack ${node}: ${reason}. Use Node.js 20, 22 or 24 from nodejs.org, on macOS or on Linux with glibc.`);
+  fail(`cannot pack ${node}: ${reason}. Use a Node.js from nodejs.org, on macOS or on Linux with glibc.`);
 
 export function checkLibraries(node, platform = process.platform) {
   const { lister, system } = platforms[platform] ?? refuse(node, `there is no archive for ${platform}`);

@@ -15,11 +15,11 @@ export async function stageServer(folder) {
     // Bytecode suits only the Node.js of this machine.
     cpSync(join(root, path), join(folder, path), { recursive: true, filter: (file) => !file.endsWith(".bytecode") });
   }
-  await bundleCommandLine(folder);
+  await bundleModules(folder);
   const listed = read("dist/THIRD-PARTY-LICENSES");
   for (const { path, os } of runtimeLibraries()) {
     const [title, ...texts] = licenseOf(path);
-    // A package for one platform has the licence of the library whose binary it contains.
+    // A package for one platform has the licence of its library.
     if (os !== undefined || listed.includes(title)) continue;
     appendFileSync(join(folder, "dist/THIRD-PARTY-LICENSES"), ["", title, ...texts].join("\n"));
   }
@@ -40,8 +40,11 @@ function licenseOf(library) {
   return [`=== ${name} ${version}: ${license}\n`, ...credit, ...files.map((file) => read(library, file))];
 }
 
-/** Each dynamic import becomes a file, so a command still loads only the code and the libraries that it needs. */
-async function bundleCommandLine(folder) {
+/**
+ * Bundles what a checkout runs as compiled modules: the command line, and the thread that compresses snapshots. Each
+ * dynamic import becomes a file, so a command still loads only the code and the libraries that it needs.
+ */
+async function bundleModules(folder) {
   // A fresh clone has esbuild only after the build.
   const { build } = await import("esbuild");
   // `installedProgram` starts the programs of dist/server if its own file ends with .cjs.
@@ -49,10 +52,10 @@ async function bundleCommandLine(folder) {
   const setup = ({ onLoad }) => onLoad({ filter: /system.installation\.js$/ }, () => ({ contents }));
   await build({
     absWorkingDir: root,
-    entryPoints: ["dist/src/cli/main.js"],
-    outdir: join(folder, "dist/src/cli"),
+    entryPoints: ["dist/src/cli/main.js", "dist/src/storage/snapshot/compression-job.js"],
+    outdir: join(folder, "dist/src"),
     // As deep as src/cli/run, which finds the guardian by a relative path.
-    chunkNames: "bundles/[name]-[hash]",
+    chunkNames: "cli/bundles/[name]-[hash]",
     bundle: true,
     splitting: true,
     platform: "node",

@@ -93,7 +93,7 @@ test("from the packed packages", async () => {
   }
   const project = await projectWith(`--ignore-scripts --engine-strict "${folder}"/*.tgz ${compiler}`);
   const bytes = bytesUnder(join(project, "node_modules", "lockmgr-server", "dist"));
-  assert.ok(bytes < 3_000_000, `${bytes} bytes`);
+  assert.ok(bytes < 12_000_000, `${bytes} bytes`);
   await checkProject(project);
 });
 
