@@ -1,8 +1,7 @@
-// `--profile`: takes the addresses and credentials from a folder. It never changes the environment, which `run` passes on.
+// `--profile`: takes the addresses and credentials from a folder. The environment, which `run` passes on, is unchanged.
 
 import type { Command } from "commander";
 import { readEnvFile } from "../config/env-file.ts";
-import type { Environment } from "../config/table.ts";
 import type { GlobalOptions } from "./connection.ts";
 import { usageError } from "./exit.ts";
 
@@ -15,7 +14,7 @@ const optionOf = new Map([
 ]);
 
 /** The options that the profile sets. `--profile` overrides variables, which may be left from another cluster. */
-export function profileOptions(command: Command, env: Environment): Partial<GlobalOptions> {
+export function profileOptions(command: Command, env: NodeJS.ProcessEnv): Partial<GlobalOptions> {
   const { profile } = command.optsWithGlobals<{ profile?: string }>();
   const isTyped = (option: string): boolean => command.getOptionValueSourceWithGlobals(option) === "cli";
   if (profile === "" && isTyped("profile")) throw usageError("--profile must not be empty");

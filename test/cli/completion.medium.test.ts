@@ -22,6 +22,7 @@ test("bash completes commands, subcommands and options", async () => {
   assert.equal(await completionsOf("lockmgr", "lease", ""), [
     "ls",
     "revoke",
+    "--profile",
     "--endpoints",
     "--ca",
     "--cert",

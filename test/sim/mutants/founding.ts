@@ -11,7 +11,7 @@ export const foundingMutants: Mutants = {
   "peers-not-asked": {
     bug: "an empty node helps to found a cluster before its peers have responded",
     file: phases,
-    search: " || phase.places.size > 0",
+    search: "if (phase.places.size > 0) return progress;",
     hunts: [{ by: "rejectedByCluster", ...created }],
   },
   "rejection-ignored": {
