@@ -30,7 +30,7 @@ function withCopy(use: (copy: string) => void): void {
 
 function assertReachesRun(copy: string, options: readonly string[]): void {
   const args = [join(copy, "dist/src/cli/main.js"), ...options, "run", "name"];
-  const { status, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  const { status, stderr } = spawnSync(process.execPath, args, { cwd: copy, encoding: "utf8" });
   assert.match(stderr, "no command to run");
   assert.is(status, 64);
 }
@@ -38,8 +38,9 @@ function assertReachesRun(copy: string, options: readonly string[]): void {
 test("run loads only its bundle, whichever global options precede it", () => {
   const options = newRoot().options.filter(({ long }) => long !== "--version");
   withCopy((copy) => {
+    writeFileSync(join(copy, "lockmgr.env"), "LOCKMGR_ENDPOINTS=127.0.0.1:1");
     for (const separator of [" ", "="]) {
-      const words = options.map(({ long = "", required }) => (required ? `${long}${separator}value` : long));
+      const words = options.map(({ long = "", required }) => (required ? `${long}${separator}.` : long));
       assertReachesRun(copy, words.join(" ").split(" "));
     }
   });
