@@ -12,6 +12,7 @@ import { addTokenCommand } from "./commands/token.ts";
 import { addUsageCommand } from "./commands/usage.ts";
 import { addCompletionCommand } from "./completion.ts";
 import { usageError } from "./exit.ts";
+import { addInitCommands } from "./init/definition.ts";
 import { newRoot } from "./root.ts";
 import { addRunCommand } from "./run/definition.ts";
 import { addTopCommand } from "./top/top.ts";
@@ -27,6 +28,7 @@ export function newProgram(): Command {
     .action(() => {
       throw usageError("serve takes no options before it: lockmgr serve [SETTINGS]");
     });
+  addInitCommands(program);
   addRunCommand(program);
   addLockCommands(program);
   addStreamCommands(program);

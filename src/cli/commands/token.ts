@@ -18,9 +18,9 @@ export const addTokenCommand = (program: Command): void =>
   );
 
 /** The prefix lets people and scanners for secrets recognize a token. */
-const newToken = (): string => `lockmgr_${randomBytes(32).toString("base64url")}`;
+export const newToken = (): string => `lockmgr_${randomBytes(32).toString("base64url")}`;
 
-const hashOf = (secret: string): string => `sha256:${createHash("sha256").update(secret).digest("hex")}`;
+export const hashOf = (secret: string): string => `sha256:${createHash("sha256").update(secret).digest("hex")}`;
 
 async function token({ options, output }: Call): Promise<undefined> {
   if (options.hash === true) {

@@ -1,0 +1,83 @@
+// The contents of the folders of nodes and principals. Paths in them are relative, so a folder can be moved.
+// biome-ignore-all lint/style/noRestrictedImports: the files of a node must follow the node's own definitions
+
+import { isIP } from "node:net";
+import { addressText } from "../../config/kinds.ts";
+import type { Variable } from "../../config/table.ts";
+import { isThisMachine } from "../../system/hosts.ts";
+import { issue } from "./certificates.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Files } from "./files.ts";
+import { type Node, portsOf } from "./nodes.ts";
+
+type NodeSettings = Partial<Record<Variable, string | number>>;
+
+const envFile = (values: Readonly<Record<string, string | number>>): string =>
+  Object.entries(values)
+    .flatMap(([name, value]) => (value === "" ? [] : `${name}=${value}\n`))
+    .join("");
+
+const peerAddress = ({ host, port }: Node): string => addressText({ host, port: portsOf(port).REGION_PORT });
+
+export const endpointOf = (node: Node): string => `https://${addressText(node)}`;
+
+export function founderSettings({ nodes }: Cluster, node: Node): NodeSettings {
+  const near = nodes.filter((other) => other.region === node.region && other !== node);
+  const far = nodes.filter((other) => other.region !== node.region);
+  return {
+    CREATE_CLUSTER: "once",
+    CREATED_FILE: "state/created",
+    RAFT_PEERS: near.map((other) => `${other.name}:${peerAddress(other)}`).join(),
+    REGION_PEERS: far.map((other) => `${other.region}:${peerAddress(other)}`).join(),
+  };
+}
+
+export async function certificateFiles({ authority }: Cluster, node: Node, expiry: Date): Promise<Files> {
+  const { certificate, key } = await issue(authority, node, expiry);
+  return { [`${node.name}/node.key`]: key, [`${node.name}/node.pem`]: certificate };
+}
+
+interface NodeOptions {
+  /** How the node finds the others. */
+  readonly settings: NodeSettings;
+  readonly access: string;
+  readonly expiry: Date;
+}
+
+export async function nodeFolder(
+  cluster: Cluster,
+  node: Node,
+  { settings, access, expiry }: NodeOptions,
+): Promise<Files> {
+  const { name, region, host, port } = node;
+  return {
+    ...(await certificateFiles(cluster, node, expiry)),
+    [`${name}/ca.pem`]: cluster.authority.certificate,
+    ...(settings.CREATED_FILE !== undefined && { [`${name}/state/`]: "" }),
+    [`${name}/access.json`]: access,
+    [`${name}/lockmgr.env`]: envFile({
+      CLUSTER_ID: cluster.id,
+      REGION_ID: region,
+      NODE_ID: name,
+      ...(isThisMachine(host) && { LISTEN_HOST: isIP(host) === 0 ? "127.0.0.1" : host }),
+      ...portsOf(port),
+      REGION_ADDRESS: peerAddress(node),
+      ...settings,
+      FIRST_TOKEN: "clock",
+      TLS_CERT: "node.pem",
+      TLS_KEY: "node.key",
+      TLS_CA: "ca.pem",
+      ACCESS_FILE: "access.json",
+    } satisfies NodeSettings),
+  };
+}
+
+export const principalFolder = ({ nodes, authority }: Cluster, name: string, token: string): Files => ({
+  [`${name}/token`]: `${token}\n`,
+  [`${name}/ca.pem`]: authority.certificate,
+  [`${name}/lockmgr.env`]: envFile({
+    LOCKMGR_ENDPOINTS: nodes.map(endpointOf).join(),
+    LOCKMGR_CA: "ca.pem",
+    LOCKMGR_TOKEN_FILE: "token",
+  }),
+});
