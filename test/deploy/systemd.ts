@@ -10,6 +10,7 @@ import type { Report } from "../interop/report.ts";
 import { isInstalled, root, run } from "../interop/run.ts";
 import { newAuthority } from "../transport/security/certificates.ts";
 import { runAsPod } from "./pods.ts";
+import { program } from "./secure-cluster.ts";
 
 const units = join(root, "deploy", "systemd");
 
@@ -28,7 +29,7 @@ export async function checkSystemd(report: Report): Promise<void> {
 async function analyze(folder: string): Promise<void> {
   const copies = ["lockmgr.service", "lockmgr-backup.service", "lockmgr-backup.timer"].map((name) => {
     // The program of a unit must exist.
-    const text = readFileSync(join(units, name), "utf8").replaceAll("/usr/bin/node", process.execPath);
+    const text = readFileSync(join(units, name), "utf8").replaceAll("/opt/lockmgr/bin/lockmgr", process.execPath);
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   });
@@ -45,7 +46,7 @@ async function runUnits(folder: string): Promise<void> {
   const regionPorts = [REGION_PORT, await freePort(), await freePort()];
   const read = (name: string): string =>
     readFileSync(join(units, name), "utf8")
-      .replaceAll(/\/etc\/lockmgr\/|\/var\/lib\//g, `${folder}/`)
+      .replaceAll(/\/etc\/lockmgr\/?|\/var\/lib\//g, `${folder}/`)
       .replaceAll(/node-\d\.example:9090/g, `localhost:${GRPC_PORT}`)
       .replaceAll(/node-(\d)\.example:9091/g, (_, number) => `localhost:${regionPorts[number - 1]}`);
   const lines = (unit: string, key: string) => read(unit).match(new RegExp(`(?<=^${key}=).*`, "gm")) ?? [];
@@ -53,9 +54,10 @@ async function runUnits(folder: string): Promise<void> {
     parseEnv(`${lines(unit, "Environment").join("\n").replaceAll(" ", "\n")}\n${read(file)}`) as Record<string, string>;
   const execute = (unit: string, key: string, env: Readonly<Record<string, string>>) => {
     const line = (lines(unit, key)[0] ?? "").replaceAll(/\$\{(\w+)\}/g, (_, name) => env[name] ?? "");
-    return run("node", line.split(" ").slice(1), { cwd: root, env });
+    return run("node", [program, ...line.split(" ").slice(1)], { cwd: folder, env });
   };
 
+  writeFileSync(join(folder, "lockmgr.env"), read("lockmgr.env"));
   const authority = newAuthority();
   const { cert, key } = authority.issue({ dns: ["localhost"] });
   const access = JSON.stringify({ principals: { nodes: { certificates: ["localhost"], manage: [""] } } });

@@ -7,6 +7,7 @@ import { connect as connectOther } from "../../../../src/client/index.ts";
 import { at, until, withCluster } from "../../../cluster/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
 import { freePort } from "../../../cluster/nodes/ports.ts";
+import { secureCluster } from "../../../deploy/secure-cluster.ts";
 import { newAuthority } from "../../../transport/security/certificates.ts";
 import { protect } from "../../protection.ts";
 import { brief, expect, optionsFor, patient, type Scenario } from "../scenario.ts";
@@ -73,6 +74,21 @@ export const connectionScenarios: readonly Scenario[] = [
         await expect(lock.unlock());
         await hold();
       });
+    },
+  },
+  {
+    rule: "the certificates and the token of lockmgr init are accepted, also renewed ones",
+    connect: null,
+    run: async ({ driver, connect, hold }) => {
+      await using cluster = secureCluster();
+      await cluster.type("lockmgr init cluster --nodes n1=n1.example");
+      for (const command of ["serve --dir cluster/n1", "renew-certificates cluster"]) {
+        await cluster.type(`lockmgr ${command}`);
+        await cluster.untilServing("n1");
+        await expect(connect(cluster.profile("operator")));
+        await expect((await hold()).unlock());
+        await expect(driver.send({ op: "close" }).response);
+      }
     },
   },
   {

@@ -1,0 +1,88 @@
+// Runs commands like those of DEPLOYMENT.md in a temporary folder. Each host NAME.example becomes ports on loopback.
+
+import { equal } from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseEnv } from "node:util";
+import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { freePort } from "../cluster/nodes/ports.ts";
+import { children, root, run } from "../interop/run.ts";
+import { eventually } from "./live.ts";
+
+export const program: string = join(root, "dist", "src", "cli", "main.js");
+
+export interface SecureCluster extends AsyncDisposable {
+  /** Returns the output of a command that must succeed. `serve` continues in the background. */
+  readonly type: (line: string) => Promise<string>;
+  readonly path: (...parts: string[]) => string;
+  /** The path that a variable in the settings of a folder names. */
+  readonly file: (folder: string, variable: string) => string;
+  readonly profile: (name: string) => { endpoints: string; caFile: string; tokenFile: string };
+  /** Waits until curl trusts the node, finds it ready, and gets the certificate that is in its folder. */
+  readonly untilServing: (node: string) => Promise<void>;
+  readonly kill: (node: string) => Promise<void>;
+}
+
+export function secureCluster(): SecureCluster {
+  const cwd = temporaryDirectory();
+  const nodes = new Map<string, { child: ChildProcess; port: number; closed: Promise<unknown>; log: string[] }>();
+  const path = (...parts: string[]) => resolve(cwd, "cluster", ...parts);
+  const setting = (folder: string, variable: string) =>
+    String((parseEnv(readFileSync(path(folder, "lockmgr.env"), "utf8")) as Record<string, string>)[variable]);
+  const file = (folder: string, variable: string) => path(folder, setting(folder, variable));
+  const kill = async (name: string) => {
+    nodes.get(name)?.child.kill("SIGKILL");
+    await nodes.get(name)?.closed;
+  };
+  return {
+    path,
+    file,
+    kill,
+    type: async (line) => {
+      let local = line.replace("lockmgr ", 'exec "$0" "$1" ');
+      for (const host of line.match(/\w+\.example/g) ?? [])
+        local = local.replace(host, `localhost:${await freeRange()}`);
+      const args = (flags = "") => ["-c", local + flags, process.execPath, program];
+      const name = /serve --dir \S+\/(\w+)/.exec(line)?.[1];
+      if (name === undefined) {
+        const { code, output } = await run("sh", args(), { cwd });
+        equal(code, 0, `${line}\n${output}`);
+        return output;
+      }
+      const port = await freePort();
+      const child = spawn("sh", args(` --http-port ${port} --quorum-timeout-ms 60000`), { cwd });
+      const log: string[] = [];
+      for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => log.push(`${chunk}`));
+      children.add(child);
+      nodes.set(name, { child, port, log, closed: once(child, "close") });
+      return "";
+    },
+    profile: (name) => ({
+      endpoints: setting(name, "LOCKMGR_ENDPOINTS"),
+      caFile: file(name, "LOCKMGR_CA"),
+      tokenFile: file(name, "LOCKMGR_TOKEN_FILE"),
+    }),
+    untilServing: (name) =>
+      eventually(`${name} is ready with its current certificate`, async () => {
+        const node = nodes.get(name);
+        equal(node?.child.exitCode, null, node?.log.join(""));
+        const flags = ["-sf", "--noproxy", "*", "-w", "%{certs}", "--cacert", file("operator", "LOCKMGR_CA")];
+        const { code, stdout } = await run("curl", [...flags, `https://localhost:${node?.port}/readyz`]);
+        const certificate = readFileSync(file(name, "TLS_CERT"), "utf8");
+        return code === 0 && stdout.replaceAll(/\s/g, "").includes(certificate.replaceAll(/\s/g, ""));
+      }),
+    [Symbol.asyncDispose]: async () => {
+      await Promise.all([...nodes.keys()].map(kill));
+    },
+  };
+}
+
+/** The first of three free ports in a row, because `init` derives the other ports of a node from that of gRPC. */
+async function freeRange(): Promise<number> {
+  for (;;) {
+    const first = await freePort();
+    if ((await freePort()) === first + 1 && (await freePort()) === first + 2) return first;
+  }
+}
