@@ -89,11 +89,11 @@ export const table = {
   TLS_CA: row(
     path,
     "",
-    "file with the authorities that sign the certificates of clients and nodes; empty: those that Node.js trusts",
+    "file with the CAs that sign the certificates of clients and nodes; empty: those that Node.js trusts",
   ),
   PEER_TLS_CERT: row(path, "", "certificate chain for traffic between nodes; empty: TLS_CERT"),
   PEER_TLS_KEY: row(path, "", "private key of PEER_TLS_CERT; empty: TLS_KEY"),
-  PEER_TLS_CA: row(path, "", "authorities that sign the certificates of nodes; empty: TLS_CA"),
+  PEER_TLS_CA: row(path, "", "CAs that sign the certificates of nodes; empty: TLS_CA"),
   PEER_TLS_MODE: row(
     oneOf("required", "optional"),
     "required",
