@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
-import { zipSync } from "fflate";
 import { root } from "../setup.mjs";
 import { platformTag } from "./wheel-platform.mjs";
 
@@ -12,6 +12,8 @@ const textOf = (...lines) => ({ bytes: Buffer.from(`${lines.join("\n")}\n`), isE
 
 /** Writes the wheel of `tree`, which has bin/lockmgr, to `folder`, and returns its path. */
 export function writeWheel(tree, folder) {
+  // A fresh clone has fflate only after the build.
+  const { zipSync } = createRequire(import.meta.url)("fflate");
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const files = {};
   for (const path of readdirSync(tree, { recursive: true }).sort()) {
