@@ -120,6 +120,25 @@ for (const [source, lockmgr] of Object.entries({ archive, "npm package": npmPack
     await withNode(lockmgr, restored, {}, () => outputOf([...lockmgr, "--endpoints", restored.grpc, "member", "list"]));
   });
 
+  test(`\`init\` of the ${source} prepares a secure node, and other commands load no certificate library`, async () => {
+    const { dataDir: cluster, grpc, httpPort, regionPort } = await newSite();
+    const loadsLibrary = async (...args: string[]) =>
+      (await outputOf([...lockmgr, ...args], { NODE_DEBUG: "module,esm" })).includes("@peculiar/x509");
+    assert.ok(await loadsLibrary("init", cluster, "--nodes", `n1=${grpc}`));
+    const node = start([...lockmgr, "serve", "--dir", `${cluster}/n1`], {
+      HTTP_PORT: httpPort,
+      REGION_PORT: regionPort,
+    });
+    try {
+      await until("the node serves", () => node.child.exitCode !== null || isReady(httpPort, true));
+      assert.not(await loadsLibrary("--profile", `${cluster}/operator`, "member", "list"));
+      assert.not(await loadsLibrary("--profile", `${cluster}/operator`, "run", "job", "--ttl=5m", "--", "/bin/echo"));
+    } finally {
+      node.child.kill("SIGTERM");
+      assert.is(await node.ended, 0, node.output);
+    }
+  });
+
   test(`\`run\` of the ${source} passes on exit codes and signals, and its guardian ends the command`, async () => {
     const site = await newSite();
     const shell = (script: string) => start([...lockmgr, ...runArgs(site), "/bin/sh", "-c", script]);
