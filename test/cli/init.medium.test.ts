@@ -71,6 +71,7 @@ test("nodes that cannot form a cluster are rejected", () => {
     ["CA=x", /is taken/],
     ["operator=x", /is taken/],
     ["eu/a=x,us/A=y", /is taken/],
+    ["eu/a=x,b=y", /b has no region/],
     ["a=x:9090,b=x:9091", /another node on its host has 9091/],
     ["a=x,b=localhost", /a cannot reach b/],
     [Array.from({ length: 30 }, (_, index) => `n${index}=x`).join(), /too many nodes/],
@@ -108,6 +109,14 @@ test("a command that is refused, or fails halfway, changes nothing", async () =>
   await refuses(["renew-certificates"], 74, /nothing has changed/);
   writeFileSync(path(".changing"), "");
   await refuses(["renew-certificates"], 74, /another command/);
+});
+
+test("a node begins a further region only on request", async () => {
+  const { directory, read, refuses } = await prepared("eu/n1=localhost");
+  await refuses(["add-node", "ue/n2=localhost"], 64, /no region ue, only eu; .*--new-region/);
+  await succeeds(["add-node", directory, "eu/n2=localhost"]);
+  await succeeds(["add-node", directory, "us/n3=localhost", "--new-region"]);
+  match(read("n3/lockmgr.env"), /REGION_ID=us\n/);
 });
 
 test("add-principal keeps the edits of the access file, and does not overwrite those of a copy", async () => {

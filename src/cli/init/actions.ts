@@ -85,7 +85,7 @@ export const addNode: Action = changing(async (call, directory) => {
   const others = cluster.nodes.filter((node) => node !== former);
   if (others.length === 0) throw usageError(`${given.name} is the only node, so it has no cluster to join`);
   checkName(given.name, principals);
-  const region = given.region ?? former?.region ?? onlyRegion(cluster);
+  const region = regionIn(cluster, given.region ?? former?.region, call);
   const nodes = placeNodes([...others, { ...(former?.host === given.host && former), ...given, region }], []);
   const node = nodes.at(-1) as Node;
   checkNewFolder(directory, node.name);
@@ -169,8 +169,14 @@ function expiryIn(call: Call): Date {
   return new Date(Date.now() + days * dayMs);
 }
 
-function onlyRegion({ nodes }: Cluster): string {
+/** A mistyped region would count for the quorum like any other, with a single node. */
+function regionIn({ nodes }: Cluster, named: string | undefined, { options }: Call): string {
   const regions = [...new Set(nodes.map(({ region }) => region))];
+  if (named !== undefined) {
+    if (regions.includes(named) || options.newRegion) return named;
+    throw usageError(`the cluster has no region ${named}, only ${regions.join(", ")}; to begin one, add --new-region`);
+  }
+  if (options.newRegion) throw usageError("--new-region needs the name of the region: write REGION/NAME=HOST");
   if (regions.length > 1) throw usageError(`write REGION/NAME=HOST: the cluster has the regions ${regions.join(", ")}`);
   return regions[0] as string;
 }

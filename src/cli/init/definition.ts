@@ -20,6 +20,7 @@ export function addInitCommands(program: Command): void {
   add("add-node", "addNode")
     .description("prepare the folder of a node that joins a cluster of init")
     .argument("<node>", "[REGION/]NAME=HOST[:GRPC_PORT]")
+    .option("--new-region", "the node is the first one of its region")
     .option("--replace", "the node exists already, but its folder is lost")
     .option(...daysOption);
   add("renew-certificates", "renewCertificates")

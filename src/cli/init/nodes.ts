@@ -64,6 +64,8 @@ export function placeNodes(given: readonly GivenNode[], principals: readonly str
   const nodes: Node[] = [];
   for (const [index, node] of given.entries()) {
     checkName(node.name, ["ca", ...principals, ...nodes.map(({ name }) => name)]);
+    if (node.region === undefined && given.some(({ region }) => region !== undefined))
+      throw usageError(`${node.name} has no region; write REGION/NAME=HOST for all nodes or none`);
     const others = [...nodes, ...given.slice(index + 1)];
     const remote = others.find(({ host }) => !isThisMachine(host));
     if (isThisMachine(node.host) && remote !== undefined)
