@@ -20,6 +20,8 @@ export interface Script {
   readonly connect?: Partial<ConnectFields> | null;
   /** A correct client can fail if it gets no CPU in time. */
   readonly isTimed?: true;
+  /** For a script whose time depends on the CPU, because it has thousands of steps. */
+  readonly limitMs?: number;
   readonly run: (context: Context) => Promise<void>;
 }
 
@@ -125,7 +127,7 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
     });
     await Promise.all([closed, ...left]);
   };
-  const hang = pause(scriptMsMax, undefined, { ref: false }).then(() =>
+  const hang = pause(script.limitMs ?? scriptMsMax, undefined, { ref: false }).then(() =>
     assert.fail("timed out waiting for the client"),
   );
   try {

@@ -52,6 +52,7 @@ export const watchScripts: readonly Script[] = [
   },
   {
     rule: "W2 a watch that is not read delays no call, is forgotten, and resumes without a gap",
+    limitMs: 150_000,
     run: async ({ node, watch, session }) => {
       const eventsPerPage = 16;
       const pageAt = (revision: bigint) => page(revision, ...Array(eventsPerPage).fill(granted(revision)));
