@@ -288,6 +288,9 @@ function settingsOf(
         retryMs: millis(500),
         leaderWaitMs: millis(values.QUORUM_TIMEOUT_MS),
         ...(values.SLOW_REQUEST_MS > 0 && { slowRequestMs: millis(values.SLOW_REQUEST_MS) }),
+        ...(values.HISTORY_AGE_MAX > 0 && {
+          history: { ageMsMax: millis(values.HISTORY_AGE_MAX), bytesMax: values.HISTORY_BYTES_MAX },
+        }),
         leaderRegions: values.LEADER_REGIONS,
       },
     },

@@ -171,6 +171,12 @@ export const table = {
     "0",
     "the alert LockmgrBackupOld fires if the newest backup of the cluster is older; 0: no alert",
   ),
+  HISTORY_AGE_MAX: row(
+    duration(0, 3_650 * 86_400_000),
+    "7d",
+    "how long this node keeps the history of locks; 0: it keeps none",
+  ),
+  HISTORY_BYTES_MAX: row(bytes(4 * mebi, 64 * gibi), "256Mi", "maximum size of the history of locks on the disk"),
   CLOCK_RATE_ERROR_MAX: row(
     fraction(0, 0.2),
     "0.01",

@@ -115,6 +115,8 @@ export interface NodeConfig {
   readonly leaderWaitMs: Millis;
   /** The gateway reports the timing of requests that take at least this long. Absent: only that of traced ones. */
   readonly slowRequestMs?: Millis;
+  /** The limits of this node's history of locks. Absent: it keeps none. */
+  readonly history?: { readonly ageMsMax: Millis; readonly bytesMax: number };
   /** The regions where the leader should be. Empty: any region. */
   readonly leaderRegions: readonly RegionId[];
 }
