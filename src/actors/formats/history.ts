@@ -1,0 +1,170 @@
+// The history of locks: what the recorder sends to the store, and the queries with their answers. None of it is
+// replicated or sent to another node. All times are those at which a leader has logged an entry.
+
+import {
+  commonText,
+  flag,
+  index,
+  integer,
+  list,
+  nullable,
+  oneOf,
+  optional,
+  record,
+  term,
+  text,
+  time,
+  token,
+  type UnionOf,
+  union,
+  type ValueOf,
+} from "./fields.ts";
+
+const subject = {
+  lock: text,
+  mode: oneOf("mode", { exclusive: 0, shared: 1, semaphore: 2 }),
+  owner: commonText,
+  /** Empty if there was none. */
+  principal: commonText,
+  beganAt: time,
+  /** Never before `beganAt`. Null for a hold that still lasts. */
+  endedAt: nullable(time),
+  waitedMs: integer,
+  /** The entry that has ended the hold or the last attempt; 0 for a hold that still lasts. */
+  index,
+  /** Each tier has its own budget, and its own share of the file. */
+  tier: oneOf("tier", { rare: 0, notable: 1, routine: 2 }),
+};
+
+const recordRows = {
+  hold: {
+    number: 0,
+    fields: {
+      ...subject,
+      token,
+      /** Null if the hold still lasts, or if this node has missed its end. */
+      how: nullable(oneOf("end of a hold", { released: 0, expired: 1, revoked: 2, forced: 3 })),
+      forcedBy: text,
+      reason: text,
+    },
+  },
+  attempts: {
+    number: 1,
+    fields: {
+      ...subject,
+      /** The entry that has ended the first attempt. */
+      firstIndex: index,
+      how: oneOf("end of an attempt", { refused: 0, timedOut: 1, givenUp: 2, deadlock: 3 }),
+      count: integer,
+      blockerKind: oneOf("blocker", { none: 0, holder: 1, delay: 2, waiter: 3 }),
+      blockerOwner: commonText,
+      blockerToken: token,
+    },
+  },
+};
+
+export type HistoryRecord = UnionOf<typeof recordRows>;
+export const historyRecord = union<HistoryRecord>("history record", recordRows);
+export type HoldRecord = Extract<HistoryRecord, { type: "hold" }>;
+const holdRecord = union<HoldRecord>("hold record", { hold: recordRows.hold });
+export type AttemptsRecord = Extract<HistoryRecord, { type: "attempts" }>;
+export type Tier = HistoryRecord["tier"];
+
+/** Holds and failed attempts that have no record: those of one lock, or of some locks with a prefix. */
+export const historyTally = record({
+  name: text,
+  isPrefix: flag,
+  /** The earliest beginning, and the latest end. */
+  since: time,
+  until: time,
+  firstIndex: index,
+  index,
+  holds: integer,
+  attempts: integer,
+  waitedMs: integer,
+  losses: integer,
+});
+export type HistoryTally = ValueOf<typeof historyTally>;
+
+const gapKind = oneOf("gap", { counted: 0, removed: 1, away: 2, notKept: 3 });
+
+/** A period of which records may be missing. Only a gap of the kind `counted` can have counts. */
+export const historyGap = record({
+  kind: gapKind,
+  since: time,
+  until: time,
+  holds: optional(integer),
+  attempts: optional(integer),
+});
+export type HistoryGap = ValueOf<typeof historyGap>;
+
+/** How far a history goes. It names the holds that last there, because their ends may fall into a gap. */
+export const historyPosition = record({
+  index,
+  term,
+  /** The latest time of the entries so far; 0 if none had one. */
+  at: time,
+  open: list(holdRecord),
+  /** Null if `open` is complete. Otherwise no lasting hold has begun before this time. */
+  othersSince: nullable(time),
+});
+export type HistoryPosition = ValueOf<typeof historyPosition>;
+
+/** What the entries behind `after` have done, up to `position`. */
+export const historyBatch = record({
+  after: index,
+  /** Whether a snapshot of the leader has replaced the entries up to `after`. */
+  wasAway: flag,
+  /** The first time in these entries; null if none has one. */
+  since: nullable(time),
+  position: historyPosition,
+  records: list(historyRecord),
+  tallies: list(historyTally),
+});
+export type HistoryBatch = ValueOf<typeof historyBatch>;
+
+const selection = {
+  prefix: text,
+  /** Prefixes of the locks that the client may see, in order. Absent: all locks. */
+  visible: optional(list(text)),
+  /** The period includes both. */
+  since: time,
+  until: time,
+  limit: integer,
+  /** The `next` of the previous page; empty for the first page. */
+  after: text,
+};
+
+/** `lock` is empty for all locks with the prefix. */
+export const historyQueryFields = { lock: text, ...selection };
+export const historyQuery = record(historyQueryFields);
+export type HistoryQuery = ValueOf<typeof historyQuery>;
+
+/** `next` is empty on the last page. */
+export const historyPageFields = { records: list(historyRecord), gaps: list(historyGap), next: text };
+export const historyPage = record(historyPageFields);
+export type HistoryPage = ValueOf<typeof historyPage>;
+
+export const rankQueryFields = { order: oneOf("order", { waited: 0, refusals: 1, losses: 2 }), ...selection };
+export const rankQuery = record(rankQueryFields);
+export type RankQuery = ValueOf<typeof rankQuery>;
+
+const rankedLock = record({ lock: text, waitedMs: integer, refusals: integer, losses: integer });
+export type RankedLock = ValueOf<typeof rankedLock>;
+
+export const rankPageFields = { locks: list(rankedLock), gaps: list(historyGap), next: text, since: time, until: time };
+export const rankPage = record(rankPageFields);
+export type RankPage = ValueOf<typeof rankPage>;
+
+/** What the lock table adds to a query. */
+export const lastingPage = record({
+  /** The last applied entry, the latest logged time, and the last token. */
+  index,
+  at: time,
+  token,
+  /** Ordered by lock and token. */
+  holds: list(holdRecord),
+  /** The last grant that was examined; null if none is left. */
+  last: nullable(record({ lock: text, token })),
+});
+export type LastingPage = ValueOf<typeof lastingPage>;

@@ -1,0 +1,91 @@
+// Decides what a batch adds to a stored history. A node applies entries again after a restart, skips entries when it
+// receives a snapshot, and can lose batches. Nothing is added twice, and what is missing becomes a gap.
+
+import { type LogIndex, type WallTime, wallTime } from "../core/scalars.ts";
+import type {
+  HistoryBatch,
+  HistoryGap,
+  HistoryPosition,
+  HistoryRecord,
+  HistoryTally,
+  HoldRecord,
+} from "../formats/history.ts";
+
+/** What the store writes in one transaction. */
+export interface Addition {
+  readonly position: HistoryPosition;
+  readonly records: readonly HistoryRecord[];
+  readonly tallies: readonly HistoryTally[];
+  readonly gaps: readonly HistoryGap[];
+}
+
+/** Null if the batch has nothing new. `now` ends a gap if no entry after it has a time. */
+export function additionOf(stored: HistoryPosition | null, batch: HistoryBatch, now: WallTime): Addition | null {
+  const { position } = batch;
+  if (stored === null || batch.after > stored.index || isOfAnotherLog(stored, batch)) {
+    return afterGap(stored, batch, batch.since ?? now);
+  }
+  if (position.index <= stored.index) return null;
+  const isNew = (item: Item): boolean => firstIndexOf(item) > stored.index;
+  // A sum cannot be divided into its stored part and the rest. Each covers at most one second of the log.
+  const divided = [...batch.records, ...batch.tallies].filter((item) => !isNew(item) && item.index > stored.index);
+  const times = divided.flatMap(periodOf);
+  return {
+    position: { ...position, at: latest([stored.at, position.at]) },
+    records: batch.records.filter(isNew),
+    tallies: batch.tallies.filter(isNew),
+    gaps: times.length === 0 ? [] : [gapAround("away", times)],
+  };
+}
+
+/** The gap at the end of a history that lacks some of the applied entries. */
+export function unwrittenGaps(stored: HistoryPosition | null, applied: LogIndex, now: WallTime): HistoryGap[] {
+  if (stored === null) return [gapAround("notKept", [wallTime(0), now])];
+  return stored.index >= applied ? [] : [gapAround("notKept", [...doubtedTimes(stored, stored.open), now])];
+}
+
+type Item = HistoryRecord | HistoryTally;
+
+const firstIndexOf = (item: Item): LogIndex => ("firstIndex" in item ? item.firstIndex : item.index);
+
+const periodOf = (item: Item): [WallTime, WallTime] =>
+  "since" in item ? [item.since, item.until] : [item.beganAt, item.endedAt ?? item.beganAt];
+
+const latest = (times: readonly WallTime[]): WallTime => times.reduce((a, b) => (a > b ? a : b));
+
+const gapAround = (kind: HistoryGap["kind"], times: readonly WallTime[]): HistoryGap => ({
+  kind,
+  since: times.reduce((a, b) => (a < b ? a : b)),
+  until: latest(times),
+});
+
+/** In one log, an entry up to the stored position has no later term or time than that position. */
+function isOfAnotherLog(stored: HistoryPosition, { position, records, tallies }: HistoryBatch): boolean {
+  if (position.index <= stored.index) return position.term > stored.term || position.at > stored.at;
+  const isLater = (item: Item): boolean => item.index <= stored.index && periodOf(item)[1] > stored.at;
+  return position.term < stored.term || records.some(isLater) || tallies.some(isLater);
+}
+
+/** A hold is recorded at its end, so a gap reaches back to the beginning of the holds that may have ended in it. */
+const doubtedTimes = ({ at, othersSince }: HistoryPosition, holds: readonly HoldRecord[]): WallTime[] => [
+  at,
+  othersSince ?? at,
+  ...holds.map(({ beganAt }) => beganAt),
+];
+
+function afterGap(stored: HistoryPosition | null, batch: HistoryBatch, until: WallTime): Addition {
+  const { records, tallies } = batch;
+  const position = { ...batch.position, at: latest([batch.position.at, until]) };
+  if (stored === null) return { position, records, tallies, gaps: [gapAround("notKept", [wallTime(0), until])] };
+  const known = new Set([...position.open, ...records].map((record) => (record.type === "hold" ? record.token : 0)));
+  const missing = stored.open.filter(({ token }) => !known.has(token));
+  const haveEnded = position.othersSince === null;
+  const ended = missing.map((hold) => ({ ...hold, index: batch.after, endedAt: latest([hold.beganAt, until]) }));
+  const times = [...doubtedTimes(stored, haveEnded ? [] : missing), until];
+  return {
+    position,
+    records: haveEnded ? [...ended, ...records] : records,
+    tallies,
+    gaps: [gapAround(batch.wasAway ? "away" : "notKept", times)],
+  };
+}
