@@ -27,7 +27,7 @@ const defaults = {
       nodeId: "node-1",
       address: null,
       version: "1.2.3",
-      level: 4,
+      level: 5,
       newClusterUid: "i",
       founding: "afterAsking",
       peerAddresses: [],

@@ -782,7 +782,9 @@ export type EventKind = ValueOf<typeof eventKind>;
 export const lockEvent = record({
   /** The log entry that caused the event. All events of one entry are sent together, so a watch can resume after it. */
   revision: index,
-  /** When this node applied the entry. Only displayed. Absent for `present`, which is not a change. */
+  /** As in its entry. Absent for `present`, which is not a change. */
+  loggedAt: tagged(1, time),
+  /** When this node applied the entry, if that has no `loggedAt`. Only displayed. */
   at: optional(moment),
   kind: eventKind,
   lock: text,

@@ -49,7 +49,10 @@ export const lockRecord = record({
   owner: commonText,
   lease,
   token,
+  /** The `loggedAt` of the entry that granted it. Below `wallTimeLevel`: when its request arrived. */
   grantedAt: time,
+  /** How long its request was queued. Absent if it was granted at once, and below `wallTimeLevel`. */
+  waited: tagged(1, span),
   /** The request that was granted. Locks that were granted together have the same request and the same token. */
   requestId: request,
   /** Absent for a plain exclusive grant: no context, no lock-delay, no metadata. */
@@ -71,6 +74,7 @@ export const waiterRecord = record({
   priority: integer,
   delay: span,
   metadata: text,
+  /** The `loggedAt` of the entry that queued it. Below `wallTimeLevel`: when it arrived. */
   requestedAt: time,
   /** The log entry that queued it. */
   index,

@@ -21,6 +21,7 @@ import {
   taggedMark,
   term,
   text,
+  time,
   type UnionOf,
   union,
   type ValueOf,
@@ -87,6 +88,8 @@ export const entry = logEntry(
   record({
     index,
     term,
+    /** From `wallTimeLevel` on: when the leader appended it, by its clock. Only displayed, because it can go back. */
+    loggedAt: tagged(1, time),
     command,
     /** The members from this entry on. Only in entries that change them. */
     membership: optional(membership),

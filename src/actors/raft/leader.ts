@@ -58,7 +58,7 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
   const members = firstMembership(state, leader, now);
   const heartbeat = updateFollowers(state, leader, now);
   const noop: Command = { type: "noop", ...(counter !== undefined && { counter }) };
-  const first = appendMembership(state, leader, members, noop);
+  const first = appendMembership(state, leader, members, now, noop);
   return [cancelTimer("election"), ...heartbeat, ...first];
 }
 
@@ -89,7 +89,7 @@ export function propose(state: RaftState, leader: Leader, commands: readonly Com
 export function appendProposals(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   if (leader.proposals.length === 0 || !isStored(state, leader)) return [];
   const before = [...raiseIfDue(state, leader, now), ...timeElapsed(state, leader, now)];
-  const effects = appendCommands(state, leader, [...before, ...leader.proposals.splice(0)]);
+  const effects = appendCommands(state, leader, [...before, ...leader.proposals.splice(0)], now);
   // If no more entries follow, the followers and their watches learn of the commit from the next heartbeat.
   if (leader.isIdle) effects.push(setTimer("heartbeat", millis(state.config.node.heartbeatMs / 2)));
   leader.isIdle = false;

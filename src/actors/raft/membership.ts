@@ -215,7 +215,7 @@ export function serveMemberRequests(state: RaftState, leader: Leader, now: Insta
     const next = request.isAppended ? state.membership : afterChange(state, leader, request.change, now);
     if (next !== null && typeof next === "object" && next !== state.membership) {
       request.isAppended = true;
-      effects.push(...appendMembership(state, leader, next));
+      effects.push(...appendMembership(state, leader, next, now));
       break;
     }
     memberRequests.shift();
@@ -297,14 +297,14 @@ export function maintainMembership(state: RaftState, leader: Leader, now: Instan
     const next = withMember(membership, member);
     // The others must be a quorum also while the member still counts.
     if (!canCommitWith(state, leader, membership, now) || !canCommitWith(state, leader, next, now)) continue;
-    return [...take(), ...appendMembership(state, leader, next)];
+    return [...take(), ...appendMembership(state, leader, next, now)];
   }
   const next =
     withFounders(state, membership) ??
     withIntroductions(state, leader, now) ??
     upgraded(state, leader, now) ??
     promoted(state, leader, now);
-  return next === null ? [] : appendMembership(state, leader, next);
+  return next === null ? [] : appendMembership(state, leader, next, now);
 }
 
 /**

@@ -3,8 +3,16 @@
 
 import { invariant } from "../core/invariant.ts";
 import type { Command, Entry, RaftMessage } from "../core/messages.ts";
-import { type LogIndex, logIndex, millis, type NodeId } from "../core/scalars.ts";
-import type { Membership } from "../formats/members.ts";
+import {
+  type Instant,
+  type LogIndex,
+  logIndex,
+  millis,
+  type NodeId,
+  type WallTime,
+  wallTime,
+} from "../core/scalars.ts";
+import { type Membership, wallTimeLevel } from "../formats/members.ts";
 import { append, bytesBetween, entriesFrom, lastIndex, termAt } from "./log.ts";
 import type { Progress } from "./progress.ts";
 import { type Leader, ownRegion, type RaftEffect, type RaftState, sendMessage, write } from "./state.ts";
@@ -17,12 +25,26 @@ type AppendRequest = Extract<RaftMessage, { type: "appendRequest" }>;
  */
 const inflightBytesMax = 1024 * 1024;
 
+/** The `loggedAt` of an entry that is appended now, under this membership. */
+const timeToLog = ({ wallOffset }: RaftState, membership: Membership | null, now: Instant): WallTime | null =>
+  wallOffset === null || membership === null || membership.level < wallTimeLevel
+    ? null
+    : wallTime(Math.max(0, Math.round(now + wallOffset)));
+
 /** Appends commands to the log of the leader. */
-export function appendCommands(state: RaftState, leader: Leader, commands: readonly Command[]): RaftEffect[] {
+export function appendCommands(
+  state: RaftState,
+  leader: Leader,
+  commands: readonly Command[],
+  now: Instant,
+): RaftEffect[] {
   const first = lastIndex(state.log) + 1;
-  const entries = commands.map(
-    (command, offset): Entry => ({ index: logIndex(first + offset), term: state.term, command }),
-  );
+  const { term } = state;
+  const loggedAt = timeToLog(state, state.membership, now);
+  const entries = commands.map((command, offset): Entry => {
+    const index = logIndex(first + offset);
+    return loggedAt === null ? { index, term, command } : { index, term, loggedAt, command };
+  });
   return appendEntries(state, leader, entries);
 }
 
@@ -31,6 +53,7 @@ export function appendMembership(
   state: RaftState,
   leader: Leader,
   membership: Membership,
+  now: Instant,
   command: Command = { type: "elapsed", span: millis(0) },
 ): RaftEffect[] {
   const index = logIndex(lastIndex(state.log) + 1);
@@ -38,7 +61,9 @@ export function appendMembership(
   for (const node of leader.followers.keys()) {
     if (membership.members.every((member) => member.node !== node)) leader.followers.delete(node);
   }
-  return appendEntries(state, leader, [{ index, term: state.term, command, membership }]);
+  const entry = { index, term: state.term, command, membership };
+  const loggedAt = timeToLog(state, membership, now);
+  return appendEntries(state, leader, [loggedAt === null ? entry : { ...entry, loggedAt }]);
 }
 
 /** Writes the entries and sends them to the followers at the same time (thesis §10.2.1). */

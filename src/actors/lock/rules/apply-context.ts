@@ -21,6 +21,7 @@ import {
   type LogIndex,
   type Millis,
   millis,
+  type WallTime,
 } from "../../core/scalars.ts";
 import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
@@ -45,8 +46,10 @@ export interface ApplyContext {
   readonly table: Table;
   /** The entry in progress. The entries of a batch use one context, one after the other. */
   index: LogIndex;
-  /** The time of its events. It differs between replicas, so nothing else may depend on it. */
+  /** When this node applies it. That differs between replicas, so the table must not depend on it. */
   at: Instant;
+  /** When the leader logged it; null below `wallTimeLevel`. Equal on all replicas, but no decision may depend on it. */
+  loggedAt: WallTime | null;
   /** Null unless this node counts what these entries do. */
   readonly statistics: Statistics | null;
   /** Messages to the lease actor, in order. */
@@ -87,6 +90,7 @@ export const newApplyContext = (table: Table, at: Instant, statistics: Statistic
   table,
   index: table.index,
   at,
+  loggedAt: null,
   statistics,
   changes: [],
   changesTracked: 0,
@@ -143,9 +147,12 @@ export function addEvent(context: ApplyContext, kind: EventKind, about: EventSub
 
 export function newEvent(context: ApplyContext, kind: EventKind, about: EventSubject): ChargedEvent {
   const { lock, owner, lease, token = fencingToken(0), text = "", span = millis(0), by } = about;
-  const queue = queueLength(context.table, lock);
-  const event = { revision: context.index, at: context.at, kind, lock, owner, lease, token, text, span, queue };
-  const { table } = context;
+  const { table, index: revision, at, loggedAt } = context;
+  const queue = queueLength(table, lock);
+  const event =
+    loggedAt === null
+      ? { revision, at, kind, lock, owner, lease, token, text, span, queue }
+      : { revision, loggedAt, kind, lock, owner, lease, token, text, span, queue };
   const isCharged = table.accounts.size > 0 && hasCharges(table);
   const principal = isCharged ? (about.principal ?? payerOf(table, lease)) : undefined;
   const charged = principal === undefined ? event : { ...event, principal };

@@ -66,6 +66,7 @@ export function begin(context: ApplyContext, entry: Entry, now: Instant): Applic
   invariant(entry.index === context.table.index + 1, "entries are applied once, in order");
   context.index = entry.index;
   context.at = now;
+  context.loggedAt = entry.loggedAt ?? null;
   const outcome = applyCommand(context, entry);
   if (context.table.leaderTime === null && levelOf(entry) >= leaderTimeLevel) {
     context.changes.push({ type: "leaderTimeLoaded", part: firstLeaderTime });

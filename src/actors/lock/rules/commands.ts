@@ -155,7 +155,7 @@ export function acquireAll(context: ApplyContext, request: WriteOf<"acquireAll">
 }
 
 const waiterFor = (
-  { index }: ApplyContext,
+  { index, loggedAt }: ApplyContext,
   { context, demands, wait, priority, delay, metadata, requestedAt, isElection }: AcquireAll,
   { requestId, owner, lease }: Pick<WaiterRecord, "requestId" | "owner" | "lease">,
 ): WaiterRecord => ({
@@ -168,7 +168,8 @@ const waiterFor = (
   priority,
   delay,
   metadata,
-  requestedAt,
+  // The wait ends by the clock of the leader too.
+  requestedAt: loggedAt ?? requestedAt,
   index,
   ...(isElection && { isElection }),
 });

@@ -5,7 +5,7 @@
 import { firstOf, put, remove } from "../../collections/sorted-list.ts";
 import { invariant } from "../../core/invariant.ts";
 import type { DelayRecord, GrantTerms, LeaseRecord, LockRecord, WaiterRecord } from "../../core/messages.ts";
-import { fencingToken } from "../../core/scalars.ts";
+import { fencingToken, millis } from "../../core/scalars.ts";
 import type { Blocker, Demand, Outcome } from "../../formats/operations.ts";
 import { holdAlarm } from "../../rules/alarms.ts";
 import { lowestLimit, type Permits } from "../table/permits.ts";
@@ -121,13 +121,16 @@ function blockerOf(table: Table, lock: string, { type, record }: Conflict): Bloc
 
 /** Grants a request. Every grant gets the next token; tokens are never reused. */
 export function grant(context: ApplyContext, grantee: WaiterRecord, lease: LeaseRecord): Outcome {
-  const { table } = context;
+  const { table, index, loggedAt } = context;
   const { demands, owner, delay, metadata, requestedAt, requestId, isElection } = grantee;
   table.fencingToken = nextToken(table);
   const token = table.fencingToken;
   const isPlain = grantee.context === "" && delay === 0 && metadata === "" && !isElection;
+  const grantedAt = loggedAt ?? requestedAt;
+  const waited = loggedAt === null || grantee.index === index ? null : millis(Math.max(0, loggedAt - requestedAt));
   for (const { lock, mode, permits, limit, hold } of demands) {
-    const record: LockRecord = { lock, owner, lease: lease.id, token, grantedAt: requestedAt, requestId };
+    const held = { lock, owner, lease: lease.id, token, grantedAt, requestId };
+    const record: LockRecord = waited === null ? held : { ...held, waited };
     const terms: GrantTerms | null =
       isPlain && mode === "exclusive" && !hold
         ? null

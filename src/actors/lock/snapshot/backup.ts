@@ -4,7 +4,7 @@
 import { type Effect, send } from "../../core/actor.ts";
 import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../core/messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../core/scalars.ts";
-import { chargeLevel } from "../../formats/members.ts";
+import { chargeLevel, wallTimeLevel } from "../../formats/members.ts";
 import { counterAt, headStartUnit, perSecond } from "../../rules/counters.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import type { Table } from "../table/table.ts";
@@ -65,13 +65,15 @@ export function abandonBackup(state: BackupOwner): Effects {
 
 /**
  * A slice for a client that reads the formats up to `level`, as the command line does to verify a backup. Below
- * `chargeLevel` it lacks only the marks of elections, the nesting of requests, rejections for memory, and whom the
- * history counts for.
+ * `wallTimeLevel` it lacks how long holders have waited. Below `chargeLevel` it also lacks the marks of elections, the
+ * nesting of requests, rejections for memory, and whom the history counts for.
  */
 export function readableAt(level: number, slice: SnapshotSlice): SnapshotSlice {
-  if (level >= chargeLevel) return slice;
+  if (level >= wallTimeLevel) return slice;
+  const locks = slice.records.locks.map(({ waited: _, ...rest }) => rest);
+  if (level >= chargeLevel) return { ...slice, records: { ...slice.records, locks } };
   const { forgottenBy = [], ...counters } = slice.counters;
-  const { locks, outcomes, ended, waiters } = slice.records;
+  const { outcomes, ended, waiters } = slice.records;
   const forgottenThrough = logIndex(Math.max(counters.forgottenThrough, ...forgottenBy.map(({ through }) => through)));
   const unmarked = <Marked extends { readonly isElection?: true }>({ isElection: _, ...rest }: Marked) => rest;
   const records = {

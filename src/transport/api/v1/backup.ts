@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { deflateRaw } from "node:zlib";
 import type { CallId, SnapshotSlice } from "../../../actors/core/messages.ts";
 import { requestId } from "../../../actors/core/scalars.ts";
-import { chargeLevel, formatLevel } from "../../../actors/formats/members.ts";
+import { formatLevel } from "../../../actors/formats/members.ts";
 import type { Result } from "../../../actors/formats/operations.ts";
 import { backupMark } from "../../../actors/gateway/accounts.ts";
 import { readableAt } from "../../../actors/lock/snapshot/backup.ts";
@@ -80,7 +80,7 @@ export function serveBackup(
 /** The records stay encoded in this thread, unless the client is too old for some of their fields. */
 function encodeFor(level: number, slice: SnapshotSlice): Uint8Array {
   const bytes = encode(sliceCodec, slice);
-  return level >= chargeLevel ? bytes : encode(sliceCodec, readableAt(level, decode(sliceCodec, bytes, "slice")));
+  return level >= formatLevel ? bytes : encode(sliceCodec, readableAt(level, decode(sliceCodec, bytes, "slice")));
 }
 
 const none = new Uint8Array();

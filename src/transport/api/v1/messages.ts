@@ -213,7 +213,7 @@ export const toEvent = (event: domain.LockEvent, wallNow: WallTime): Event => ({
   spanMs: wholeMs(event.span),
   queueLength: event.queue,
   principal: event.by ?? "",
-  atMs: BigInt(event.at === undefined ? wallNow : wallTimeAt(event.at)),
+  atMs: BigInt(event.loggedAt ?? (event.at === undefined ? wallNow : wallTimeAt(event.at))),
   deadlock: event.cycle === undefined ? undefined : { cycle: event.cycle.map(toWait) },
 });
 
