@@ -37,6 +37,7 @@ import {
   union,
   type ValueOf,
 } from "./fields.ts";
+import { historyPageFields, historyQueryFields, rankPageFields, rankQueryFields } from "./history.ts";
 import {
   aliasLevel,
   chargeLevel,
@@ -528,6 +529,26 @@ const operations = {
     identity: null,
     level: firstLevel,
   }),
+  /** The holds and failed attempts in this node's history. */
+  history: row({
+    number: 27,
+    kind: "local",
+    fields: historyQueryFields,
+    right: null,
+    cost: "request",
+    identity: null,
+    level: firstLevel,
+  }),
+  /** The locks with the most waits, refusals or losses in this node's history. */
+  ranking: row({
+    number: 28,
+    kind: "local",
+    fields: rankQueryFields,
+    right: null,
+    cost: "request",
+    identity: null,
+    level: firstLevel,
+  }),
 };
 
 /** A valid request with its limits applied, independent of the interface that the client used. */
@@ -810,6 +831,7 @@ export type LockEvent = ValueOf<typeof lockEvent>;
 /** The names of gRPC. The status in HTTP follows from them. */
 type Status =
   | "OK"
+  | "INVALID_ARGUMENT"
   | "FAILED_PRECONDITION"
   | "NOT_FOUND"
   | "PERMISSION_DENIED"
@@ -928,6 +950,11 @@ export const outcomeRows = {
     digest: "never",
     isLocal: true,
   },
+  historyPage: { number: 47, fields: historyPageFields, status: "OK", digest: "never", isLocal: true },
+  rankPage: { number: 48, fields: rankPageFields, status: "OK", digest: "never", isLocal: true },
+  historyOff: { number: 49, fields: {}, status: "FAILED_PRECONDITION", digest: "never", isLocal: true },
+  historyUnavailable: { number: 50, fields: { problem: text }, status: "UNAVAILABLE", digest: "never", isLocal: true },
+  invalidPageToken: { number: 51, fields: {}, status: "INVALID_ARGUMENT", digest: "never", isLocal: true },
 } satisfies Readonly<Record<string, OutcomeRow>>;
 
 /** The result of an operation that was executed. An outcome is a value, never an error. */

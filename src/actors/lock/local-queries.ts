@@ -38,6 +38,9 @@ export function onQuery(state: LockState, call: CallId, query: LocalQuery, now: 
       return respond(call, deadlocks(state, query));
     case "waitChains":
       return respond(call, waitChains(state.table, query, sinceWaitOf(state.waitEnds, now)));
+    case "history":
+    case "ranking":
+      return respond(call, { type: "historyOff" });
     case "usage": {
       const { table, lockTableBytesMax: bytesMax, isFull } = state;
       const principals = usageViews(state, query.principal);

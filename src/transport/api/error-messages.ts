@@ -160,6 +160,12 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
       return `lock ${quote(result.lock)} is in use as a semaphore with limit ${result.limit}; use the same limit`;
     case "queueFull":
       return `too many requests are waiting for locks in this cluster (limit ${result.limit}); try again later`;
+    case "historyOff":
+      return "this node keeps no history, because HISTORY_AGE_MAX is 0";
+    case "historyUnavailable":
+      return `this node cannot read its history: ${result.problem}; try again later, or ask another node`;
+    case "invalidPageToken":
+      return "invalid page_token: not the next_page_token of an earlier page";
     case "memberRejected":
       return memberProblems[result.problem];
     case "quota":
