@@ -5,6 +5,8 @@ import { usageError } from "./exit.ts";
 const units: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const part = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/gy;
 
+export const isDuration = (text: string): boolean => text !== "" && text.replace(part, "") === "";
+
 /** The milliseconds of "500ms", "10s" or "1m30s". Only 0 needs no unit. `what` names the option in the error. */
 export function parseDuration(text: string, what: string): number {
   if (text === "0") return 0;

@@ -132,15 +132,22 @@ const askMsMax = 15_000;
 const rateLimitedPauseMs = 200;
 
 /** Sends the request to the first endpoint that can be reached. */
-export async function ask<Request, Response>(
-  { shared }: { readonly shared: GlobalOptions },
+export const ask = <Request, Response>(
+  call: { readonly shared: GlobalOptions },
   method: MethodDefinition<Request, Response>,
   request: Request,
-): Promise<Response> {
+): Promise<Response> => askOneNode(call, method, (send) => send(request));
+
+/** Lets `use` send several requests to one node. If that node cannot be reached, `use` begins again with the next. */
+export async function askOneNode<Request, Response, Result>(
+  { shared }: { readonly shared: GlobalOptions },
+  method: MethodDefinition<Request, Response>,
+  use: (send: (request: Request) => Promise<Response>) => Promise<Result>,
+): Promise<Result> {
   const problems: string[] = [];
   for (const endpoint of endpointsOf(shared)) {
     try {
-      return await callNode(shared, endpoint, method, { request, timeoutMs: askMsMax });
+      return await withNode(shared, endpoint, {}, (node) => use((request) => callPatiently(node, method, { request, timeoutMs: askMsMax })));
     } catch (error) {
       const { code } = error as ServiceError;
       if (code === status.INVALID_ARGUMENT) throw usageError(callProblem(error));

@@ -12,6 +12,7 @@ import { addTokenCommand } from "./commands/token.ts";
 import { addUsageCommand } from "./commands/usage.ts";
 import { addCompletionCommand } from "./completion.ts";
 import { usageError } from "./exit.ts";
+import { addHistoryCommand } from "./history/history.ts";
 import { addInitCommands } from "./init/definition.ts";
 import { newRoot } from "./root.ts";
 import { addRunCommand } from "./run/definition.ts";
@@ -32,6 +33,7 @@ export function newProgram(): Command {
   addRunCommand(program);
   addLockCommands(program);
   addStreamCommands(program);
+  addHistoryCommand(program);
   addTopCommand(program);
   addOperatorCommands(program);
   addMemberCommands(program);

@@ -15,6 +15,7 @@ const test = suite("cli/older-nodes");
 
 for (const [line, details, needsUpgrade] of [
   ["usage", "unknown method: /a", true],
+  ["history a", "unknown method: /a", true],
   ["leader transfer", "unknown method: /a", true],
   ["log-level", "The server does not implement the method /a", true],
   ["snapshot save -", "The server does not implement the method /a", true],

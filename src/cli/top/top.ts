@@ -8,6 +8,7 @@ import { type Call, setAction } from "../command.ts";
 import { untilInterrupted } from "../commands/streams.ts";
 import { withClient } from "../connection.ts";
 import { failureOf } from "../exit.ts";
+import { addRankingOptions, ranking } from "../history/ranking.ts";
 import { noteCutHolders } from "../lists.ts";
 import type { Output } from "../output.ts";
 import { defaultView, viewAfter } from "./keys.ts";
@@ -15,8 +16,7 @@ import { type ActivityTable, applyEvent, cutMessage, rowsMax, tableOf, topDocume
 
 export const addTopCommand = (program: Command): void =>
   void setAction(
-    program
-      .command("top [prefix]")
+    addRankingOptions(program.command("top [prefix]"))
       .description("show the locks with the longest queues and the most grants; live on a terminal, otherwise once"),
     top,
   );
@@ -31,6 +31,7 @@ const redrawMs = 1_000;
 async function top(call: Call): Promise<undefined> {
   const { output } = call;
   const prefix = call.args[0] ?? "";
+  if (call.options.since !== undefined) return ranking(call, prefix);
   if (output.isTerminal && !output.isJson) {
     return untilInterrupted(call, (client, { signal }) => live(client, prefix, output, signal));
   }

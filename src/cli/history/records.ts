@@ -1,0 +1,75 @@
+// Holds and failed attempts, as rows of a table and as JSON.
+
+import { formatDuration } from "../../client/durations.ts";
+import {
+  AttemptEnd,
+  BlockerKind,
+  type HistoryAttempts,
+  type HistoryHold,
+  type HistoryRecord,
+} from "../../transport/generated/lockmgr/v1/history.ts";
+import { Ending, Mode } from "../../transport/generated/lockmgr/v1/types.ts";
+import type { Output } from "../output.ts";
+import { writeTable } from "../tables.ts";
+import { wordOf } from "./gaps.ts";
+import { formatTime } from "./times.ts";
+
+const modeOf = ({ mode }: HistoryRecord): string => wordOf(Mode, mode || Mode.MODE_EXCLUSIVE);
+
+export function recordDocument(record: HistoryRecord): object {
+  const { beganAtMs, endedAtMs, what, ...rest } = record;
+  const endedAt = endedAtMs === undefined ? null : new Date(Number(endedAtMs));
+  return {
+    ...rest,
+    mode: modeOf(record),
+    beganAt: new Date(Number(beganAtMs)),
+    endedAt,
+    ...(what?.$case === "hold" && { hold: { ...what.value, how: endedAt && wordOf(Ending, what.value.how) } }),
+    ...(what?.$case === "attempts" && {
+      attempts: {
+        ...what.value,
+        how: wordOf(AttemptEnd, what.value.how),
+        blockerKind: what.value.blockerKind ? wordOf(BlockerKind, what.value.blockerKind) : null,
+      },
+    }),
+  };
+}
+
+export function writeRecords(output: Output, records: readonly HistoryRecord[], isPrefix: boolean): void {
+  const columns: Record<string, (record: HistoryRecord) => string> = {
+    ...(isPrefix && { NAME: ({ lock }) => lock }),
+    BEGAN: ({ beganAtMs }) => formatTime(Number(beganAtMs)),
+    ENDED: ({ endedAtMs }) => (endedAtMs === undefined ? "" : formatTime(Number(endedAtMs))),
+    OWNER: ({ owner }) => owner,
+    ...(records.some(({ principal }) => principal !== "") && { PRINCIPAL: ({ principal }) => principal }),
+    MODE: modeOf,
+    TOKEN: ({ what }) => (what?.$case === "hold" ? String(what.value.token) : ""),
+    WAITED: ({ waitedMs }) => (waitedMs === 0n ? "" : formatDuration(Number(waitedMs))),
+    OUTCOME: (record) => {
+      if (record.what === undefined) return "unknown";
+      return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
+    },
+  };
+  const rows = records.map((record) => Object.values(columns).map((cellOf) => cellOf(record)));
+  writeTable(output, Object.keys(columns), rows);
+}
+
+function holdText({ beganAtMs, endedAtMs }: HistoryRecord, { how, forcedBy, reason }: HistoryHold): string {
+  if (endedAtMs === undefined) return "still held";
+  const held = formatDuration(Number(endedAtMs - beganAtMs));
+  if (how === Ending.ENDING_UNSPECIFIED) return `held for at most ${held}; this node missed the end`;
+  return `${wordOf(Ending, how)}${forcedBy && ` by ${forcedBy}`} after ${held}${reason && `: ${reason}`}`;
+}
+
+const blockers: Readonly<Record<number, string>> = {
+  [BlockerKind.BLOCKER_KIND_HOLDER]: "held by",
+  [BlockerKind.BLOCKER_KIND_DELAY]: "minimum hold or lock-delay of",
+  [BlockerKind.BLOCKER_KIND_WAITER]: "behind the waiting",
+};
+
+function attemptsText({ how, count, blockerKind, blockerOwner, blockerToken }: HistoryAttempts): string {
+  const failure = `${wordOf(AttemptEnd, how).replace("_", " ")}${count === 1n ? "" : ` ${count} times`}`;
+  if (blockerKind === BlockerKind.BLOCKER_KIND_UNSPECIFIED) return `${failure}: blocked at another of its locks`;
+  const token = blockerToken === 0n ? "" : ` (token ${blockerToken})`;
+  return `${failure}: ${blockers[blockerKind] ?? "blocked by"} ${blockerOwner}${token}`;
+}

@@ -1,0 +1,113 @@
+// What `history` and `top --since` make of a node's pages. The node is a server with prepared responses.
+
+import { promisify } from "node:util";
+import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/grpc-js";
+import * as assert from "uvu/assert";
+import {
+  GapKind,
+  type HistoryRecord,
+  HistoryServiceService,
+  type ListHistoryRequest,
+  type ListHistoryResponse,
+} from "../../src/transport/generated/lockmgr/v1/history.ts";
+import { Ending, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { suite } from "../suite.ts";
+import { command } from "./commands.ts";
+
+const test = suite("cli/history-pages");
+/** null is a page at which the node fails. */
+type Pages = readonly (Partial<ListHistoryResponse> | null)[];
+
+async function run(line: string, ...nodes: Pages[]) {
+  const requests: ListHistoryRequest[] = [];
+  const servers = nodes.map((pages, node) => {
+    const listHistory: handleUnaryCall<ListHistoryRequest, ListHistoryResponse> = ({ request }, respond) => {
+      requests.push(request);
+      const index = Number(request.pageToken);
+      const nextPageToken = index + 1 < pages.length ? String(index + 1) : "";
+      if (pages[index] === null) respond({ code: status.UNAVAILABLE });
+      else respond(null, { records: [], gaps: [], nodeId: `n${node}`, nextPageToken, ...pages[index] });
+    };
+    const server = new Server();
+    server.addService(HistoryServiceService, { listHistory });
+    return server;
+  });
+  try {
+    const ports = await Promise.all(
+      servers.map((server) => promisify(server.bindAsync.bind(server))("127.0.0.1:0", ServerCredentials.createInsecure())),
+    );
+    const env = { TZ: "Europe/Berlin", LOCKMGR_ENDPOINTS: ports.map((port) => `127.0.0.1:${port}`).join() };
+    return { ...(await command(line.split(" "), env)), requests };
+  } finally {
+    for (const server of servers) server.forceShutdown();
+  }
+}
+
+const atMs = BigInt(Date.parse("2024-07-01T01:00Z"));
+const hold = (owner: string): HistoryRecord => ({
+  lock: "a",
+  mode: Mode.MODE_SHARED,
+  owner,
+  principal: "",
+  beganAtMs: atMs,
+  endedAtMs: atMs + 5_000n,
+  waitedMs: 0n,
+  what: { $case: "hold", value: { token: 7n, how: Ending.ENDING_UNSPECIFIED, forcedBy: "", reason: "" } },
+});
+
+test("--at asks for the whole local minute, and without records and gaps the answer is nobody", async () => {
+  const { stdout, requests } = await run("history a --at 2024-07-01T03:00", [{}]);
+  assert.equal(requests.map(({ sinceMs, untilMs }) => [sinceMs - atMs, untilMs - atMs].map(Number)), [[0, 59_999]]);
+  assert.is(stdout, "history of a on n0, from 2024-07-01 03:00:00 +02:00 to 2024-07-01 03:00:59 +02:00\nnobody held this lock\n");
+});
+
+test("a gap on any page rules out nobody, even of an unknown kind, and is shown once", async () => {
+  const gaps = [{ kind: 99 as GapKind, sinceMs: 0n, untilMs: atMs }];
+  const { stdout } = await run("history a", [{}, { gaps }, { gaps }, {}]);
+  assert.equal(stdout.split("\n").slice(1, -1), [
+    "no records, but some may be missing",
+    "incomplete until 2024-07-01 03:00:00 +02:00: records may be missing",
+  ]);
+});
+
+test("many gaps share a line, a missed end is no exact time, and owners cannot control the terminal", async () => {
+  const gaps = [0n, 1n, 2n, 3n, 4n, 5n].map((step) => atMs + step * 1_000n)
+    .map((sinceMs) => ({ kind: GapKind.GAP_KIND_COUNTED, sinceMs, untilMs: sinceMs, holds: 2n }));
+  const { stdout } = await run("history a", [{ gaps, records: [hold("\u001b[2J")] }]);
+  assert.match(stdout, /\\u\{1b\}\[2J +shared +7 +held for at most 5s/);
+  assert.match(stdout, /incomplete 6 times from .*03:00:00.* to .*03:00:05.*only counted; holds: 12\n$/);
+});
+
+test("if a node fails between pages, the whole answer comes from the next", async () => {
+  const { stdout } = await run("history a --json", [{ records: [hold("x")] }, null], [{ records: [hold("y")] }, {}]);
+  const { node_id, records } = JSON.parse(stdout);
+  assert.equal([node_id, records.map(({ owner }: HistoryRecord) => owner)], ["n1", ["y"]]);
+});
+
+test("pages of two nodes behind one address are refused", async () => {
+  const { code, stdout, stderr } = await run("history a", [{}, { nodeId: "other" }]);
+  assert.equal([code, stdout], [70, ""]);
+  assert.match(stderr, "name a node in --endpoints");
+});
+
+test("a list is cut only if there is a further record", async () => {
+  for (const records of [[], [hold("y")]]) {
+    const { stdout, stderr } = await run("history a --limit 1 --json", [{ records: [hold("x")] }, { records }]);
+    const [answer, isCut] = [JSON.parse(stdout), records.length > 0];
+    assert.equal([answer.records.length, answer.truncated, stderr.includes("TRUNCATED")], [1, isCut, isCut]);
+  }
+});
+
+test("options that do not fit together are refused before any request", async () => {
+  for (const [line, message] of [
+    ["history", "without --prefix"],
+    ["history a --at 1h --since 2h", "cannot be used with"],
+    ["top --by losses", "--by needs --since"],
+  ] as const) {
+    const { code, stderr, requests } = await run(line, [{}]);
+    assert.equal([code, requests.length], [64, 0]);
+    assert.match(stderr, message);
+  }
+});
+
+test.run();
