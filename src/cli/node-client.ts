@@ -147,7 +147,9 @@ export async function askOneNode<Request, Response, Result>(
   const problems: string[] = [];
   for (const endpoint of endpointsOf(shared)) {
     try {
-      return await withNode(shared, endpoint, {}, (node) => use((request) => callPatiently(node, method, { request, timeoutMs: askMsMax })));
+      return await withNode(shared, endpoint, {}, (node) =>
+        use((request) => callPatiently(node, method, { request, timeoutMs: askMsMax })),
+      );
     } catch (error) {
       const { code } = error as ServiceError;
       if (code === status.INVALID_ARGUMENT) throw usageError(callProblem(error));

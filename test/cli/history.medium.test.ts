@@ -1,4 +1,4 @@
-// What `history` and `top --since` make of a node's pages. The node is a server with prepared responses.
+// What `history` makes of a node's pages. The node is a server with prepared responses.
 
 import { promisify } from "node:util";
 import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/grpc-js";
@@ -34,7 +34,9 @@ async function run(line: string, ...nodes: Pages[]) {
   });
   try {
     const ports = await Promise.all(
-      servers.map((server) => promisify(server.bindAsync.bind(server))("127.0.0.1:0", ServerCredentials.createInsecure())),
+      servers.map((server) =>
+        promisify(server.bindAsync.bind(server))("127.0.0.1:0", ServerCredentials.createInsecure()),
+      ),
     );
     const env = { TZ: "Europe/Berlin", LOCKMGR_ENDPOINTS: ports.map((port) => `127.0.0.1:${port}`).join() };
     return { ...(await command(line.split(" "), env)), requests };
@@ -57,8 +59,14 @@ const hold = (owner: string): HistoryRecord => ({
 
 test("--at asks for the whole local minute, and without records and gaps the answer is nobody", async () => {
   const { stdout, requests } = await run("history a --at 2024-07-01T03:00", [{}]);
-  assert.equal(requests.map(({ sinceMs, untilMs }) => [sinceMs - atMs, untilMs - atMs].map(Number)), [[0, 59_999]]);
-  assert.is(stdout, "history of a on n0, from 2024-07-01 03:00:00 +02:00 to 2024-07-01 03:00:59 +02:00\nnobody held this lock\n");
+  assert.equal(
+    requests.map(({ sinceMs, untilMs }) => [sinceMs - atMs, untilMs - atMs].map(Number)),
+    [[0, 59_999]],
+  );
+  assert.is(
+    stdout,
+    "history of a on n0, from 2024-07-01 03:00:00 +02:00 to 2024-07-01 03:00:59 +02:00\nnobody held this lock\n",
+  );
 });
 
 test("a gap on any page rules out nobody, even of an unknown kind, and is shown once", async () => {
@@ -71,7 +79,8 @@ test("a gap on any page rules out nobody, even of an unknown kind, and is shown 
 });
 
 test("many gaps share a line, a missed end is no exact time, and owners cannot control the terminal", async () => {
-  const gaps = [0n, 1n, 2n, 3n, 4n, 5n].map((step) => atMs + step * 1_000n)
+  const gaps = [0n, 1n, 2n, 3n, 4n, 5n]
+    .map((step) => atMs + step * 1_000n)
     .map((sinceMs) => ({ kind: GapKind.GAP_KIND_COUNTED, sinceMs, untilMs: sinceMs, holds: 2n }));
   const { stdout } = await run("history a", [{ gaps, records: [hold("\u001b[2J")] }]);
   assert.match(stdout, /\\u\{1b\}\[2J +shared +7 +held for at most 5s/);

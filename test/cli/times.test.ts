@@ -49,7 +49,12 @@ for (const [texts, remedy] of [
   [["1969-01-01", "99999999999999d"], "before 1970"],
 ] as const) {
   test(`a time is refused with: ${remedy}`, () => {
-    for (const at of texts) assert.throws(() => periodOf({ at }, nowMs), (error: Error) => error.message.includes(remedy), at);
+    for (const at of texts)
+      assert.throws(
+        () => periodOf({ at }, nowMs),
+        (error: Error) => error.message.includes(remedy),
+        at,
+      );
   });
 }
 

@@ -46,8 +46,8 @@ const sum = (a?: bigint, b?: bigint): bigint | undefined => (a === undefined || 
 
 const joined = (a: HistoryGap, b: HistoryGap): HistoryGap => ({
   kind: a.kind,
-  sinceMs: a.sinceMs < b.sinceMs ? a.sinceMs : b.sinceMs,
-  untilMs: a.untilMs > b.untilMs ? a.untilMs : b.untilMs,
+  sinceMs: (a.sinceMs < b.sinceMs ? a : b).sinceMs,
+  untilMs: (a.untilMs > b.untilMs ? a : b).untilMs,
   holds: sum(a.holds, b.holds),
   attempts: sum(a.attempts, b.attempts),
 });

@@ -37,7 +37,13 @@ async function history(call: Call): Promise<undefined> {
   );
   const { nodeId } = first;
   output.either(
-    { nodeId, ...periodDocument(period), records: items.map(recordDocument), gaps: gaps.map(gapDocument), truncated: isCut },
+    {
+      nodeId,
+      ...periodDocument(period),
+      records: items.map(recordDocument),
+      gaps: gaps.map(gapDocument),
+      truncated: isCut,
+    },
     () => {
       output.line(escaped(`history of ${lock || `${prefix}*`} on ${nodeId}, ${formatPeriod(period)}`));
       if (items.length > 0) writeRecords(output, items, isPrefix);

@@ -40,12 +40,17 @@ export function readPages<Request, Response extends Page, Item>(
     for (let page = first; ; page = await send(requestOf({ pageSize, pageToken: page.nextPageToken }))) {
       if (page.nodeId !== first.nodeId) {
         const problem = `the pages came from ${first.nodeId} and ${page.nodeId}, whose histories can differ`;
-        throw new CommandError("FAILED", exitCodes.server, `${problem}; name a node in --endpoints, not a load balancer`);
+        throw new CommandError(
+          "FAILED",
+          exitCodes.server,
+          `${problem}; name a node in --endpoints, not a load balancer`,
+        );
       }
       items.push(...itemsOf(page));
       for (const gap of page.gaps) gaps.set(jsonText(gap), gap);
       const isCut = items.length > limit;
-      if (isCut || page.nextPageToken === "") return { first, items: items.slice(0, limit), gaps: [...gaps.values()], isCut };
+      if (isCut || page.nextPageToken === "")
+        return { first, items: items.slice(0, limit), gaps: [...gaps.values()], isCut };
     }
   });
 }

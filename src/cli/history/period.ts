@@ -29,7 +29,9 @@ export function periodOf(options: Call["options"], nowMs: number): Period {
   const firstMs = (at ?? spanOf("since"))?.firstMs ?? 0;
   const lastMs = (at ?? spanOf("until"))?.lastMs ?? nowMs;
   if (firstMs > lastMs) {
-    throw usageError(`--since (${formatTime(firstMs)}) is after --until (${formatTime(lastMs)}); swap them, or add days`);
+    throw usageError(
+      `--since (${formatTime(firstMs)}) is after --until (${formatTime(lastMs)}); swap them, or add days`,
+    );
   }
   return { sinceMs: BigInt(Math.max(0, firstMs)), untilMs: lastMs >= nowMs ? 0n : BigInt(lastMs) };
 }

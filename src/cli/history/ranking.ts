@@ -39,14 +39,17 @@ export async function ranking(call: Call, prefix: string): Promise<undefined> {
     ({ locks }) => locks,
   );
   const { nodeId } = first;
-  output.either({ nodeId, ...periodDocument(first), locks: items, gaps: gaps.map(gapDocument), truncated: isCut }, () => {
-    output.line(`ranking on ${escaped(nodeId)}, ${formatPeriod(first)}`);
-    const rows = items.map(({ lock, waitedMs, refusals, losses }) =>
-      [lock, formatDuration(Number(waitedMs)), refusals, losses].map(String),
-    );
-    if (rows.length > 0) writeTable(output, ["NAME", "WAITED", "REFUSALS", "LOSSES"], rows);
-    else output.line("no waits, refusals or losses are recorded");
-    writeGaps(output, gaps);
-  });
+  output.either(
+    { nodeId, ...periodDocument(first), locks: items, gaps: gaps.map(gapDocument), truncated: isCut },
+    () => {
+      output.line(`ranking on ${escaped(nodeId)}, ${formatPeriod(first)}`);
+      const rows = items.map(({ lock, waitedMs, refusals, losses }) =>
+        [lock, formatDuration(Number(waitedMs)), refusals, losses].map(String),
+      );
+      if (rows.length > 0) writeTable(output, ["NAME", "WAITED", "REFUSALS", "LOSSES"], rows);
+      else output.line("no waits, refusals or losses are recorded");
+      writeGaps(output, gaps);
+    },
+  );
   if (isCut) output.cut(`there are more locks; the list is cut at ${items.length} (see --limit)`);
 }

@@ -1,4 +1,4 @@
-// Times as people type them, and as the history shows them. A text with two possible meanings is refused, never guessed.
+// Times as people type them, and as the history shows them. A text with two possible meanings is refused.
 
 import { isDuration, parseDuration } from "../durations.ts";
 import { usageError } from "../exit.ts";
@@ -47,7 +47,11 @@ export function parseTime(typed: string, flag: string, nowMs: number): Span {
     const atMs = nowMs - parseDuration(age, flag);
     return { firstMs: atMs, lastMs: atMs };
   }
-  if (/^\d\d?([/-]\d|\.\d\d?\.)/.test(text)) refuse("has an ambiguous date; write it as YEAR-MONTH-DAY, like 2026-03-14");
+  if (/^\d\d?([/-]\d|\.\d\d?\.)/.test(text))
+    refuse("has an ambiguous date; write it as YEAR-MONTH-DAY, like 2026-03-14");
+  if (/(^| )\d\d?:\d\d-\d\d?:\d\d$/.test(text)) {
+    refuse("is ambiguous; use --since and --until for a period, or put a space before the offset of a zone");
+  }
   const { day, clock, zone: zoneName } = absolute.exec(text)?.groups ?? {};
   if (day === undefined && clock === undefined) refuse(notATime);
   const time = clock === undefined ? null : (timeOfDay(clock) ?? refuse(notATime));
@@ -77,7 +81,15 @@ function timeOfDay(clock: string): { readonly startMs: number; readonly lengthMs
   if (half === undefined ? minute === undefined || given > 23 : given < 1 || given > 12) return null;
   const hours = half === undefined ? given : (given % 12) + (half === "pm" ? 12 : 0);
   return {
-    startMs: Date.UTC(1970, 0, 1, hours, Number(minute ?? 0), Number(second ?? 0), Number(fraction?.padEnd(3, "0") ?? 0)),
+    startMs: Date.UTC(
+      1970,
+      0,
+      1,
+      hours,
+      Number(minute ?? 0),
+      Number(second ?? 0),
+      Number(fraction?.padEnd(3, "0") ?? 0),
+    ),
     lengthMs: second === undefined ? minuteMs : 10 ** (3 - (fraction?.length ?? 0)),
   };
 }
