@@ -20,6 +20,7 @@ const separate: Placement = {
   lock: "lock",
   lease: "lease",
   region: "region",
+  history: "region",
   clients: "clients",
   gateway: "clients",
 };
@@ -34,6 +35,7 @@ const shared: Placement = {
   lock: "shared",
   lease: "shared",
   region: "shared",
+  history: "shared",
 };
 
 /** `separate` is for machines with several cores. With one core, messages between threads would only add cost. */

@@ -209,7 +209,7 @@ async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): 
     const drained = new Promise<void>((resolve) => awaited.set("drained", resolve));
     if (!(await within(drainMsMax, drained))) log.warn("some requests were still in progress when the node stopped");
   }
-  for (const actor of ["clients", "peers", "storage"] as const) {
+  for (const actor of ["clients", "peers", "history", "storage"] as const) {
     const stopped = await within(stopMsMax, threads.stop(actor));
     if (!stopped) log.warn({ actor }, "actor did not stop in time");
   }

@@ -14,6 +14,7 @@ import { readBackup } from "./backup/format.ts";
 import { isPartialOf, makeDirectory } from "./backup/new-file.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { flushDirectory } from "./flush.ts";
+import { historyDirectory } from "./history-actor/path.ts";
 import { lockFile } from "./lock-file.ts";
 import { readLog, type StoredLog } from "./write-ahead-log.ts";
 
@@ -152,7 +153,7 @@ function withoutOwnCluster(path: string, stored: StoredIdentity | null): StoredI
   }
   const emptied = { ...stored, directoryId: newDirectoryId(), inUse: false };
   writeIdentity(path, emptied);
-  for (const name of [databaseFile, `${databaseFile}-lock`, logDirectory, otherClusterFile]) {
+  for (const name of [databaseFile, `${databaseFile}-lock`, logDirectory, historyDirectory, otherClusterFile]) {
     rmSync(join(path, name), { recursive: true, force: true });
     flushDirectory(path);
   }

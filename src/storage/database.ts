@@ -6,13 +6,14 @@
 // writer thread marks a transaction as committed only after LMDB has flushed data and meta page (lmdb's src/writer.cpp,
 // `Write`). The promise of a batch then resolves after the flush, or rejects with nothing changed.
 
-import { type ExecFileException, execFile } from "node:child_process";
+import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 import { ABORT, type Database, type Key, open, type RootDatabase } from "lmdb";
 import { MalformedError } from "../host/codec/errors.ts";
 import { installedProgram } from "../system/installation.ts";
 import { withChecksum } from "./checksum.ts";
+import { crashOf } from "./crash.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { prepareDatabaseFile } from "./file-check.ts";
 import { flushSynchronousWrites } from "./flush.ts";
@@ -89,13 +90,6 @@ export function openDatabase(
 }
 
 const probeProgram = fileURLToPath(installedProgram("storage/database-probe"));
-const crashSignals: ReadonlySet<unknown> = new Set(["SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGTRAP"]);
-
-/** How a process has crashed; null if it has not. On Windows, the exit code is the status of the exception. */
-function crashOf(error: ExecFileException | null): string | null {
-  if (crashSignals.has(error?.signal)) return String(error?.signal);
-  return Number(error?.code) >= 0xc000_0000 ? `status 0x${Number(error?.code).toString(16)}` : null;
-}
 
 /**
  * Rejects with a `MalformedError` if LMDB cannot use the file. Only our records have checksums. LMDB trusts its own

@@ -2,8 +2,9 @@
 // requests that need more space, so that a full disk causes rejected requests instead of a failed commit.
 
 import type { StatsFs } from "node:fs";
-import { statfs } from "node:fs/promises";
+import { stat, statfs } from "node:fs/promises";
 import { isAtLimit } from "../actors/rules/limits.ts";
+import { historyPathIn } from "./history-actor/path.ts";
 
 /** Above this share, disk space is low. */
 const shareMax = 0.8;
@@ -31,10 +32,34 @@ export function diskShareOf({ blocks, bfree, bavail }: Pick<StatsFs, "blocks" | 
   return used / (used + bavail);
 }
 
+/**
+ * The size that the history file may have; 0 while disk space is low. It grows to at most half of the room that the
+ * other files leave below the limit, so its growth never makes the node reject requests.
+ */
+export function historyRoomOf(
+  { blocks, bfree, bavail, bsize }: Pick<StatsFs, "blocks" | "bfree" | "bavail" | "bsize">,
+  { bytes, bytesMax }: { readonly bytes: number; readonly bytesMax: number },
+): number {
+  const used = blocks - bfree;
+  const left = (shareMax * (used + bavail) - used) * bsize;
+  return left <= 0 ? 0 : Math.min(bytesMax, Math.max(bytes, (left + bytes) / 2));
+}
+
+/** 0 for a file that is missing or cannot be reached. */
+export const sizeOfFile = async (path: string): Promise<number> => (await stat(path).catch(() => null))?.size ?? 0;
+
+interface Watched {
+  readonly directory: string;
+  readonly mapBytes: number;
+  readonly usedBytes: () => number;
+  readonly historyBytesMax: number;
+}
+
 interface DiskSpaceWatch {
   readonly isDiskLow: () => boolean;
-  /** The used share of the disk or of the map, whichever is higher, at the last check. */
+  /** The used share of the disk or of the map, whichever is higher, with the room that the history may still take. */
   readonly usedShare: () => number;
+  readonly historyBytes: () => number;
   /** Checks immediately. */
   readonly check: () => Promise<void>;
   readonly close: () => void;
@@ -42,17 +67,21 @@ interface DiskSpaceWatch {
 
 /** Checks every second, and calls `onChange` when the state changes. The initial state is "not low". */
 export function watchDiskSpace(
-  { directory, mapBytes, usedBytes }: { directory: string; mapBytes: number; usedBytes: () => number },
+  { directory, mapBytes, usedBytes, historyBytesMax }: Watched,
   onChange: (isLow: boolean) => void,
 ): DiskSpaceWatch {
   let state = false;
   let usedShare = 0;
+  let historyBytes = 0;
   let open = true;
   async function check(): Promise<void> {
-    const disk = await statfs(directory);
+    const [disk, bytes] = await Promise.all([statfs(directory), sizeOfFile(historyPathIn(directory))]);
     if (!open) return;
     const space = { usedBytes: usedBytes(), mapBytes, diskShare: diskShareOf(disk) };
-    usedShare = usedShareOf(space);
+    const reserved = Math.max(0, historyRoomOf(disk, { bytes, bytesMax: historyBytesMax }) - bytes) / disk.bsize;
+    const withHistory = { blocks: disk.blocks, bfree: disk.bfree - reserved, bavail: disk.bavail - reserved };
+    usedShare = usedShareOf({ ...space, diskShare: diskShareOf(withHistory) });
+    historyBytes = bytes;
     const now = isDiskLow(space, state);
     if (now === state) return;
     state = now;
@@ -63,6 +92,7 @@ export function watchDiskSpace(
   return {
     isDiskLow: () => state,
     usedShare: () => usedShare,
+    historyBytes: () => historyBytes,
     check,
     close: () => {
       open = false;

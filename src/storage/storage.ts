@@ -59,7 +59,12 @@ export function runStorage(
     },
   });
   const diskSpace = watchDiskSpace(
-    { directory: settings.dataDir, mapBytes: settings.mapBytes, usedBytes: database.usedBytes },
+    {
+      directory: settings.dataDir,
+      mapBytes: settings.mapBytes,
+      usedBytes: database.usedBytes,
+      historyBytesMax: settings.config.node.history?.bytesMax ?? 0,
+    },
     (isLow) => {
       context.log.warn(
         { isLow },
@@ -108,6 +113,7 @@ export function runStorage(
     inspect: () => ({
       ...log.inspect(),
       snapshotIndex: snapshots.installed()?.index ?? 0,
+      historyBytes: diskSpace.historyBytes(),
       snapshotCommits: commits.count(),
       usedBytes: database.usedBytes() + wal.usedBytes(),
       usedShare: diskSpace.usedShare(),

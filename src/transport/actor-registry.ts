@@ -21,3 +21,5 @@ export const region: ActorRegistry["region"] = async () =>
   pureActor((await import("../actors/region/receive.ts")).region);
 export const founding: ActorRegistry["founding"] = async () =>
   pureActor((await import("../actors/founding/receive.ts")).founding);
+export const history: ActorRegistry["history"] = async () =>
+  ioActor((await import("../storage/history-actor/history.ts")).startHistory);

@@ -78,13 +78,13 @@ for (const threads of ["separate", "shared"] as const) {
     const node = startToy("", threads);
     await node.prints("inspected");
     await node.prints("counted 42");
-    assert.ok(node.lines.includes("inspected clients founding gateway lease lock peers raft region storage"));
+    assert.ok(node.lines.includes("inspected clients founding gateway history lease lock peers raft region storage"));
     node.process.kill("SIGTERM");
     assert.is((await node.end).code, 0);
   });
 }
 
-test("a clean stop transfers the leadership, drains, stops clients, peers and storage in order, and exits with 0", async () => {
+test("a clean stop transfers the leadership, drains, stops the I/O actors in order, and exits with 0", async () => {
   const node = startToy("");
   await node.prints("inspected");
   await node.prints("serving");
@@ -92,7 +92,7 @@ test("a clean stop transfers the leadership, drains, stops clients, peers and st
   assert.equal(await node.end, { code: 0, errors: "" });
   assert.equal(
     plain(node).filter((line) => / (stops|over|drains)$/.test(line)),
-    ["raft hands over", "gateway drains", "clients stops", "peers stops", "storage stops"],
+    ["raft hands over", "gateway drains", "clients stops", "peers stops", "history stops", "storage stops"],
   );
   assert.equal(timeouts(node), []);
   assert.equal(logged(node, fatal), []);

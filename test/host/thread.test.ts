@@ -38,6 +38,7 @@ function actorsOf(parts: Partial<ActorRegistry>): ActorRegistry {
     lease: extra,
     region: extra,
     founding: extra,
+    history: extra,
     ...parts,
   };
 }

@@ -155,5 +155,6 @@ serveThread({
       ],
       inspect: () => ({}),
     }),
+  history: async () => ioActor<"history">(async () => idleActor("history")),
   region: async () => pureActor<"region", null>({ start: () => null, receive: () => [], inspect: () => ({}) }),
 });

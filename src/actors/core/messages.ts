@@ -30,6 +30,7 @@ import {
   union,
   type ValueOf,
 } from "../formats/fields.ts";
+import { historyBatch, historyQueryFields, lastingPage, rankQueryFields } from "../formats/history.ts";
 import { introduction, linkView, membership, regionView } from "../formats/members.ts";
 import {
   clusterStatus,
@@ -66,8 +67,8 @@ export type {
 } from "../formats/records.ts";
 
 /**
- * The actors of a node. `clients`, `storage` and `peers` do I/O and live outside `src/actors`; `supervisor` is the main
- * thread.
+ * The actors of a node. `clients`, `storage`, `peers` and `history` do I/O and live outside `src/actors`; `supervisor`
+ * is the main thread.
  */
 export type ActorName =
   | "supervisor"
@@ -79,7 +80,8 @@ export type ActorName =
   | "lock"
   | "lease"
   | "region"
-  | "founding";
+  | "founding"
+  | "history";
 
 export type {
   AlarmId,
@@ -698,6 +700,19 @@ const storageToLock = {
 };
 export type StorageToLock = KindOf<typeof storageToLock>;
 
+// Lock → history → gateway.
+
+const lockToHistory = {
+  /** Gets no response. A batch that cannot be written becomes a gap. */
+  record: { batch: historyBatch },
+  /** Follows the batches of all applied entries. */
+  query: {
+    call,
+    query: kinds("query", { history: historyQueryFields, ranking: rankQueryFields }),
+    lasting: lastingPage,
+  },
+};
+
 // Supervisor ↔ raft, gateway.
 
 /** Sent before a clean stop: transfer the leadership if this node has it. */
@@ -748,6 +763,7 @@ export const channelMessages = {
     lease: lockToLease,
     gateway: { ...lockToGateway, ...limitChanged },
     storage: lockToStorage,
+    history: lockToHistory,
   },
   lease: { raft: leaseToRaft, gateway: results },
   region: {
@@ -757,6 +773,7 @@ export const channelMessages = {
     clients: { ...regionToClients, ...links },
   },
   founding: { raft: foundingToRaft, peers: foundingToPeers, clients: ownCluster, supervisor: discoveries },
+  history: { gateway: responded },
 };
 type Rows = typeof channelMessages;
 export type Channels = { [From in keyof Rows]: { [To in keyof Rows[From]]: KindOf<Rows[From][To]> } };
@@ -769,8 +786,9 @@ export interface Timers {
   raft: "election" | "heartbeat" | "append" | "confirm" | "transfer" | "snapshot";
   storage: never;
   peers: never;
-  lock: "apply" | "scan" | "watch";
+  lock: "apply" | "scan" | "watch" | "history";
   lease: "tick";
   region: "tick";
   founding: "listen";
+  history: never;
 }

@@ -1,6 +1,6 @@
 // The entry point of the thread `region`.
 
 import { serveThread } from "../../host/worker-thread.ts";
-import { region } from "../actor-registry.ts";
+import { history, region } from "../actor-registry.ts";
 
-serveThread({ region });
+serveThread({ history, region });

@@ -81,7 +81,7 @@ export function temporaryDirectory(): string {
 
 export function removeDirectory(directory: string): void {
   directories.delete(directory);
-  rmSync(directory, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
 }
 
 /** Sites for `count` nodes in each of `regions` regions, below `directory`. Nothing is started. */
@@ -242,7 +242,7 @@ function registerCleanup(): void {
   isRegistered = true;
   process.once("exit", () => {
     for (const child of children) child.kill("SIGKILL");
-    for (const directory of directories) rmSync(directory, { recursive: true, force: true });
+    for (const directory of directories) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   });
   for (const [signal, code] of [
     ["SIGINT", 130],
