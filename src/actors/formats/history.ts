@@ -158,7 +158,7 @@ export type RankPage = ValueOf<typeof rankPage>;
 
 /** What the lock table adds to a query. */
 export const lastingPage = record({
-  /** The last applied entry, the latest logged time, and the last token. */
+  /** The last applied entry, its time, and the last token. */
   index,
   at: time,
   token,

@@ -11,6 +11,7 @@ import type { Membership } from "../formats/members.ts";
 import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
 import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
 import { isAtLimit } from "../rules/limits.ts";
+import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history/batches.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { asStored } from "./rules/aliases.ts";
 import { type Budget, begin, proceed } from "./rules/apply.ts";
@@ -86,7 +87,8 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
   switch (message.type) {
     case "apply": {
       const { entries, audience } = message;
-      const context = newApplyContext(state.table, slice.now, audience === "proposer" ? state.statistics : null);
+      const statistics = audience === "proposer" ? state.statistics : null;
+      const context = newApplyContext(state.table, slice.now, statistics, state.recorder);
       return applyMore(state, { entries, audience, context, next: 0, application: null }, slice);
     }
     case "read":
@@ -103,7 +105,7 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
     case "watch":
       return serveWatch(state.watching, state.table, message);
     case "timeout":
-      return nextWatchTurn(state.watching, state.table);
+      return message.timer === "history" ? onBatchTimeout(state) : nextWatchTurn(state.watching, state.table);
     case "backUp":
       return backUp(state, message);
     case "continueWatch":
@@ -172,7 +174,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   keepDeadlocks(state, events);
   // Added one by one: a spread could exceed the maximum number of arguments.
   for (const result of notifyWatchers(state.watching, events, table)) effects.push(result);
-  if (state.applying === null) effects.push(...beginBackup(state));
+  if (state.applying === null) effects.push(...beginBackup(state), ...scheduleBatch(state));
   return effects;
 }
 
@@ -291,7 +293,7 @@ function reportCaughtUp({ catchUps, table }: LockState): Effects {
 function onTakeSnapshot(state: LockState, membership: Membership | undefined): Effects {
   if (state.capture !== null || state.restoration !== null) return [];
   state.capture = capture(state.table, membership);
-  return sendSlice(state);
+  return [...sendBatch(state), ...sendSlice(state)];
 }
 
 /** Sends one slice. The next one follows when storage is ready for it. */
@@ -307,7 +309,7 @@ function sendSlice(state: LockState): Effects {
  * under way has an older position, so storage and raft have discarded it as well.
  */
 function onRestore(state: LockState, { slice }: Extract<LockMessage, { type: "restore" }>): Effects {
-  const ended = slice.slice === 0 ? abandonBackup(state) : [];
+  const ended = slice.slice === 0 ? [...abandonBackup(state), ...skipToSnapshot(state, slice.position.index)] : [];
   if (slice.slice === 0) {
     invariant(slice.position.index >= state.table.index, "a snapshot is not older than the applied entries");
     state.table = state.freshTable();

@@ -5,6 +5,7 @@ import type { Inbox } from "../core/actor.ts";
 import type { Config } from "../core/config.ts";
 import type { Audience, CallId, Entry } from "../core/messages.ts";
 import { type LogIndex, logIndex } from "../core/scalars.ts";
+import { newRecorder, type Recorder } from "./history/recorder.ts";
 import type { Application } from "./rules/apply.ts";
 import type { ApplyContext } from "./rules/apply-context.ts";
 import type { ChargedEvent } from "./rules/event-shares.ts";
@@ -51,13 +52,15 @@ export interface LockState {
   readonly paces: Map<string, Pacing>;
   readonly waitEnds: WaitEnds;
   readonly statistics: Statistics;
+  /** Null if this node keeps no history. */
+  readonly recorder: Recorder | null;
   /** The last `deadlock` events, newest first. They stay when `watching` has dropped them. */
   lastDeadlocks: readonly ChargedEvent[];
   /** The queries for queues that need more than one turn of the event loop. The first one is in progress. */
   readonly scans: Fifo<QueueScan>;
 }
 
-/** What waits while an entry is applied. Of the timeouts, this is only that of the timer `watch`. */
+/** What waits while an entry is applied. Of the timeouts, these are only those of `watch` and `history`. */
 export type LockMessage = Inbox<"lock">;
 
 export interface Applying {
@@ -93,6 +96,7 @@ export function startLock({ cluster, node }: Config): LockState {
     paces: new Map(),
     waitEnds: { recent: new Map(), older: new Map() },
     statistics: noStatistics(),
+    recorder: node.history === undefined ? null : newRecorder(node.history),
     lastDeadlocks: [],
     scans: emptyFifo(),
   };

@@ -51,11 +51,11 @@ const firstIndexOf = (item: Item): LogIndex => ("firstIndex" in item ? item.firs
 const periodOf = (item: Item): [WallTime, WallTime] =>
   "since" in item ? [item.since, item.until] : [item.beganAt, item.endedAt ?? item.beganAt];
 
-const latest = (times: readonly WallTime[]): WallTime => times.reduce((a, b) => (a > b ? a : b));
+const latest = (times: readonly WallTime[]): WallTime => times.reduce((a, b) => wallTime(Math.max(a, b)));
 
 const gapAround = (kind: HistoryGap["kind"], times: readonly WallTime[]): HistoryGap => ({
   kind,
-  since: times.reduce((a, b) => (a < b ? a : b)),
+  since: times.reduce((a, b) => wallTime(Math.min(a, b))),
   until: latest(times),
 });
 

@@ -59,7 +59,8 @@ export function joinedPage(
   if (cursor === null) return list(query);
   const { first } = cursor;
   const since = wallTime(Math.min(first.at, lasting.at));
-  const recent = list({ ...query, since, until: lasting.at, limit: searchedMax, after: "" });
+  const until = wallTime(Math.max(first.at, lasting.at));
+  const recent = list({ ...query, since, until, limit: searchedMax, after: "" });
   const ended = recent.records
     .filter((record): record is HoldRecord => record.type === "hold" && record.token <= first.token)
     .filter((hold) => hold.index > first.index && hold.beganAt <= query.until)

@@ -26,6 +26,7 @@ import {
 import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
 import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
+import { addHold, type Recorder } from "../history/recorder.ts";
 import { remember } from "../table/deduplication.ts";
 import { compareWaiters, putDelay, queueLength, removeWaiter } from "../table/queue-table.ts";
 import { countHold, countWait, type Statistics } from "../table/statistics.ts";
@@ -52,6 +53,7 @@ export interface ApplyContext {
   loggedAt: WallTime | null;
   /** Null unless this node counts what these entries do. */
   readonly statistics: Statistics | null;
+  readonly recorder: Recorder | null;
   /** Messages to the lease actor, in order. */
   readonly changes: LeaseChange[];
   /** How many of them the leader time of the table includes. */
@@ -70,7 +72,7 @@ export interface ApplyContext {
 
 /** Work on any number of grants. Every step handles the next grant. */
 export type Task =
-  | { readonly type: "endLease"; readonly lease: LeaseId; readonly how: Ending }
+  | { readonly type: "endLease"; readonly lease: LeaseId; readonly how: Ending; readonly by?: string | undefined }
   | { readonly type: "forceRelease"; readonly lock: string; readonly force: Force }
   /** `after` is the last grant that was handled. */
   | {
@@ -86,12 +88,18 @@ const eventOf = ({ reason: text, by }: Force) => (by === undefined ? { text } : 
 /** Why a grant is force-released, and the principal that has requested it. */
 export type Force = Pick<Yielding, "reason" | "by">;
 
-export const newApplyContext = (table: Table, at: Instant, statistics: Statistics | null = null): ApplyContext => ({
+export const newApplyContext = (
+  table: Table,
+  at: Instant,
+  statistics: Statistics | null = null,
+  recorder: Recorder | null = null,
+): ApplyContext => ({
   table,
   index: table.index,
   at,
   loggedAt: null,
   statistics,
+  recorder,
   changes: [],
   changesTracked: 0,
   results: [],
@@ -178,6 +186,8 @@ export const openingOf = ({ id: lease, ttl, renewals, principal }: LeaseRecord):
 
 interface FinishOptions {
   readonly force?: Force;
+  /** The principal that has revoked its lease. */
+  readonly revokedBy?: string | undefined;
   /** See `rememberEnd`. */
   readonly mayRetry?: boolean;
   /** Whether its minimum hold ends with it. */
@@ -189,9 +199,9 @@ export function finishGrant(
   context: ApplyContext,
   grant: LockRecord,
   how: Ending,
-  { force, mayRetry = true, endsHold = false }: FinishOptions = {},
+  { force, revokedBy = "", mayRetry = true, endsHold = false }: FinishOptions = {},
 ): void {
-  const { table, index, changes, changed } = context;
+  const { table, index, changes, changed, recorder } = context;
   if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
   for (const record of endGrant(table, grant, { how, index, mayRetry })) {
     const { lock, owner, lease, token } = record;
@@ -199,6 +209,9 @@ export function finishGrant(
     if (yielding?.force === true) changes.push({ type: "alarmCancelled", alarm: yieldAlarm(lock, token) });
     if (table.queues.has(lock)) changed.push(lock);
     addEvent(context, how, { lock, owner, lease, token, ...(force && eventOf(force)) });
+    if (recorder !== null && context.loggedAt !== null) {
+      addHold(recorder, table, record, { index, how, forcedBy: force?.by ?? revokedBy, reason: force?.reason ?? "" });
+    }
     if (endsHold && hold > 0) changes.push({ type: "alarmCancelled", alarm: holdAlarm(lock, token) });
     startDelay(context, record, how, endsHold ? millis(0) : hold);
   }

@@ -20,6 +20,8 @@ import { firstLevel, leaderTimeLevel, raiseLevel } from "../../formats/members.t
 import { mayWait, type Outcome, type Write } from "../../formats/operations.ts";
 import { afterElection } from "../../rules/counters.ts";
 import { firstLeaderTime } from "../../rules/leader-time.ts";
+import { recordRefusal } from "../history/attempts.ts";
+import { noteEntry } from "../history/recorder.ts";
 import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
 import { grantOfRequest, hasCharges, leaseOf, putLease, type Table } from "../table/table.ts";
@@ -67,6 +69,7 @@ export function begin(context: ApplyContext, entry: Entry, now: Instant): Applic
   context.index = entry.index;
   context.at = now;
   context.loggedAt = entry.loggedAt ?? null;
+  if (context.recorder !== null) noteEntry(context.recorder, entry);
   const outcome = applyCommand(context, entry);
   if (context.table.leaderTime === null && levelOf(entry) >= leaderTimeLevel) {
     context.changes.push({ type: "leaderTimeLoaded", part: firstLeaderTime });
@@ -159,6 +162,7 @@ function applyWrite(context: ApplyContext, command: Proposed<"write">): Outcome 
   const isCharged = bytesMax !== undefined;
   const outcome = (isCharged ? roomRefusal(table, write, bytesMax) : null) ?? applyNew(context, write, requestId);
   if (outcome.type === "deadlock" && context.statistics !== null) context.statistics.deadlocksRejected += 1;
+  recordRefusal(context, write, outcome);
   const principal = hasCharges(table) ? write.by?.name : undefined;
   if (outcome.type !== "queued") remember(table, { requestId, index, outcome, principal }, write, isCharged);
   return outcome;

@@ -23,6 +23,7 @@ import {
 } from "../../formats/operations.ts";
 import { isWithin, type Principal } from "../../formats/principals.ts";
 import { holdAlarm, parseAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
+import { recordFailedWait } from "../history/attempts.ts";
 import { shareOf } from "../table/accounts.ts";
 import { endOf, outcomeOf, remember } from "../table/deduplication.ts";
 import { countAhead, longestDelay, park, putWaiter, removeWaiter } from "../table/queue-table.ts";
@@ -87,7 +88,7 @@ export function endLease({ table, tasks }: ApplyContext, { lease, by }: WriteOf<
   // The lease may hold any lock.
   if (!mayUseLease(table, by, record) && !isWithin("", by?.manages)) return { type: "forbidden", lock: "" };
   const held = table.locksOf.get(lease);
-  tasks.push({ type: "endLease", lease, how: "revoked" });
+  tasks.push({ type: "endLease", lease, how: "revoked", by: by?.name });
   return { type: "leaseClosed", locks: held === undefined ? 0 : sizeOf(held) };
 }
 
@@ -328,6 +329,7 @@ export function cancel(context: ApplyContext, { request, onlyWaiting, by }: Writ
         ? undefined
         : waiter.demands.find(({ lock }) => !isWithin(lock, by?.manages));
     if (foreign !== undefined) return { type: "forbidden", lock: foreign.lock };
+    recordFailedWait(context, waiter, "givenUp");
     finishWait(context, waiter, { type: "requestCancelled" });
     return { type: "cancelled", token: null };
   }
@@ -415,7 +417,9 @@ export function applyAlarm(context: ApplyContext, alarm: AlarmId): void {
   switch (parsed?.type) {
     case "wait": {
       const waiter = table.waiters.get(parsed.requestId);
-      if (waiter !== undefined) finishWait(context, waiter, { type: "waitTimedOut" });
+      if (waiter === undefined) return;
+      recordFailedWait(context, waiter, "timedOut");
+      finishWait(context, waiter, { type: "waitTimedOut" });
       return;
     }
     case "delay":

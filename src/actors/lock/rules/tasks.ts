@@ -6,6 +6,7 @@ import { invariant } from "../../core/invariant.ts";
 import type { LockRecord } from "../../core/messages.ts";
 import { isImplicit } from "../../core/scalars.ts";
 import { yieldAlarm } from "../../rules/alarms.ts";
+import { recordFailedWait } from "../history/attempts.ts";
 import { firstUnder } from "../table/queue-table.ts";
 import { grantAfter, removeLease } from "../table/table.ts";
 import {
@@ -48,10 +49,11 @@ function isDone(context: ApplyContext, task: Task): boolean {
 }
 
 /** Ends the next waiting request or grant of a lease, and finally the lease itself. */
-function endNextOfLease(context: ApplyContext, { lease: id, how }: Kind<"endLease">): boolean {
+function endNextOfLease(context: ApplyContext, { lease: id, how, by }: Kind<"endLease">): boolean {
   const { table, changes } = context;
   const waiter = firstUnder(table, id);
   if (waiter !== undefined) {
+    recordFailedWait(context, waiter, "givenUp");
     finishWait(context, waiter, { type: "leaseEnded", lease: id });
     return false;
   }
@@ -59,7 +61,7 @@ function endNextOfLease(context: ApplyContext, { lease: id, how }: Kind<"endLeas
   const record = held === undefined ? undefined : firstOf(held);
   if (record !== undefined) {
     // Under a lease that a client has opened, a late retry cannot be granted again: that lease has ended.
-    finishGrant(context, record, how, { mayRetry: isImplicit(id) });
+    finishGrant(context, record, how, { mayRetry: isImplicit(id), revokedBy: by });
     return false;
   }
   const lease = table.leases.get(id);

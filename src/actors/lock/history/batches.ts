@@ -1,0 +1,65 @@
+// Decides when the lock actor sends a batch to the history actor. It never waits for that actor, and an idle node sends
+// nothing. Entries whose batch was not sent before a stop are still in the log, and are recorded after the restart.
+
+import { type Effect, send, setTimer } from "../../core/actor.ts";
+import type { CallId } from "../../core/messages.ts";
+import { type LogIndex, logIndex, millis } from "../../core/scalars.ts";
+import type { LocalQuery } from "../../formats/operations.ts";
+import type { LockState } from "../state.ts";
+import { lastingHoldsOf, newSweep } from "./lasting-holds.ts";
+import { skipTo, takeBatch } from "./recorder.ts";
+
+type Effects = Effect<"lock">[];
+
+const batchMs = millis(1000);
+/** A batch with so many records and tallies is sent without waiting. */
+const itemsMax = 1000;
+
+/** Must be called when all entries of a message are applied. */
+export function scheduleBatch(state: LockState): Effects {
+  const { recorder, table } = state;
+  if (recorder === null || recorder.since === null) return [];
+  const items = recorder.records.length + recorder.tallies.length;
+  if (items >= itemsMax) return sendBatch(state);
+  const hasNews = items > 0 || (table.locks.size > 0 && table.fencingToken !== recorder.lastToken);
+  if (recorder.isTimerSet || !hasNews) return [];
+  recorder.isTimerSet = true;
+  return [setTimer("history", batchMs)];
+}
+
+export function onBatchTimeout(state: LockState): Effects {
+  if (state.recorder !== null) state.recorder.isTimerSet = false;
+  return sendBatch(state);
+}
+
+/** Also precedes a snapshot, whose entries are never applied again. */
+export const sendBatch = ({ recorder, table }: LockState): Effects =>
+  recorder === null || recorder.since === null
+    ? []
+    : [send("history", { type: "record", batch: takeBatch(recorder, table) })];
+
+/** Must be called before a snapshot replaces the table. The first one is that of this node. */
+export function skipToSnapshot(state: LockState, index: LogIndex): Effects {
+  const { recorder } = state;
+  if (recorder === null) return [];
+  const effects = sendBatch(state);
+  skipTo(recorder, index, recorder.after > 0);
+  recorder.sweep = newSweep();
+  return effects;
+}
+
+type Query = Extract<LocalQuery, { type: "history" | "ranking" }>;
+
+export function queryHistory({ recorder, table, restoration }: LockState, call: CallId, query: Query): Effects {
+  if (recorder === null) return [send("gateway", { type: "responded", call, result: { type: "historyOff" } })];
+  const isWhole = restoration === null;
+  const lasting = {
+    // Without its table the node does not know the present. An index that no history has makes that a gap.
+    index: isWhole ? table.index : logIndex(Number.MAX_SAFE_INTEGER),
+    at: recorder.at,
+    token: table.fencingToken,
+    ...(query.type === "history" ? lastingHoldsOf(table, query) : { holds: [], last: null }),
+  };
+  const effects: Effects = isWhole ? [send("history", { type: "record", batch: takeBatch(recorder, table) })] : [];
+  return [...effects, send("history", { type: "query", call, query, lasting })];
+}

@@ -1,0 +1,108 @@
+// Reads the holds that still last from the lock table, for a query and for the end of a batch. The history keeps no
+// state for them. The work is bounded, however many locks are held.
+
+import { countUntil, itemsFrom } from "../../collections/sorted-list.ts";
+import type { LockRecord } from "../../core/messages.ts";
+import { fencingToken, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
+import type { HistoryPosition, HistoryQuery, HoldRecord, LastingPage } from "../../formats/history.ts";
+import { isWithin } from "../../formats/principals.ts";
+import { lastingCursorOf } from "../../rules/history-pages.ts";
+import { type GrantOfLock, holdersOf, principalOf, type Table } from "../table/table.ts";
+
+export const holdOf = (table: Table, record: LockRecord): HoldRecord => ({
+  type: "hold",
+  lock: record.lock,
+  mode: record.terms?.mode ?? "exclusive",
+  owner: record.owner,
+  principal: principalOf(table, record.lease) ?? "",
+  beganAt: record.grantedAt,
+  endedAt: null,
+  waitedMs: record.waited ?? 0,
+  index: logIndex(0),
+  tier: "notable",
+  token: record.token,
+  how: null,
+  forcedBy: "",
+  reason: "",
+});
+
+const before = (lock: string): GrantOfLock => ({ lock, token: fencingToken(0) });
+const isHeld = (step: GrantOfLock): step is LockRecord => "lease" in step;
+
+/** The grants in the order of lock and token. A lock that has only a lock-delay or a queue is a step too. */
+function* stepsAfter(table: Table, last: GrantOfLock): Iterable<GrantOfLock> {
+  for (const lock of itemsFrom(table.names, countUntil(table.names, last.lock))) {
+    if (table.locks.has(lock)) yield* holdersOf(table, lock, fencingToken(lock === last.lock ? last.token + 1 : 0));
+    else if (lock !== last.lock) yield before(lock);
+  }
+}
+
+function* stepsOfQuery(
+  table: Table,
+  { lock, prefix, visible }: HistoryQuery,
+  last: GrantOfLock,
+): Iterable<GrantOfLock> {
+  for (const start of lock === "" ? (visible ?? [prefix]) : [lock]) {
+    for (const step of stepsAfter(table, last.lock < start ? before(start) : last)) {
+      if (lock === "" ? !step.lock.startsWith(start) : step.lock !== lock || !isWithin(lock, visible)) break;
+      yield step;
+    }
+  }
+}
+
+const stepsMax = 2000;
+/** Keeps a page small enough for one message. */
+const charactersMax = 100_000;
+
+export function lastingHoldsOf(table: Table, query: HistoryQuery): Pick<LastingPage, "holds" | "last"> {
+  const cursor = lastingCursorOf(query.after);
+  const holds: HoldRecord[] = [];
+  if (cursor === null && query.after !== "") return { holds, last: null };
+  const lastToken = cursor?.first.token ?? table.fencingToken;
+  let last = cursor?.last ?? before("");
+  let steps = 0;
+  let characters = 0;
+  for (const step of stepsOfQuery(table, query, last)) {
+    if (holds.length === query.limit || steps === stepsMax || characters > charactersMax) return { holds, last };
+    if (isHeld(step) && step.token <= lastToken && step.grantedAt <= query.until) {
+      holds.push(holdOf(table, step));
+      characters += step.lock.length + step.owner.length;
+    }
+    last = { lock: step.lock, token: step.token };
+    steps += 1;
+  }
+  return { holds, last: null };
+}
+
+/** A pass over a large table, which continues with each batch, and finds the beginning of the oldest hold. */
+export interface Sweep {
+  readonly last: GrantOfLock | null;
+  /** The earliest time in this pass, and in the last complete one. */
+  readonly earliest: WallTime;
+  readonly bound: WallTime;
+}
+
+export const newSweep = (bound = wallTime(0)): Sweep => ({ last: null, earliest: bound, bound });
+
+export const openHoldsMax = 256;
+
+/** All holds if they are few. Otherwise a time before which none of them has begun. */
+export function openHolds(
+  table: Table,
+  recorder: { sweep: Sweep; readonly at: WallTime },
+): Pick<HistoryPosition, "open" | "othersSince"> {
+  const { last, bound } = recorder.sweep;
+  // A grant that the pass does not meet is younger than the pass.
+  let earliest = last === null ? recorder.at : wallTime(Math.min(recorder.sweep.earliest, recorder.at));
+  const steps: GrantOfLock[] = [];
+  for (const step of stepsAfter(table, last ?? before(""))) {
+    if (isHeld(step) && step.grantedAt < earliest) earliest = step.grantedAt;
+    if (steps.push(step) < stepsMax) continue;
+    recorder.sweep = { last: step, earliest, bound };
+    return { open: [], othersSince: bound };
+  }
+  recorder.sweep = newSweep(earliest);
+  const held = steps.filter(isHeld);
+  if (last !== null || held.length > openHoldsMax) return { open: [], othersSince: earliest };
+  return { open: held.map((record) => holdOf(table, record)), othersSince: null };
+}
