@@ -1,5 +1,6 @@
 // The module that implements each actor. The entry point of a thread names its own actors, and its bundle has no others.
 
+import { wallTime } from "../actors/core/scalars.ts";
 import { withApplyTiming } from "../host/apply-timing.ts";
 import { withBatchTimes } from "../host/batch-times.ts";
 import { optimizedEarly } from "../host/early-optimization.ts";
@@ -10,8 +11,11 @@ export const clients: ActorRegistry["clients"] = async () => ioActor((await impo
 export const gateway: ActorRegistry["gateway"] = async () =>
   pureActor((await import("../actors/gateway/receive.ts")).gateway);
 export const peers: ActorRegistry["peers"] = async () => ioActor((await import("./peers/peers.ts")).startPeers);
-export const raft: ActorRegistry["raft"] = async () =>
-  pureActor((await import("../actors/raft/receive.ts")).raft, withBatchTimes);
+export const raft: ActorRegistry["raft"] = async () => {
+  const { raft, receiveAt } = await import("../actors/raft/receive.ts");
+  const receive: typeof raft.receive = (state, message, at) => receiveAt(state, message, at, wallTime(Date.now()));
+  return pureActor({ ...raft, receive }, withBatchTimes);
+};
 export const storage: ActorRegistry["storage"] = async () =>
   ioActor((await import("../storage/start.ts")).startStorage);
 export const lock: ActorRegistry["lock"] = async () =>

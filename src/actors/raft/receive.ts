@@ -4,7 +4,7 @@
 
 import { type Behaviour, type Inbox, type Inspection, send } from "../core/actor.ts";
 import type { PeersToRaft, RaftMessage, RaftToGateway, StorageToRaft } from "../core/messages.ts";
-import { between, type Instant, logIndex, type NodeId } from "../core/scalars.ts";
+import { between, type Instant, logIndex, type NodeId, type WallTime } from "../core/scalars.ts";
 import { isAtLimit } from "../rules/limits.ts";
 import { noteStranger } from "./absences.ts";
 import {
@@ -81,6 +81,15 @@ export const raft: Behaviour<"raft", RaftState> = { start, receive, inspect };
 function receive(state: RaftState, message: Inbox<"raft">, now: Instant): RaftEffect[] {
   const effects = dispatch(state, message, now);
   return withConsequences(state, effects, now);
+}
+
+/**
+ * `receive` for a host with a real clock, which gives entries their exact time. `wallOffset` is behind by the delay of
+ * the last message from storage, and misses that the machine has slept or its clock was set since then.
+ */
+export function receiveAt(state: RaftState, message: Inbox<"raft">, now: Instant, wallNow: WallTime): RaftEffect[] {
+  state.wallNow = wallNow;
+  return receive(state, message, now);
 }
 
 function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftEffect[] {

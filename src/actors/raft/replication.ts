@@ -26,10 +26,10 @@ type AppendRequest = Extract<RaftMessage, { type: "appendRequest" }>;
 const inflightBytesMax = 1024 * 1024;
 
 /** The `loggedAt` of an entry that is appended now, under this membership. */
-const timeToLog = ({ wallOffset }: RaftState, membership: Membership | null, now: Instant): WallTime | null =>
-  wallOffset === null || membership === null || membership.level < wallTimeLevel
-    ? null
-    : wallTime(Math.max(0, Math.round(now + wallOffset)));
+function timeToLog({ wallNow, wallOffset }: RaftState, membership: Membership | null, now: Instant): WallTime | null {
+  if (wallOffset === null || membership === null || membership.level < wallTimeLevel) return null;
+  return wallTime(Math.max(0, Math.round(wallNow ?? now + wallOffset)));
+}
 
 /** Appends commands to the log of the leader. */
 export function appendCommands(

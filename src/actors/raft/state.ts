@@ -24,6 +24,7 @@ import {
   type RequestId,
   type Term,
   term,
+  type WallTime,
 } from "../core/scalars.ts";
 import type { Introduction, Membership } from "../formats/members.ts";
 import type { Limit, MemberChange } from "../formats/operations.ts";
@@ -142,6 +143,8 @@ export interface RaftState {
   votedFor: NodeId | null;
   /** The time of day less `now`. Storage reports the time at the start, and with every flush. */
   wallOffset: number | null;
+  /** The time of day at `now`; null if the host does not use `receiveAt`. */
+  wallNow: WallTime | null;
   /** The hard state that was last sent to storage, and the last one that is durable. */
   writtenHardState: HardState;
   durableHardState: HardState;
@@ -213,6 +216,7 @@ export function start(config: Config): RaftState {
     term: term(0),
     votedFor: null,
     wallOffset: null,
+    wallNow: null,
     writtenHardState: blank,
     durableHardState: blank,
     log: emptyLog(),

@@ -173,7 +173,7 @@ export interface LockEvent {
   readonly queueLength: number;
   /** `forced`, `yield-asked`: the principal that has requested it. Empty if the service has no access file. */
   readonly principal: string;
-  /** When the node applied the change, by its clock. For `present`, when it sent the event. Only for display. */
+  /** When the leader logged the change, by its clock. For `present`, when the event was sent. Only for display. */
   readonly at: Date;
   /** Grows with every change. Events of the same change have the same revision. */
   readonly revision: number;

@@ -676,7 +676,7 @@ export interface components {
       readonly principal: string;
       /**
        * Format: int64
-       * @description When the node that sends the event applied the change, in milliseconds since 1970 by its clock. For `present`, when it sent the event. Only for display: `revision` defines the order.
+       * @description When the leader logged the change, in milliseconds since 1970 by its clock. For `present`, when the node sent the event. Only for display: `revision` defines the order.
        */
       readonly at_ms: number;
       /** @description Only for `deadlock`. Of a cycle with more than about 4,000 characters, it has only the first edges. */
@@ -809,7 +809,7 @@ export interface components {
       readonly token: number;
       /**
        * Format: int64
-       * @description When it was granted, in milliseconds since 1970; for a request that has waited, when it arrived. For people: the service makes no decisions with it.
+       * @description When the leader logged the grant, in milliseconds since 1970 by its clock. For people: the service makes no decisions with it.
        */
       readonly granted_at_ms: number;
       /**

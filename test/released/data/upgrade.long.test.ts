@@ -1,8 +1,10 @@
 // A cluster of each real release is upgraded to this build, one node at a time, while clients work.
 
+import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
+import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/history/history.ts";
 import { checkHistory, startHistory } from "../../cluster/history/history-check.ts";
@@ -77,6 +79,18 @@ async function upgradeFrom(release: Release): Promise<void> {
       const { token, lease_id } = (steady.body as { granted: { token: number; lease_id: number } }).granted;
       const retried = await post(last, "/v1/locks/steady:acquire", request);
       assertHas(retried, { status: 200, body: { granted: { token, lease_id } } }, "the grant from before the upgrade");
+
+      await until("the level is raised, so that a grant has the time of its event on all nodes", async () => {
+        const lock = randomUUID();
+        await post(last, `/v1/locks/${lock}:acquire`, { owner: "late", ttl_ms: 300_000 });
+        const times = await Promise.all(sites.map((site) => eventTimes(site, lock, 1)));
+        return new Set([await grantTime(at(sites, last), lock), ...times.flat()]).size === 1;
+      });
+      await stop(first);
+      const outdated = launch(at(sites, first), released);
+      nodes[first] = outdated;
+      await outdated.ended;
+      assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
     });
   } finally {
     await workload.stop();

@@ -321,7 +321,7 @@ type Holder struct {
 	LeaseId uint64 `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The fencing token of the grant.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// When it was granted, in milliseconds since 1970; for a request that has waited, when it arrived. For people: the
+	// When the leader logged the grant, in milliseconds since 1970 by its clock. For people: the
 	// service makes no decisions with it.
 	GrantedAtMs int64 `protobuf:"varint,4,opt,name=granted_at_ms,json=grantedAtMs,proto3" json:"granted_at_ms,omitempty"`
 	// The time until the lease expires unless it is renewed, in milliseconds.
@@ -1280,8 +1280,8 @@ type Event struct {
 	QueueLength uint32 `protobuf:"varint,9,opt,name=queue_length,json=queueLength,proto3" json:"queue_length,omitempty"`
 	// Who has force-released the lock, or has requested its holder to release it. Empty without an access file.
 	Principal string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
-	// When the node that sends the event applied the change, in milliseconds since 1970 by its clock. For
-	// EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
+	// When the leader logged the change, in milliseconds since 1970 by its clock. For
+	// EVENT_KIND_PRESENT, when the node sent the event. Only for display: `revision` defines the order.
 	AtMs int64 `protobuf:"varint,11,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	// Only for EVENT_KIND_DEADLOCK. Of a cycle with more than about 4,000 characters, it has only the first edges.
 	Deadlock      *AvoidedDeadlock `protobuf:"bytes,12,opt,name=deadlock,proto3,oneof" json:"deadlock,omitempty"`

@@ -137,7 +137,7 @@ export interface Holder {
   /** The fencing token of the grant. */
   token: bigint;
   /**
-   * When it was granted, in milliseconds since 1970; for a request that has waited, when it arrived. For people: the
+   * When the leader logged the grant, in milliseconds since 1970 by its clock. For people: the
    * service makes no decisions with it.
    */
   grantedAtMs: bigint;
@@ -337,8 +337,8 @@ export interface Event {
   /** Who has force-released the lock, or has requested its holder to release it. Empty without an access file. */
   principal: string;
   /**
-   * When the node that sends the event applied the change, in milliseconds since 1970 by its clock. For
-   * EVENT_KIND_PRESENT, when it sent the event. Only for display: `revision` defines the order.
+   * When the leader logged the change, in milliseconds since 1970 by its clock. For
+   * EVENT_KIND_PRESENT, when the node sent the event. Only for display: `revision` defines the order.
    */
   atMs: bigint;
   /** Only for EVENT_KIND_DEADLOCK. Of a cycle with more than about 4,000 characters, it has only the first edges. */

@@ -16,7 +16,7 @@ import java.time.Instant;
  * @param queueLength the number of requests that wait for the lock after the event
  * @param principal who has caused {@code FORCED} or {@code YIELD_ASKED}; empty if the service has
  *     no access file
- * @param at when the node applied the change; only for display
+ * @param at when the leader logged the change; only for display
  * @param revision grows with every change; the events of one change have the same revision
  * @param resumeAfter for {@link WatchFilter#afterRevision}, to continue after this event without
  *     missing any
