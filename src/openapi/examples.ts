@@ -259,6 +259,37 @@ export const examples: Readonly<Record<string, Examples>> = {
       table_full: false,
     },
   },
+  "GET /v1/history": {
+    parameters: { lock: name },
+    response: {
+      records: [
+        {
+          lock: name,
+          mode: "exclusive",
+          owner: "billing-1",
+          principal: "",
+          began_at_ms: 1_767_225_600_000,
+          ended_at_ms: 1_767_225_660_000,
+          waited_ms: 0,
+          hold: { token: 42, how: "released", forced_by: "", reason: "" },
+        },
+      ],
+      gaps: [{ kind: "not_kept", since_ms: 0, until_ms: 1_767_139_200_000 }],
+      next_page_token: "",
+      node_id: "node-1",
+    },
+  },
+  "GET /v1/ranking": {
+    parameters: { since_ms: 1_767_225_600_000, order: "refusals" },
+    response: {
+      locks: [{ lock: name, waited_ms: 1_100, refusals: 3, losses: 0 }],
+      gaps: [],
+      next_page_token: "",
+      node_id: "node-1",
+      since_ms: 1_767_225_600_000,
+      until_ms: 1_767_229_199_999,
+    },
+  },
   "POST /v1/log-level": {
     body: { level: "debug" },
     response: { node_id: "node-1", level: "debug", previous_level: "info" },

@@ -129,7 +129,7 @@ export interface OperationRow<Fields = Layouts, Value = Operation> extends Row<F
    * The right that the client needs for the field `lock` or `demands`; for all locks if the row has neither. Null: any
    * right is enough. Instead, the node that receives the request fills in the field `by`, `visible` or `principal`.
    */
-  readonly right: Right | null | ((operation: Value) => Right);
+  readonly right: Right | null | ((operation: Value) => Right | null);
   /** Whether the rule needs `by.manages`, because it can affect what belongs to other principals. */
   readonly needsManages?: true;
   /**
@@ -534,7 +534,7 @@ const operations = {
     number: 27,
     kind: "local",
     fields: historyQueryFields,
-    right: null,
+    right: ({ lock }) => (lock === "" ? null : "see"),
     cost: "request",
     identity: null,
     level: firstLevel,

@@ -237,6 +237,20 @@ export interface paths {
      */
     post: operations["setLogLevel"];
   };
+  "/v1/history": {
+    /**
+     * Lists the holds and the failed attempts that overlap a period, the newest first
+     * @description Lists the holds and the failed attempts that overlap a period, the newest first.
+     */
+    get: operations["listHistory"];
+  };
+  "/v1/ranking": {
+    /**
+     * Ranks locks by what has happened to them in a period
+     * @description Ranks locks by what has happened to them in a period.
+     */
+    get: operations["rankLocks"];
+  };
   "/v1/lease": {
     /** Opens a lease */
     post: operations["leasedCreateLease"];
@@ -511,11 +525,32 @@ export interface components {
       /** @description The fencing tokens of their grants; empty if the lock is not held. */
       readonly tokens: readonly number[];
     };
+    /**
+     * @description How an attempt has failed.
+     *
+     * - `unspecified`: Unknown.
+     * - `refused`: The request did not wait.
+     * - `timed_out`: Its wait was over.
+     * - `given_up`: It was cancelled, or its lease ended, while it waited.
+     * - `deadlock`: Waiting would have caused a deadlock.
+     * @enum {string}
+     */
+    readonly AttemptEnd: "unspecified" | "refused" | "timed_out" | "given_up" | "deadlock";
     /** @description The deadlock that a rejected request would have caused. */
     readonly AvoidedDeadlock: {
       /** @description The cycle in the wait-for graph, at most its first 32 edges. It begins with the party of the rejected request. If the caller may not see the lock of an edge, that lock and both owners are "(hidden)". */
       readonly cycle: readonly components["schemas"]["Wait"][];
     };
+    /**
+     * @description What has blocked an attempt.
+     *
+     * - `unspecified`: Nothing at this lock: the request was blocked at another of its locks.
+     * - `holder`: A grant.
+     * - `delay`: A lock-delay or a minimum hold.
+     * - `waiter`: A request before it in the queue.
+     * @enum {string}
+     */
+    readonly BlockerKind: "unspecified" | "holder" | "delay" | "waiter";
     /** @description Enters an election. */
     readonly CampaignRequest: {
       /** @description The candidate. As AcquireRequest.owner. */
@@ -719,6 +754,17 @@ export interface components {
       /** @description The fencing tokens of the grants that have ended, or whose `hold_at_least_ms` has ended; empty if there were none. */
       readonly tokens: readonly number[];
     };
+    /**
+     * @description Why records may be missing.
+     *
+     * - `unspecified`: Unknown.
+     * - `counted`: There was more traffic than the history records, so a part was only counted.
+     * - `removed`: Records were removed, because of their age or the size of the file.
+     * - `away`: This node was away, or is behind the leader. Another node may know more.
+     * - `not_kept`: This node kept no history: it had not begun, was turned off, or its file was lost or could not be written.
+     * @enum {string}
+     */
+    readonly GapKind: "unspecified" | "counted" | "removed" | "away" | "not_kept";
     /** @description The cluster, as one node sees it. */
     readonly GetClusterResponse: {
       /** @description The node that responds. */
@@ -792,6 +838,94 @@ export interface components {
       readonly token: number;
       /** @description How it ended. */
       readonly how: components["schemas"]["Ending"];
+    };
+    /** @description Attempts that have failed in the same way. */
+    readonly HistoryAttempts: {
+      /** @description How they have failed. */
+      readonly how: components["schemas"]["AttemptEnd"];
+      /**
+       * Format: int64
+       * @description Their number.
+       */
+      readonly count: number;
+      /** @description What has blocked them. */
+      readonly blocker_kind: components["schemas"]["BlockerKind"];
+      /** @description The owner of that grant, delay or waiter. */
+      readonly blocker_owner: string;
+      /**
+       * Format: int64
+       * @description The fencing token of that grant, or of the grant that has caused the delay; 0 for a waiter.
+       */
+      readonly blocker_token: number;
+    };
+    /** @description A period of which an answer may lack records. */
+    readonly HistoryGap: {
+      /** @description Why. */
+      readonly kind: components["schemas"]["GapKind"];
+      /**
+       * Format: int64
+       * @description Its first moment; 0 if it has no known beginning.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description Its last moment.
+       */
+      readonly until_ms: number;
+      /**
+       * Format: int64
+       * @description GAP_KIND_COUNTED: the number of holds of the requested locks; absent if it was not counted by lock.
+       */
+      readonly holds?: number;
+      /**
+       * Format: int64
+       * @description GAP_KIND_COUNTED: the same for failed attempts.
+       */
+      readonly attempts?: number;
+    };
+    /** @description A grant. */
+    readonly HistoryHold: {
+      /**
+       * Format: int64
+       * @description The fencing token.
+       */
+      readonly token: number;
+      /** @description How it has ended. Unspecified if it still lasts, or if this node has missed its end, which was `ended_at_ms` at the latest. */
+      readonly how: components["schemas"]["Ending"];
+      /** @description The principal that has forced or revoked it; empty if there was none. */
+      readonly forced_by: string;
+      /** @description The reason that was given for that. */
+      readonly reason: string;
+    };
+    /** @description A hold, or failed attempts of one owner. */
+    readonly HistoryRecord: {
+      /** @description The lock. */
+      readonly lock: string;
+      /** @description How it was held or requested. */
+      readonly mode: components["schemas"]["Mode"];
+      /** @description The owner. */
+      readonly owner: string;
+      /** @description The principal; empty if there was none. */
+      readonly principal: string;
+      /**
+       * Format: int64
+       * @description The time of the grant, or at which the first attempt began.
+       */
+      readonly began_at_ms: number;
+      /**
+       * Format: int64
+       * @description When the hold or the last attempt ended; absent if the hold still lasts.
+       */
+      readonly ended_at_ms?: number;
+      /**
+       * Format: int64
+       * @description How long the request has waited, in milliseconds; the sum for several attempts.
+       */
+      readonly waited_ms: number;
+      /** @description The lock was granted. */
+      readonly hold?: components["schemas"]["HistoryHold"];
+      /** @description The lock was not granted. */
+      readonly attempts?: components["schemas"]["HistoryAttempts"];
     };
     /** @description A holder of a lock. */
     readonly Holder: {
@@ -931,6 +1065,17 @@ export interface components {
     readonly ListDeadlocksResponse: {
       /** @description Events of the kind `deadlock`, newest first. A node keeps the last 100. */
       readonly events: readonly components["schemas"]["Event"][];
+    };
+    /** @description A page of the history. */
+    readonly ListHistoryResponse: {
+      /** @description The records. Holds that still last come first. */
+      readonly records: readonly components["schemas"]["HistoryRecord"][];
+      /** @description What the answer lacks. Nobody held a lock only at times that no record and no gap of any page covers. */
+      readonly gaps: readonly components["schemas"]["HistoryGap"][];
+      /** @description The token of the next page; empty if this is the last one. A page may be short or empty even if it is not the last. */
+      readonly next_page_token: string;
+      /** @description The node that has answered. */
+      readonly node_id: string;
     };
     /** @description A page of the waiting requests of a lease. */
     readonly ListLeaseWaitersResponse: {
@@ -1354,6 +1499,57 @@ export interface components {
       /** @description What blocks the request. */
       readonly obstacle?: components["schemas"]["Obstacle"];
     };
+    /** @description A page of the ranking. */
+    readonly RankLocksResponse: {
+      /** @description The locks with a wait, a refusal or a loss, the worst first. */
+      readonly locks: readonly components["schemas"]["RankedLock"][];
+      /** @description What the figures lack. */
+      readonly gaps: readonly components["schemas"]["HistoryGap"][];
+      /** @description The token of the next page; empty if this is the last one. */
+      readonly next_page_token: string;
+      /** @description The node that has answered. */
+      readonly node_id: string;
+      /**
+       * Format: int64
+       * @description The first moment that the figures cover. They are summed in intervals, so it can be earlier than requested.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description The last moment that they cover.
+       */
+      readonly until_ms: number;
+    };
+    /**
+     * @description The figure that decides a rank. The other two decide between equals.
+     *
+     * - `unspecified`: The same as RANK_ORDER_WAITED.
+     * - `waited`: The time waited.
+     * - `refusals`: The failed attempts.
+     * - `losses`: The lost grants.
+     * @enum {string}
+     */
+    readonly RankOrder: "unspecified" | "waited" | "refusals" | "losses";
+    /** @description What has happened to a lock in a period. */
+    readonly RankedLock: {
+      /** @description The lock. */
+      readonly lock: string;
+      /**
+       * Format: int64
+       * @description The sum of all waits that have ended, in milliseconds.
+       */
+      readonly waited_ms: number;
+      /**
+       * Format: int64
+       * @description The number of failed attempts.
+       */
+      readonly refusals: number;
+      /**
+       * Format: int64
+       * @description The number of grants that have expired, or were revoked or forced.
+       */
+      readonly losses: number;
+    };
     /** @description The error of a call. */
     readonly Refusal: {
       /** @description The gRPC status code. */
@@ -1613,7 +1809,7 @@ export interface components {
     };
   };
   responses: {
-    /** @description A field is invalid. The message names the field, the problem and the limit. Reasons: `invalid`. */
+    /** @description A field is invalid. The message names the field, the problem and the limit. Reasons: `invalid-page-token`, `invalid`. */
     readonly 400: {
       content: {
         readonly "application/json": components["schemas"]["Refusal"];
@@ -1653,7 +1849,7 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `member-rejected`, `conflict`. */
+    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `member-rejected`, `history-off`, `conflict`. */
     readonly 409: {
       headers: {
         /** @description When to try again, in seconds. */
@@ -1709,7 +1905,7 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description No leader or no majority is reachable, or the outcome is unknown. Retry with the same `request_id`. Reasons: `no-leader`, `unknown-outcome`, `no-quorum`, `stopping`, `forgotten`, `keys-unavailable`, `access-changed`. */
+    /** @description No leader or no majority is reachable, or the outcome is unknown. Retry with the same `request_id`. Reasons: `no-leader`, `unknown-outcome`, `no-quorum`, `stopping`, `forgotten`, `history-unavailable`, `keys-unavailable`, `access-changed`. */
     readonly 503: {
       headers: {
         /** @description When to try again, in seconds. */
@@ -3221,6 +3417,105 @@ export interface operations {
       200: {
         content: {
           readonly "application/json": components["schemas"]["SetLogLevelResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Lists the holds and the failed attempts that overlap a period, the newest first
+   * @description Lists the holds and the failed attempts that overlap a period, the newest first.
+   */
+  listHistory: {
+    parameters: {
+      query?: {
+        /**
+         * @description One lock; empty for all locks with `prefix`.
+         * @example invoices/2026
+         */
+        lock?: string;
+        /** @description The beginning of the locks' names. Must be empty if there is a `lock`. */
+        prefix?: string;
+        /** @description The first moment of the period; 0 means as far back as the history goes. */
+        since_ms?: number | string;
+        /** @description The last moment of the period; 0 means now. */
+        until_ms?: number | string;
+        /** @description The page size, 1 to 1000; 0 means 100. */
+        page_size?: number;
+        /** @description The `next_page_token` of the previous page, from the same node; empty for the first page. */
+        page_token?: string;
+      };
+    };
+    responses: {
+      /** @description A page of the history. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["ListHistoryResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Ranks locks by what has happened to them in a period
+   * @description Ranks locks by what has happened to them in a period.
+   */
+  rankLocks: {
+    parameters: {
+      query?: {
+        /** @description The beginning of the locks' names. */
+        prefix?: string;
+        /**
+         * @description As ListHistoryRequest.since_ms.
+         * @example 1767225600000
+         */
+        since_ms?: number | string;
+        /** @description As ListHistoryRequest.until_ms. */
+        until_ms?: number | string;
+        /**
+         * @description The figure that decides the rank.
+         * @example refusals
+         */
+        order?: components["schemas"]["RankOrder"];
+        /** @description The page size, 1 to 1000; 0 means 100. */
+        page_size?: number;
+        /** @description The `next_page_token` of the previous page, from the same node; empty for the first page. */
+        page_token?: string;
+      };
+    };
+    responses: {
+      /** @description A page of the ranking. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["RankLocksResponse"];
         };
       };
       400: components["responses"]["400"];

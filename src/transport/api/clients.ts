@@ -30,7 +30,14 @@ import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, shared, stopping } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";
 import { OpenStreams } from "./stream.ts";
-import { addNativeServices, clusterService, electionService, leaseService, nativeService } from "./v1/services.ts";
+import {
+  addNativeServices,
+  clusterService,
+  electionService,
+  historyService,
+  leaseService,
+  nativeService,
+} from "./v1/services.ts";
 
 /**
  * When the node stops: how long open calls may take to complete, and then how long their responses may take to be sent.
@@ -45,7 +52,15 @@ const accessChanged: Failure = {
 /** How often transfers, and the credentials of open streams, are checked for their deadlines. */
 const sweepMs = 1_000;
 
-const serviceNames = [statelessService, leasedService, nativeService, leaseService, electionService, clusterService];
+const serviceNames = [
+  statelessService,
+  leasedService,
+  nativeService,
+  leaseService,
+  electionService,
+  clusterService,
+  historyService,
+];
 const listed = [...serviceNames, "grpc.health.v1.Health"];
 
 /** `open` is replaced in tests. */
@@ -176,7 +191,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       slowConsumers: admission.responses.aborted(),
       unfinishedBytes: admission.unfinished.used(),
       unfinishedRequestsAborted: admission.requests.aborted(),
-      readsRunning: admission.reads.running() + admission.checks.running(),
+      readsRunning: admission.reads.running() + admission.checks.running() + admission.history.running(),
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...access.inspect(),

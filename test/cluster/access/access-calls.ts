@@ -12,6 +12,7 @@ import { type NativeRoute, nativeRoutes } from "../../../src/transport/api/http/
 import { LockServiceService as StatelessService } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { ClusterServiceService } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService } from "../../../src/transport/generated/lockmgr/v1/election.ts";
+import { HistoryServiceService } from "../../../src/transport/generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as LeasedService } from "../../../src/transport/generated/lowkey/v1/lock.ts";
@@ -74,6 +75,11 @@ const native: readonly (readonly [call: string, need: Need, request: Row["reques
   ["ElectionService/ProclaimLeader", "hold", (election) => ({ election, lease_id, token, value: "x" })],
   ["ElectionService/Observe", "see", (election) => ({ election })],
   ["ElectionService/Resign", "some", () => ({ lease_id, token })],
+  ["HistoryService/ListHistory", "see", (lock) => ({ lock })],
+  ["HistoryService/ListHistory", "see", (lock) => ({ prefix: lock })],
+  ["HistoryService/ListHistory", "some", () => ({})],
+  ["HistoryService/RankLocks", "see", (lock) => ({ prefix: lock })],
+  ["HistoryService/RankLocks", "some", () => ({})],
   ["ClusterService/GetCluster", "some", () => ({})],
   ["ClusterService/GetUsage", "some", () => ({})],
   ["ClusterService/ListMembers", "some", () => ({})],
@@ -154,6 +160,7 @@ const definitions = new Map<string, Definition>(
     LeaseServiceService,
     ElectionServiceService,
     ClusterServiceService,
+    HistoryServiceService,
     StatelessService,
     LeasedService,
   ]

@@ -16,6 +16,7 @@ SERVICES = [
     "grpc.health.v1.Health",
     "lockmgr.v1.ClusterService",
     "lockmgr.v1.ElectionService",
+    "lockmgr.v1.HistoryService",
     "lockmgr.v1.LeaseService",
     "lockmgr.v1.LockService",
     "lowkey.v1.LockService",

@@ -41,6 +41,7 @@ const services = [
   "lockmgr.v1.LockService",
   "lockmgr.v1.ClusterService",
   "lockmgr.v1.ElectionService",
+  "lockmgr.v1.HistoryService",
   "lockmgr.v1.LeaseService",
   "grpc.health.v1.Health",
 ];

@@ -15,6 +15,7 @@ import { newMetrics } from "../../../src/transport/api/metrics.ts";
 import { newReadiness } from "../../../src/transport/api/readiness.ts";
 import { ClusterServiceService } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService } from "../../../src/transport/generated/lockmgr/v1/election.ts";
+import { HistoryServiceService } from "../../../src/transport/generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { suite } from "../../suite.ts";
@@ -114,7 +115,13 @@ test("the document has every path in the .proto files, and every call except the
     );
   const native = operations(document).filter(({ path }) => isNative(path));
   assert.equal(native.map(({ verb, path }) => `${verb} ${path}`).sort(), named.sort());
-  const services = [LockServiceService, LeaseServiceService, ElectionServiceService, ClusterServiceService];
+  const services = [
+    LockServiceService,
+    LeaseServiceService,
+    ElectionServiceService,
+    ClusterServiceService,
+    HistoryServiceService,
+  ];
   const calls = services.flatMap((service) => Object.keys(service));
   const ids = native.map(({ operation }) => operation.operationId).filter((id) => id !== "acquireSeveral");
   assert.equal(ids.sort(), calls.filter((name) => name !== "session").sort());

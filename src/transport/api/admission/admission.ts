@@ -25,6 +25,8 @@ export interface Admission {
   readonly reads: Reads;
   /** Reads of single locks. */
   readonly checks: Reads;
+  /** Pages of the history. They wait for the disk, so they must not take the turns of other reads. */
+  readonly history: Reads;
   /** The watches that clients request. The watch that every session has on its own lease does not count. */
   readonly watches: Shares;
   readonly longCalls: LongCalls;
@@ -56,7 +58,9 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
   const principalOf = (connection: object): string | undefined => principals.get(connection);
   const unsent = newShares(partOf(responseBytesMax), principalOf);
   const waiting = newShares(Math.max(partOf(waitingMax), waitingMin), principalOf);
-  const reads = newReads({ ...pages, runningMax: partOf(pages.runningMax) }, { unsent, waiting, principalOf });
+  const newPages = () => newReads({ ...pages, runningMax: partOf(pages.runningMax) }, { unsent, waiting, principalOf });
+  const reads = newPages();
+  const history = newPages();
   const checks = newReads(
     { ...singleLocks, runningMax: partOf(singleLocks.runningMax) },
     { unsent, waiting, principalOf },
@@ -64,6 +68,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
   const ended = (): void => {
     reads.startNext();
     checks.startNext();
+    history.startNext();
   };
   // A connection may use half of it, which must be enough for the largest request.
   const unfinished = newShares(Math.max(partOf(config.node.inflightBytesMax), 2 * requestBytesMax), principalOf);
@@ -79,6 +84,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     unsent,
     reads,
     checks,
+    history,
     watches: newShares(partOf(watchesMax), principalOf),
     longCalls: newLongCalls(settings.streamsPerConnectionMax),
     intake: new Intake(),

@@ -169,7 +169,9 @@ function beginRead(
   { caller, left, carrier }: NativeCall<unknown>,
   refuse: (failure: Failure) => void,
 ): void {
-  const reads = message.operation.type === "inspect" ? admission.checks : admission.reads;
+  const { type } = message.operation;
+  const reads =
+    admission[type === "inspect" ? "checks" : type === "history" || type === "ranking" ? "history" : "reads"];
   const { call } = message;
   const since = now();
   const refuseCall = (failure: Failure): void => {

@@ -58,6 +58,8 @@ export const waitMs = number(0, 86_400_000);
 export const lockDelayMs = number(0, 3_600_000);
 export const permits = number(0, 1_000_000);
 export const pageSize = number(0, 1_000);
+/** The page size if the client gives none. */
+export const pageDefault = 100;
 export const pageAfterNumber: Limit = { type: "pageToken", pattern: /^[0-9]{0,16}$/ };
 export const pageAfterName: Limit = { type: "pageToken", pattern: /^[A-Za-z0-9_-]{0,683}$/ };
 export const pageAfterEdge: Limit = { type: "pageToken", pattern: /^([0-9]{1,16}-[0-9]{1,9})?$/ };

@@ -35,14 +35,14 @@ import {
   type Waiter,
 } from "../../generated/lockmgr/v1/types.ts";
 
-const endings = {
+export const endings = {
   released: Ending.ENDING_RELEASED,
   expired: Ending.ENDING_EXPIRED,
   revoked: Ending.ENDING_REVOKED,
   forced: Ending.ENDING_FORCED,
 } as const satisfies Record<domain.Ending, Ending>;
 
-const modes = {
+export const modes = {
   exclusive: Mode.MODE_EXCLUSIVE,
   shared: Mode.MODE_SHARED,
   semaphore: Mode.MODE_SEMAPHORE,

@@ -37,12 +37,14 @@ import { id as idKind, type Kind, peerAddress } from "../../../config/kinds.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
 import * as electionProto from "../../generated/lockmgr/v1/election.ts";
+import * as historyProto from "../../generated/lockmgr/v1/history.ts";
 import { LeaseServiceService as leases } from "../../generated/lockmgr/v1/lease.ts";
 import * as lockProto from "../../generated/lockmgr/v1/lock.ts";
 import { type Demand, Mode } from "../../generated/lockmgr/v1/types.ts";
 import type { Caller } from "../../security/access.ts";
 import { errorMessage } from "../error-messages.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
+import { selectionLimits, toHistoryPage, toHistoryQuery, toRankPage, toRankQuery } from "./history.ts";
 import {
   type FieldLimits,
   filter,
@@ -60,6 +62,7 @@ import {
   pageAfterEdge,
   pageAfterName,
   pageAfterNumber,
+  pageDefault,
   pageSize,
   permits,
   reason,
@@ -79,6 +82,8 @@ export type RejectedRequest = Failure & { readonly type: "rejected" };
 
 export const invalidField = (message: string): RejectedRequest => ({ type: "rejected", reason: "invalid", message });
 
+const orInvalid = (query: LocalQuery | string) => (typeof query === "string" ? invalidField(query) : query);
+
 /** The revision after which a watch continues; null for 0. */
 export const revisionAfter = (value: bigint): LogIndex | null => (value === 0n ? null : logIndex(Number(value)));
 
@@ -86,9 +91,6 @@ const spanOf = (value: bigint): Millis => millis(value === 0n ? 0 : Number(value
 
 /** The lease of a request, which may be the implicit lease of a grant. */
 const anyLeaseNamed = (value: bigint): LeaseId => leaseId(Number(value));
-
-/** The page size if the client gives none. */
-const pageDefault = 100;
 
 /** A page of a list whose items have numbers. */
 const pageOf = ({ pageToken, pageSize }: { readonly pageToken: string; readonly pageSize: number }) => ({
@@ -429,6 +431,7 @@ const row = <Request, Response>(
 const locks = lockProto.LockServiceService;
 const elections = electionProto.ElectionServiceService;
 const cluster = clusterProto.ClusterServiceService;
+const history = historyProto.HistoryServiceService;
 
 const grant = { leaseId: id, token: id, requestId };
 const ofGrant = (request: { readonly leaseId: bigint }) => ({ lease: anyLeaseNamed(request.leaseId) });
@@ -687,9 +690,21 @@ const rows = {
     }),
     response: members,
   }),
+  listHistory: row(history.listHistory, {
+    routes: ["GET /v1/history"],
+    limits: { lock: filter, ...selectionLimits },
+    toOperation: (request) => orInvalid(toHistoryQuery(request)),
+    response: (outcome, _, context) => (outcome.type === "historyPage" ? toHistoryPage(outcome, context) : null),
+  }),
+  rankLocks: row(history.rankLocks, {
+    routes: ["GET /v1/ranking"],
+    limits: selectionLimits,
+    toOperation: (request) => orInvalid(toRankQuery(request)),
+    response: (outcome, _, context) => (outcome.type === "rankPage" ? toRankPage(outcome, context) : null),
+  }),
 };
 
-const definitions = { ...locks, ...leases, ...elections, ...cluster };
+const definitions = { ...locks, ...leases, ...elections, ...cluster, ...history };
 
 /** Also the methods that are no operation, and have a file of their own. A method without a row does not compile. */
 const surfaces: Readonly<Record<keyof typeof definitions, Surface<FieldLimits>>> = {
@@ -761,7 +776,12 @@ interface AnyRequest {
 /** The lock that error messages name. */
 export const lockOf = ({ lock, election, demands }: AnyRequest): string => demands?.[0]?.lock ?? lock ?? election ?? "";
 
-const generated: Readonly<Record<string, unknown>> = { ...lockProto, ...electionProto, ...clusterProto };
+const generated: Readonly<Record<string, unknown>> = {
+  ...lockProto,
+  ...electionProto,
+  ...clusterProto,
+  ...historyProto,
+};
 
 /** Adds to a row what all methods have in common. */
 function method(

@@ -6,6 +6,7 @@ import { holdLevel } from "../../../actors/formats/members.ts";
 import { levelMetadata } from "../../../storage/backup/format.ts";
 import { ClusterServiceService } from "../../generated/lockmgr/v1/cluster.ts";
 import { ElectionServiceService, ObserveRequest } from "../../generated/lockmgr/v1/election.ts";
+import { HistoryServiceService } from "../../generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../generated/lockmgr/v1/lease.ts";
 import { BackUpRequest, LockServiceService, SessionRequest, WatchRequest } from "../../generated/lockmgr/v1/lock.ts";
 import { nativeError, type Services } from "../grpc/call.ts";
@@ -28,6 +29,7 @@ export const nativeService = "lockmgr.v1.LockService";
 export const electionService = "lockmgr.v1.ElectionService";
 export const leaseService = "lockmgr.v1.LeaseService";
 export const clusterService = "lockmgr.v1.ClusterService";
+export const historyService = "lockmgr.v1.HistoryService";
 
 interface Context {
   readonly context: RequestContext;
@@ -100,6 +102,7 @@ export function addNativeServices(services: Services, options: Context): void {
     ...LeaseServiceService,
     ...ElectionServiceService,
     ...ClusterServiceService,
+    ...HistoryServiceService,
   };
   const unary = { ...withClusterState(context, rows), setLogLevel: setLogLevelMethod(context, rows) };
   for (const [key, row] of Object.entries(unary) as [string, NativeMethod<object, object>][]) {
