@@ -23,7 +23,9 @@ const unbundled = [
 
 const threads = readdirSync(join(root, "src/transport/threads")).map((file) => `src/transport/threads/${file}`);
 
-await Promise.all(["src/serve.ts", "src/storage/database-probe.ts", ...threads].map(bundle));
+const programs = ["src/serve.ts", "src/storage/database-probe.ts", "src/storage/history-actor/history-process.ts"];
+
+await Promise.all([...programs, ...threads].map(bundle));
 
 /** CommonJS starts faster than an ES module, and needs less memory. */
 function bundle(entry) {
