@@ -1,11 +1,12 @@
 // Keeps the data of a view current. Nothing is requested while the tab is hidden or the operator has paused, and a
 // request is repeated only after its response, so a slow node gets fewer of them.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type Contention, readContention } from "./model/contention.ts";
 import { parseEvents } from "./model/event-stream.ts";
-import type { Lock, LockEvent, LockPage } from "./model/responses.ts";
-import { isDotSegment, lockPath, withQuery } from "./model/routes.ts";
+import { type LockHistory, queryOf, readHistory } from "./model/history.ts";
+import type { Lock, LockEvent, LockPage, Ranking } from "./model/responses.ts";
+import { isDotSegment, lockPath, type Parameters, type Period, withQuery } from "./model/routes.ts";
 import { asRequestError, nodeTime, open, type RequestError, request } from "./requests.ts";
 import { useSharedState } from "./state.ts";
 
@@ -81,11 +82,37 @@ export function useLock(name: string): Live<Lock> {
   return { ...live, value: found ?? { name, holders: [], delays: [], queue_length: 0, limit: 0 } };
 }
 
+/** The node reads its history from the disk, and a period of days changes slowly. */
+const historyPollMs = 15_000;
+
+export function useLockHistory(lock: string, { spanMs, untilMs }: Period): Live<LockHistory> {
+  const read = useCallback<Read<LockHistory>>(
+    async (_, signal, show) => {
+      const wanted = { lock, period: { spanMs, untilMs }, nowMs: nodeTime() };
+      show(await readHistory((path) => request(path, { signal }), wanted));
+    },
+    [lock, spanMs, untilMs],
+  );
+  return useRepeated(`${spanMs} ${untilMs} ${lock}`, read, historyPollMs);
+}
+
+export function useRanking(query: Parameters, { spanMs, untilMs }: Period): Live<Ranking> {
+  const path = withQuery("v1/ranking", query);
+  const read = useCallback<Read<Ranking>>(
+    (_, signal, show) => {
+      const { since_ms, until_ms } = queryOf({ spanMs, untilMs }, nodeTime());
+      return readOnce(`${path}&since_ms=${since_ms}&until_ms=${until_ms}`, signal, show);
+    },
+    [path, spanMs, untilMs],
+  );
+  return useRepeated(`${spanMs} ${untilMs} ${path}`, read, historyPollMs);
+}
+
 export const eventsMax = 500;
 const drawMs = 200;
 const unfocusedStreamMs = 500;
 
-export interface History {
+export interface RecentEvents {
   /** Oldest first. */
   readonly events: readonly LockEvent[];
   /** The time after which events may be missing; null while the stream is open. */
@@ -93,14 +120,14 @@ export interface History {
 }
 
 /** The recent events of a lock. */
-export const useHistory = (lock: string): Live<History> =>
+export const useRecentEvents = (lock: string): Live<RecentEvents> =>
   useRepeated(withQuery("v1/events", { lock, recent: eventsMax, deadlocks: true }), readEvents, pollMs);
 
 /**
  * Ends the stream of a busy lock early, so that the node does not send more events than the view can show. Only the
  * window with the focus keeps its stream open, because all windows of a browser share six connections to a node.
  */
-const readEvents: Read<History> = async (path, signal, show) => {
+const readEvents: Read<RecentEvents> = async (path, signal, show) => {
   const { body } = await open(path, { signal });
   const reader = (body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
   const events: LockEvent[] = [];

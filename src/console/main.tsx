@@ -18,9 +18,11 @@ import { HasOutage } from "./parts/layout.tsx";
 import { setToken, update, useSharedState } from "./state.ts";
 import { ClientView } from "./views/client.tsx";
 import { ClientsView } from "./views/clients.tsx";
+import { HistoryView } from "./views/history.tsx";
 import { LockView } from "./views/lock.tsx";
 import { LocksView } from "./views/locks.tsx";
 import { Overview } from "./views/overview.tsx";
+import { RankingView } from "./views/ranking.tsx";
 import { SignIn } from "./views/sign-in.tsx";
 import { WaitsView } from "./views/waits.tsx";
 import { escapeInvisibleText } from "./visible-text.ts";
@@ -30,6 +32,7 @@ const tabs = [
   { label: "Locks", views: ["locks", "lock"] },
   { label: "Waits", views: ["waits"] },
   { label: "Clients", views: ["clients", "client"] },
+  { label: "History", views: ["ranking", "history"] },
 ];
 
 function Console(): JSX.Element {
@@ -99,6 +102,10 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
       return <LockView name={route.name} />;
     case "waits":
       return <WaitsView />;
+    case "ranking":
+      return <RankingView route={route} />;
+    case "history":
+      return <HistoryView route={route} />;
     case "clients":
       return <ClientsView route={route} usage={usage} />;
     case "client":

@@ -27,8 +27,8 @@ export const isStalled = ({ stalled_ms, election }: Queue): boolean => !election
 
 export const keyOf = ({ lease_id, context }: Party): string => `${lease_id} ${context}`;
 
-export function groupBy<Item>(items: Iterable<Item>, key: (item: Item) => string): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
+export function groupBy<Item, Key>(items: Iterable<Item>, key: (item: Item) => Key): Map<Key, Item[]> {
+  const groups = new Map<Key, Item[]>();
   for (const item of items) {
     const group = groups.get(key(item));
     if (group === undefined) groups.set(key(item), [item]);

@@ -32,6 +32,21 @@ export function bytes(value: number): string {
 /** The time of day in the time zone of the browser. */
 export const timeOfDay = (atMs: number): string => new Date(atMs).toLocaleTimeString("en-GB");
 
+const minuteMs = 60_000;
+
+/** "2030-01-31T03:00:00" in the time zone of the browser, as a field for a date and time has it. */
+export const localTime = (atMs: number): string =>
+  new Date(atMs - new Date(atMs).getTimezoneOffset() * minuteMs).toISOString().slice(0, 19);
+
+/** The time zone of the browser, as "UTC" or "+01:00". It depends on the time because of daylight saving. */
+export function zoneAt(atMs: number): string {
+  const minutes = -new Date(atMs).getTimezoneOffset();
+  if (minutes === 0) return "UTC";
+  return (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * minuteMs).toISOString().slice(11, 16);
+}
+
+export const dateAndTime = (atMs: number): string => `${localTime(atMs).replace("T", " ")} ${zoneAt(atMs)}`;
+
 /** The top of the axis of a chart: the smallest of 1, 2, 5, 10, 20 … that is not below `value`. */
 export function axisMax(value: number): number {
   if (value <= 1) return 1;

@@ -8,7 +8,6 @@ type ResponseOf<Name extends "activity" | "leasedGetStatus"> =
   operations[Name]["responses"][200]["content"]["application/json"];
 
 export type Party = Schemas["Party"];
-/** For a request that has waited, `granted_at_ms` is its arrival. So the console calls it the time of the request. */
 export type Holder = Schemas["Holder"];
 export type Lock = Schemas["Lock"];
 export type LockPage = Schemas["ListLocksResponse"];
@@ -20,6 +19,10 @@ export type Lease = Schemas["Lease"];
 export type LeasePage = Schemas["ListLeasesResponse"];
 export type Usage = Schemas["GetUsageResponse"];
 export type PrincipalUsage = Schemas["PrincipalUsage"];
+export type HistoryPage = Schemas["ListHistoryResponse"];
+export type HistoryRecord = Schemas["HistoryRecord"];
+export type HistoryGap = Schemas["HistoryGap"];
+export type Ranking = Schemas["RankLocksResponse"];
 export type Member = Schemas["Member"];
 export type Status = ResponseOf<"leasedGetStatus">;
 export type Activity = ResponseOf<"activity">;

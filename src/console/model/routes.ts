@@ -3,16 +3,28 @@
 
 export type LockOrder = "length" | "waiting_time" | "name";
 export type LeaseOrder = "locks" | "id";
+export type RankOrder = "waited" | "refusals" | "losses";
+
+export interface Period {
+  readonly spanMs: number;
+  /** Its end; 0 for the present. */
+  readonly untilMs: number;
+}
+
+export const dayMs = 86_400_000;
+export const lastDay: Period = { spanMs: dayMs, untilMs: 0 };
 
 export type Route =
   | { readonly view: "overview" }
   | { readonly view: "locks"; readonly prefix: string; readonly order: LockOrder }
   | { readonly view: "lock"; readonly name: string }
   | { readonly view: "waits" }
+  | ({ readonly view: "ranking"; readonly prefix: string; readonly order: RankOrder } & Period)
+  | ({ readonly view: "history"; readonly name: string } & Period)
   | { readonly view: "clients"; readonly owner: string; readonly principal: string; readonly order: LeaseOrder }
   | { readonly view: "client"; readonly lease: number };
 
-type Parameters = Readonly<Record<string, string | number | boolean>>;
+export type Parameters = Readonly<Record<string, string | number | boolean>>;
 
 /** A path with a query. Empty parameters are left out. */
 export function withQuery(path: string, parameters: Parameters): string {
@@ -42,7 +54,17 @@ export function routeOf(fragment: string): Route {
     return { view, owner: text("owner"), principal: text("principal"), order: order === "id" ? order : "locks" };
   }
   if (view === "client" && /^[1-9]\d{0,15}$/.test(text("lease"))) return { view, lease: Number(text("lease")) };
+  if (view === "history" && text("name") !== "") return { view, name: text("name"), ...periodOf(text) };
+  if (view === "ranking") {
+    const known = order === "refusals" || order === "losses" ? order : "waited";
+    return { view, prefix: text("prefix"), order: known, ...periodOf(text) };
+  }
   return { view: "overview" };
+}
+
+function periodOf(text: (name: string) => string): Period {
+  const ms = (name: keyof Period): number => (/^[1-9]\d{0,12}$/.test(text(name)) ? Number(text(name)) : lastDay[name]);
+  return { spanMs: ms("spanMs"), untilMs: ms("untilMs") };
 }
 
 /** Relative to the page, so that the console also works below a prefix of a reverse proxy. */

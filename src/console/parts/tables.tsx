@@ -39,7 +39,7 @@ export function Grants(props: { grants: readonly Grant[]; subject: Subject; atMs
     { title: "Mode", cell: ({ holder }) => modeOf(holder) },
     { title: "Token", kind: "number", cell: ({ holder }) => holder.token },
     {
-      title: "Requested",
+      title: "Granted",
       kind: "number",
       cell: ({ holder }) => (
         <>

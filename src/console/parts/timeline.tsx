@@ -55,13 +55,18 @@ export function Timeline({ bars, spanMs, untilMs }: TimelineProps): JSX.Element 
           <span>{untilMs === null ? "now" : timeOfDay(untilMs)}</span>
         </div>
       </div>
-      <ul class="legend" aria-label="Legend">
-        {Object.entries(legend).map(([kind, text]) => (
-          <li key={kind}>
-            <span class={`bar ${kind}`} /> {text}
-          </li>
-        ))}
-      </ul>
+      <Legend texts={legend} />
     </div>
   );
 }
+
+/** `texts` has the meaning of each class of bars. */
+export const Legend = ({ texts }: { texts: Readonly<Record<string, string>> }): JSX.Element => (
+  <ul class="legend" aria-label="Legend">
+    {Object.entries(texts).map(([kind, text]) => (
+      <li key={kind}>
+        <span class={`bar ${kind}`} /> {text}
+      </li>
+    ))}
+  </ul>
+);

@@ -2,10 +2,10 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { type Live, useHistory, useLock, usePoll } from "../live.ts";
+import { type Live, useLock, usePoll, useRecentEvents } from "../live.ts";
 import { age, count, counted, timeOfDay } from "../model/format.ts";
 import type { Lock, LockEvent, WaiterPage } from "../model/responses.ts";
-import { isDotSegment, lockPath, withQuery } from "../model/routes.ts";
+import { isDotSegment, lastDay, linkTo, lockPath, withQuery } from "../model/routes.ts";
 import { visibleName } from "../model/text.ts";
 import { barsOf, isLoss } from "../model/timeline.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
@@ -24,16 +24,18 @@ export function LockView({ name }: { name: string }): JSX.Element {
   const lock = useLock(name);
   const pages = usePages();
   const queue = usePoll<WaiterPage>(isDotSegment(name) ? null : withQuery(`${lockPath(name)}/waiters`, pages.query));
-  const history = useHistory(name);
+  const recent = useRecentEvents(name);
   const [spanMs, setSpanMs] = useState<number>(600_000);
   return (
     <>
-      <Heading kind="Lock" title={name} />
+      <Heading kind="Lock" title={name}>
+        <a href={linkTo({ view: "history", name, ...lastDay })}>History of this lock</a>
+      </Heading>
       <Holders lock={lock} />
       <Panel
         title="Timeline"
         note={<Choice label="Time" options={spans} value={spanMs} choose={setSpanMs} />}
-        live={history}
+        live={recent}
       >
         {({ events, untilMs }) => {
           // What was read before the first event may have ended without an event that is known here.
@@ -54,11 +56,7 @@ export function LockView({ name }: { name: string }): JSX.Element {
           )}
         </Panel>
       )}
-      <Panel
-        title="Events"
-        note={`The last ${listedMax}, with the time at which this node applied them`}
-        live={history}
-      >
+      <Panel title="Events" note={`The last ${listedMax}`} live={recent}>
         {({ events }) => (
           <Table
             rows={events.slice(-listedMax).reverse()}

@@ -77,7 +77,7 @@ const columns: readonly Column<LockRow>[] = [
       ),
   },
   {
-    title: "Requested",
+    title: "Granted",
     kind: "number",
     cell: (row) =>
       row.holders === 0 ? (

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { until } from "../../cluster/nodes/cluster.ts";
 import { patienceMs } from "../../patience.ts";
 import { chromium as debianChromium, findOrInstall } from "../debian.ts";
 
@@ -55,6 +56,17 @@ export async function untilShown(page: Page, text: string | RegExp): Promise<voi
   await page.getByText(text).first().waitFor();
   await page.getByText("Loading…").first().waitFor({ state: "detached" });
 }
+
+export const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+export const panel = (page: Page, title: string) =>
+  page.locator("section", { has: page.getByRole("heading", { name: title, exact: true }) });
+
+/** Waits until the first column of a panel has exactly these links. */
+export const untilRows = (page: Page, title: string, expected: readonly string[]): Promise<void> =>
+  until(`"${title}" lists ${expected.join()}`, async () => {
+    const rows = await panel(page, title).locator("td:first-child a").allTextContents();
+    return rows.join() === expected.join();
+  });
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 

@@ -9,7 +9,17 @@ import { accessFileOf, authorizationOf } from "../../cluster/access/access-clien
 import { at, type Cluster, leaderOf, others, until, withCluster } from "../../cluster/nodes/cluster.ts";
 import { kill, launch, planSites, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import type { Report } from "../report.ts";
-import { accessibilityProblems, launchBrowser, type Tab, untilShown, withTab } from "./browser.ts";
+import {
+  accessibilityProblems,
+  button,
+  launchBrowser,
+  panel,
+  type Tab,
+  untilRows,
+  untilShown,
+  withTab,
+} from "./browser.ts";
+import { runHistory } from "./history.ts";
 import { acquire, type Call, callsTo, culprit, enqueue, entangle, openLease, pathOf } from "./tangle.ts";
 
 interface Setting {
@@ -40,6 +50,7 @@ export async function runConsole(report: Report): Promise<void> {
       await faults(setting, cluster);
     });
     await withCluster({ size: 1 }, (cluster) => accidents(settingOf(cluster, 0), cluster));
+    await runHistory(report, browser);
     const file = join(temporaryDirectory(), "access.json");
     writeFileSync(
       file,
@@ -54,18 +65,8 @@ export async function runConsole(report: Report): Promise<void> {
   }
 }
 
-const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
-const panel = (page: Page, title: string) =>
-  page.locator("section", { has: page.getByRole("heading", { name: title, exact: true }) });
 const holdersOf = async (call: Call, lock: string): Promise<string[]> =>
   (await call(pathOf(lock))).lock.holders.map(({ owner }: { owner: string }) => owner);
-
-/** Waits until the first column of a panel has exactly these links. */
-const untilRows = (page: Page, title: string, expected: readonly string[]): Promise<void> =>
-  until(`"${title}" lists ${expected.join()}`, async () => {
-    const rows = await panel(page, title).locator("td:first-child a").allTextContents();
-    return rows.join() === expected.join();
-  });
 
 /** Completes the open dialog with the keyboard. Its first field has the focus. */
 async function confirm(page: Page, reason: string): Promise<void> {
@@ -383,6 +384,10 @@ async function access({ rule, call }: Setting): Promise<void> {
     await untilShown(page, "Signed in as viewer");
     await visit("lock?name=secret%2Fplan");
     await panel(page, "Holders").getByText("Not permitted").waitFor();
+    await visit("history?name=db%2Fledger");
+    await untilShown(page, "still holds");
+    await visit("history?name=secret%2Fplan");
+    await panel(page, "Timeline").getByText("Not permitted").waitFor();
     await visit("lock?name=db%2Fledger");
     await panel(page, "Events").getByText("granted").waitFor();
     await button(page, "Release by force").click();

@@ -38,12 +38,14 @@ await withCluster({ size: 3 }, async ({ sites }) => {
   ];
   await pause(loadMs / 2);
   await call(`${pathOf("search/index")}:forceRelease`, { reason: "the machine is gone" });
+  await acquire(call, "search/index", await openLease(call, "cron"));
   await pause(loadMs / 2);
   for (const [name, view, text, colorScheme, height] of [
     ["overview", "overview", "It holds", "light", 880],
     ["waits", "waits", "deadlock refused", "light", 1_050],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],
+    ["history", "history?name=search%2Findex&spanMs=60000", "Holds and attempts", "light", 800],
     ["clients", "clients", "host=worker-1", "dark", 520],
     ["client", `client?lease=${leases.get("mailer")}`, "Cancel request", "dark", 660],
   ] as const) {

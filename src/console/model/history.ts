@@ -1,0 +1,114 @@
+// Reads the history of a lock, and arranges it in lanes. A time without a bar must mean that the lock was free. So the
+// records that the console does not read become a gap, and the owners without a lane of their own share one.
+
+import { groupBy } from "./blockers.ts";
+import { counted, dateAndTime } from "./format.ts";
+import type { HistoryGap, HistoryPage, HistoryRecord } from "./responses.ts";
+import { type Period, withQuery } from "./routes.ts";
+import { isLoss, lanesMax } from "./timeline.ts";
+
+export type Gap = Omit<HistoryGap, "kind"> & { readonly kind: HistoryGap["kind"] | "unread" };
+
+export interface LockHistory {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  /** The holds that still last, and then the others by their beginnings, the latest first. */
+  readonly records: readonly HistoryRecord[];
+  readonly gaps: readonly Gap[];
+}
+
+export const recordsMax = 3_000;
+export const pagesMax = 20;
+
+/** The node decides when the present is, so a slow clock in the browser hides no record. */
+export const queryOf = ({ spanMs, untilMs }: Period, nowMs: number) => ({
+  since_ms: Math.max(0, (untilMs || nowMs) - spanMs),
+  until_ms: untilMs,
+});
+
+export async function readHistory(
+  get: (path: string) => Promise<HistoryPage>,
+  { lock, period, nowMs }: { lock: string; period: Period; nowMs: number },
+): Promise<LockHistory> {
+  const query = { lock, ...queryOf(period, nowMs), page_size: 1_000 };
+  const [sinceMs, untilMs] = [query.since_ms, period.untilMs || nowMs];
+  const records: HistoryRecord[] = [];
+  /** Several pages can name the same gap. */
+  const gaps = new Map<string, Gap>();
+  let token = "";
+  for (let pages = 0; pages < pagesMax && records.length < recordsMax; pages += 1) {
+    const page = await get(withQuery("v1/history", { ...query, page_token: token }));
+    records.push(...page.records);
+    for (const gap of page.gaps) gaps.set(JSON.stringify(gap), gap);
+    token = page.next_page_token;
+    if (token === "") return { sinceMs, untilMs, records, gaps: [...gaps.values()] };
+  }
+  // A hold that has begun before all these records can last until the first exclusive hold among them.
+  const first = records.findLast(({ hold, mode, ended_at_ms }) => hold && mode === "exclusive" && ended_at_ms);
+  const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: first?.began_at_ms ?? untilMs };
+  return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread] };
+}
+
+export interface HistoryLane {
+  readonly owners: readonly string[];
+  readonly records: readonly HistoryRecord[];
+}
+
+/** A lane for each of the latest owners, by name. The last lane has all others. */
+export function lanesOf(records: readonly HistoryRecord[]): HistoryLane[] {
+  const groups = [...groupBy(records, ({ owner }) => owner)];
+  const rest = groups.splice(lanesMax - 1);
+  groups.sort(([one], [other]) => one.localeCompare(other, "en", { numeric: true }));
+  const lanes = groups.map(([owner, own]) => ({ owners: [owner], records: own }));
+  if (rest.length === 0) return lanes;
+  return [...lanes, { owners: rest.map(([owner]) => owner), records: rest.flatMap(([, own]) => own) }];
+}
+
+export interface Outcome {
+  readonly kind: "holds" | "held" | "lost" | "unsure" | "failed";
+  readonly text: string;
+}
+
+const failures = {
+  unspecified: "failed",
+  refused: "refused",
+  timed_out: "timed out",
+  given_up: "given up",
+  deadlock: "deadlock refused",
+};
+
+export function outcomeOf({ hold, attempts, ended_at_ms: endedAtMs }: HistoryRecord): Outcome {
+  if (attempts !== undefined) {
+    const times = attempts.count > 1 ? ` ${counted(attempts.count, "time")}` : "";
+    return { kind: "failed", text: failures[attempts.how] + times };
+  }
+  if (endedAtMs === undefined) return { kind: "holds", text: "still holds" };
+  if (hold === undefined || hold.how === "unspecified") return { kind: "unsure", text: "end unknown" };
+  return { kind: isLoss(hold.how) ? "lost" : "held", text: hold.how === "forced" ? "released by force" : hold.how };
+}
+
+const causes: Readonly<Record<Gap["kind"], string>> = {
+  unspecified: "records may be missing.",
+  counted: "a part of the traffic was only counted.",
+  removed: "records were removed because of their age or the size of the file.",
+  away: "this node was away or behind the leader. Another node may know more.",
+  not_kept: "this node kept no history.",
+  unread: "there are more records than the console reads. Choose a shorter or earlier period.",
+};
+
+/** One sentence for each kind of gap, however many gaps there are. */
+export const describeGaps = (gaps: readonly Gap[]): string[] =>
+  [...groupBy(gaps, ({ kind }) => kind)].map(([kind, own]) => {
+    const sinceMs = Math.min(...own.map((gap) => gap.since_ms));
+    const until = dateAndTime(Math.max(...own.map((gap) => gap.until_ms)));
+    const when = sinceMs === 0 ? `Until ${until}` : `From ${dateAndTime(sinceMs)} to ${until}`;
+    return `${when}, ${own.length > 1 ? `in ${counted(own.length, "period")}, ` : ""}${causes[kind]}${countsOf(own)}`;
+  });
+
+function countsOf(gaps: readonly Gap[]): string {
+  const holds = gaps.reduce((sum, gap) => sum + (gap.holds ?? 0), 0);
+  const attempts = gaps.reduce((sum, gap) => sum + (gap.attempts ?? 0), 0);
+  if (holds + attempts === 0) return "";
+  const bound = gaps.some((gap) => gap.holds === undefined) ? "At least " : "";
+  return ` ${bound}${counted(holds, "hold")} and ${counted(attempts, "failed attempt")} have no record.`;
+}

@@ -1,0 +1,126 @@
+// The past of one lock: who held it in a period, whose attempts have failed, and what this node does not know.
+
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { useLockHistory } from "../live.ts";
+import { dateAndTime, span, timeOfDay } from "../model/format.ts";
+import { type LockHistory, outcomeOf } from "../model/history.ts";
+import type { HistoryRecord } from "../model/responses.ts";
+import { linkTo, type Route } from "../model/routes.ts";
+import { visibleName } from "../model/text.ts";
+import { HistoryTimeline } from "../parts/history-timeline.tsx";
+import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
+import { Gaps, PeriodChoice } from "../parts/period.tsx";
+import { Metadata, Name, Principal } from "../parts/values.tsx";
+import { nodeTime } from "../requests.ts";
+
+const filters = [
+  ["all", "All"],
+  ["failed", "Failed attempts"],
+  ["lost", "Losses"],
+] as const;
+
+export function HistoryView({ route }: { route: Extract<Route, { view: "history" }> }): JSX.Element {
+  const history = useLockHistory(route.name, route);
+  return (
+    <>
+      <Heading kind="History" title={route.name}>
+        <a href={linkTo({ view: "lock", name: route.name })}>Current holders and queue</a>
+      </Heading>
+      <PeriodChoice route={route} />
+      <Panel title="Timeline" note={history.value && `Read at ${timeOfDay(history.atMs)}`} live={history}>
+        {(value) => (
+          <>
+            <HistoryTimeline history={value} />
+            <Gaps gaps={value.gaps} />
+          </>
+        )}
+      </Panel>
+      {history.value !== null && <Records history={history.value} />}
+    </>
+  );
+}
+
+function Records({ history: { records, gaps } }: { history: LockHistory }): JSX.Element {
+  const [filter, setFilter] = useState<(typeof filters)[number][0]>("all");
+  const pages = usePages(filter);
+  const rows = records.filter((record) => filter === "all" || outcomeOf(record).kind === filter);
+  const start = Number(pages.query.page_token);
+  const end = start + pageSize;
+  const none = records.length === 0 ? "No client held this lock in this period." : "There are no such records.";
+  return (
+    <section class="panel">
+      <header>
+        <h2>Holds and attempts</h2>
+        <Choice label="Records" options={filters} value={filter} choose={setFilter} />
+      </header>
+      <Table
+        rows={rows.slice(start, end)}
+        keyOf={(_, index) => index}
+        columns={columns}
+        empty={gaps.length === 0 ? none : "No record was found, but this period has gaps."}
+      />
+      <Pager pages={pages} next={end < rows.length ? String(end) : ""} />
+    </section>
+  );
+}
+
+const marginMsMin = 5_000;
+
+/** The period of a record, with some time before and after it. */
+function around({ lock, began_at_ms: beganAtMs, ended_at_ms: endedAtMs = nodeTime() }: HistoryRecord): Route {
+  const marginMs = Math.max(marginMsMin, endedAtMs - beganAtMs);
+  return { view: "history", name: lock, spanMs: 3 * marginMs, untilMs: Math.min(nodeTime(), endedAtMs + marginMs) };
+}
+
+function heldFor({ hold, began_at_ms: beganAtMs, ended_at_ms: endedAtMs }: HistoryRecord): string {
+  if (hold === undefined || endedAtMs === undefined) return "–";
+  return `${hold.how === "unspecified" ? "at most " : ""}${span(endedAtMs - beganAtMs)}`;
+}
+
+const blockers = { holder: "held by", delay: "lock-delay or minimum hold after", waiter: "behind the request of" };
+
+function Details({ record: { hold, attempts } }: { record: HistoryRecord }): JSX.Element {
+  if (attempts === undefined) {
+    return <Metadata text={[visibleName(hold?.forced_by ?? ""), hold?.reason].filter(Boolean).join(": ")} />;
+  }
+  const { blocker_kind: kind, blocker_owner: owner, blocker_token: token } = attempts;
+  if (kind === "unspecified") return <div class="cause">blocked at another of its locks</div>;
+  return (
+    <div class="cause">
+      {blockers[kind]} <Name text={owner} />
+      {token !== 0 && ` with token ${token}`}
+    </div>
+  );
+}
+
+const tones = { holds: "accent", held: "", unsure: "", lost: "bad", failed: "warn" };
+
+const columns: readonly Column<HistoryRecord>[] = [
+  {
+    title: "Client",
+    cell: ({ owner, principal, mode }) => (
+      <>
+        <bdi class="name">{visibleName(owner)}</bdi> <Principal name={principal} />{" "}
+        {mode !== "exclusive" && <span class="badge">{mode}</span>}
+      </>
+    ),
+  },
+  {
+    title: "Outcome",
+    cell: (record) => {
+      const { kind, text } = outcomeOf(record);
+      return (
+        <>
+          <span class={`badge ${tones[kind]}`}>{text}</span>
+          <Details record={record} />
+        </>
+      );
+    },
+  },
+  { title: "From", cell: (record) => <a href={linkTo(around(record))}>{dateAndTime(record.began_at_ms)}</a> },
+  { title: "Until", cell: ({ ended_at_ms: atMs }) => (atMs === undefined ? "–" : dateAndTime(atMs)) },
+  { title: "Waited", kind: "number", cell: ({ waited_ms: ms }) => (ms === 0 ? "–" : span(ms)) },
+  { title: "Held for", kind: "number", cell: heldFor },
+  { title: "Token", kind: "number", cell: ({ hold }) => hold?.token ?? "–" },
+];
