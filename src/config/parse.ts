@@ -256,6 +256,7 @@ function settingsOf(
         level: formatLevel,
         incarnation: own.incarnation,
         newClusterUid: restoreId ?? own.incarnation,
+        ...(values.AUDIT === "writes" && { auditsGrants: true }),
         ...(restoreId !== null && { isRestored: true }),
         ...(isDev && { isDev }),
         // A restore asks for a new cluster.

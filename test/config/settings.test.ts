@@ -220,6 +220,7 @@ test("every variable has a flag for the same setting", () => {
       node: {
         ...defaults.config.node,
         nodeId: "r/n",
+        auditsGrants: true,
         founding: "join",
         peerAddresses: ["host-b:4", "[::1]:5", "host-s:6", "[::1]:7", "host-t:6"],
         counter: counterAt(wallTime(1_800_000_000_000)),

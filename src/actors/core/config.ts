@@ -56,6 +56,8 @@ export interface NodeConfig {
   readonly incarnation: string;
   /** The id of the cluster if this node creates it: random, or that of the backup with which all its nodes start. */
   readonly newClusterUid: string;
+  /** Whether the audit log has the beginning and the end of each grant. */
+  readonly auditsGrants?: true;
   /** Whether the node has started with a backup. */
   readonly isRestored?: true;
   /** Whether the node was started with `--dev`. */

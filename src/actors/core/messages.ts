@@ -152,6 +152,9 @@ const responded = { responded: { call, result } };
 
 const caughtUp = { caughtUp: { call } };
 
+/** Grants that have begun or ended, for the audit log. */
+const audit = { audit: { events: list(lockEvent) } };
+
 /** To a watcher: all events up to `revision`, or the end of the watch. */
 const watched = {
   watched: { call, revision: index, events: list(lockEvent) },
@@ -193,6 +196,7 @@ const gatewayToClients = {
   waiting: { call, result: queued },
   counted: { call, counts },
   ...caughtUp,
+  ...audit,
   ...watched,
   ...backedUp,
   ...timed,
@@ -498,6 +502,7 @@ const lockToGateway = {
   handedOver: { results: list(requestResult) },
   counted: { call, counts },
   ...caughtUp,
+  ...audit,
   /** The outcome of a `query`. */
   ...responded,
   ...watched,

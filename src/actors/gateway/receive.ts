@@ -127,6 +127,7 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       return sendResults(state, message.results, null, now);
     case "counted":
     case "caughtUp":
+    case "audit":
     case "responded":
       return [send("clients", message)];
     case "forwarded":

@@ -11,6 +11,7 @@ import type { Membership } from "../formats/members.ts";
 import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
 import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
 import { isAtLimit } from "../rules/limits.ts";
+import { auditGrants } from "./audit.ts";
 import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history/batches.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { asStored } from "./rules/aliases.ts";
@@ -169,6 +170,7 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   if (changes.length > 0) effects.push(send("lease", { type: "changed", changes }));
   if (shortened.length > 0) effects.push(send("lease", { type: "changed", changes: shortened }));
   effects.push(...handOver(results), ...respondAll(state, results), ...digests);
+  if (state.auditsGrants) effects.push(...auditGrants(events, audience));
   if (events.length > 0) updatePaces(state.paces, events, slice.now);
   if (context.unqueued.length > 0) noteWaitEnds(state.waitEnds, table, context.unqueued.splice(0), slice.now);
   keepDeadlocks(state, events);

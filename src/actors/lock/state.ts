@@ -21,6 +21,7 @@ export interface LockState {
   /** The `incarnation` of this node, which identifies its gateway. */
   readonly gateway: string;
   readonly isDev: boolean;
+  readonly auditsGrants: boolean;
   readonly digestEntries: number;
   readonly sliceRecords: number;
   readonly lockTableBytesMax: number;
@@ -78,6 +79,7 @@ export function startLock({ cluster, node }: Config): LockState {
   return {
     gateway: node.incarnation,
     isDev: node.isDev === true,
+    auditsGrants: node.auditsGrants === true,
     digestEntries: cluster.digestEntries,
     sliceRecords: node.sliceRecords,
     lockTableBytesMax: node.lockTableBytesMax,

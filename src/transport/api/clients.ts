@@ -8,8 +8,9 @@ import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
 import { openAccess } from "../security/access.ts";
-import { newAudit } from "../security/audit.ts";
+import { auditLog, newAudit } from "../security/audit.ts";
 import { clientSettingNames, openCertificates } from "../security/certificates.ts";
+import { newGrantAudit } from "../security/grant-audit.ts";
 import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
 import { newCalls } from "./calls.ts";
@@ -78,6 +79,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const regions = newRegions(settings.config.cluster, log, now);
   const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);
+  const grantAudit = isFirst ? newGrantAudit(auditLog(log)) : null;
   const streams = new OpenStreams();
   const context: RequestContext = {
     settings,
@@ -167,6 +169,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           return calls.watched(message);
         case "caughtUp":
           return readiness.caughtUp();
+        case "audit":
+          return grantAudit?.add(message.events);
         case "regions":
           return regions.update(message);
         case "links":
@@ -210,6 +214,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       await Promise.all([grpc.stop(deadline.passed), http?.stop(deadline.passed)]);
       deadline.clear();
       calls.abandon();
+      grantAudit?.flush();
       await observer.stop();
     },
   };

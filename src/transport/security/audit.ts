@@ -41,14 +41,16 @@ interface Lines {
   isTimerSet: boolean;
 }
 
+/** LOG_LEVEL does not suppress an audit, unless it is "silent" at the start. */
+export const auditLog = (log: Logger): Logger => withOwnLevel(log, log.level === "silent" ? "silent" : "info");
+
 /** `afterSecond` is replaced in tests. */
 export function newAudit(
   level: Settings["audit"],
   log: Logger,
   afterSecond = (run: () => void): unknown => setTimeout(run, 1_000).unref(),
 ): Audit {
-  // LOG_LEVEL does not suppress an audit, unless it is "silent" at the start.
-  const output = withOwnLevel(log, level === "off" || log.level === "silent" ? "silent" : "info");
+  const output = auditLog(log);
   const writeStranger = limitLines(output);
   /** By principal; "" without an access file. */
   const principals = new Map<string, Lines>();
@@ -101,12 +103,13 @@ export function newAudit(
       const about = Object.entries(operation).filter(([name]) => logged.has(name));
       const lease = "under" in operation && "lease" in operation.under ? operation.under : {};
       const isRejected = typeof result === "string";
-      const unknown = !isRejected && result.type === "leaseUnknown" && { lease: result.lease };
       const details = {
         locks: locksOf(operation),
         ...lease,
         ...Object.fromEntries(about),
-        ...unknown,
+        ...("owner" in operation && isWrite(operation) && operation.owner !== "" && { owner: operation.owner }),
+        ...(operation.type === "release" && operation.grant),
+        ...(!isRejected && namedBy(result)),
         outcome: isRejected ? result : outcomeName(result),
       };
       write(caller, operation.type, details, !isRejected && mayHaveEffect(result));
@@ -129,6 +132,17 @@ export function newAudit(
         (result.type === "leaseUnknown" && "by" in operation) ||
         isManagement(operation) ||
         (level === "writes" && isWrite(operation))),
+  };
+}
+
+/** The lease and the grants that a result names, and the holder that has blocked the request. */
+function namedBy(result: Result): object {
+  const holder = "blocker" in result ? result.blocker.holder : "holder" in result ? result.holder : null;
+  return {
+    ...("lease" in result && { lease: result.lease }),
+    ...("token" in result && result.token !== null && { token: result.token }),
+    ...("tokens" in result && { tokens: result.tokens }),
+    ...(holder !== null && { holder: { owner: holder.owner, lease: holder.lease, token: holder.token } }),
   };
 }
 

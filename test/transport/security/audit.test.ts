@@ -2,13 +2,14 @@ import { Socket } from "node:net";
 import { pino } from "pino";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { fencingToken, leaseId, millis, requestId } from "../../../src/actors/core/scalars.ts";
-import type { Operation, Result } from "../../../src/actors/formats/operations.ts";
+import { fencingToken, leaseId, logIndex, millis, requestId } from "../../../src/actors/core/scalars.ts";
+import type { LockEvent, Operation, Result } from "../../../src/actors/formats/operations.ts";
 import type { Settings } from "../../../src/config/settings.ts";
 import { authorize, resultFor } from "../../../src/transport/api/authorization.ts";
 import { isFailure } from "../../../src/transport/api/status-codes.ts";
 import { identityOf } from "../../../src/transport/security/access-file.ts";
 import { burstLines, linesPerSecond, newAudit } from "../../../src/transport/security/audit.ts";
+import { linesPerTurn, newGrantAudit, pendingLinesMax } from "../../../src/transport/security/grant-audit.ts";
 
 const test = suite("transport/security: audit");
 
@@ -107,6 +108,24 @@ test("each principal has a limit for lines without an effect, and a line counts 
     "auditLinesLeftOut:worker": 0,
   });
   assert.is(linesAfter(1_000, "operator", forced), linesPerSecond);
+});
+
+test("the lines of a mass expiry are written in slices, and only those beyond the limit are left out", () => {
+  const lines: string[] = [];
+  const turns: (() => void)[] = [];
+  const log = pino({ base: null, timestamp: false }, { write: (line) => void lines.push(line) });
+  const audit = newGrantAudit(log, (run) => turns.push(run));
+  const grant = { lock: "a", owner: "anna", lease: leaseId(1), token: fencingToken(2) };
+  const event: LockEvent = { ...grant, kind: "expired", revision: logIndex(1), text: "", span: millis(0), queue: 0 };
+  audit.add(Array(pendingLinesMax).fill(event));
+  for (const run of turns.splice(0)) run();
+  assert.is(lines.splice(0).length, linesPerTurn);
+  audit.add(Array(linesPerTurn + 3).fill(event));
+  for (const run of turns.splice(0)) run();
+  assert.equal(JSON.parse(lines.pop() ?? ""), { level: 40, leftOut: 3, msg: "audit" });
+  assert.is(lines.length, linesPerTurn);
+  audit.flush();
+  assert.is(lines.length, pendingLinesMax);
 });
 
 test.run();
