@@ -82,3 +82,16 @@ export function memoryBytes(pid: number, field: "RssAnon" | "VmRSS" = "RssAnon")
   const [kibibytes] = numbersIn(path, new RegExp(`^${field}:\\s+(\\d+) kB$`, "m"));
   return (kibibytes || Number.NaN) * 1024;
 }
+
+/** The child processes of a process. Empty if the system has no /proc. */
+export function childrenOf(pid: number): number[] {
+  const all = existsSync("/proc") ? readdirSync("/proc").map(Number).filter(Number.isInteger) : [];
+  return all.filter((other) => {
+    try {
+      return numbersIn(`/proc/${other}/stat`, /\) . (\d+)/)[0] === pid;
+    } catch {
+      // It has just ended, or belongs to another user.
+      return false;
+    }
+  });
+}

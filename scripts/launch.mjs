@@ -11,6 +11,7 @@ const [name, ...args] = process.argv.slice(2);
 const benchmarks = new Map([
   ["abuse", "bench/abuse/main.js"],
   ["crowd", "bench/crowd.js"],
+  ["history", "bench/history/main.js"],
   ["small", "bench/small/main.js"],
   ["snapshots", "bench/snapshots.js"],
   ["waiting", "bench/waiting.js"],

@@ -56,6 +56,13 @@ test("small prints a figure for every row, and a ratio if the peer is installed"
   assert.is(count(/ \(\d.* – \d.*\)$/), stdout.includes("etcd is not compared") ? 5 : 18, stdout);
 });
 
+test("history prints a ratio for every row", async () => {
+  const history = fileURLToPath(new URL("../../bench/history/main.js", import.meta.url));
+  const args = [history, "--rounds", "1", "--seconds", "0.2", "--idle", "1", "--mebibytes", "8"];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, 5, stdout);
+});
+
 test("crowd counts the clients that the death of the leader disconnects", async () => {
   if (!isInstalled("go")) return console.log("\nNOT TESTED: crowd: go is not installed");
   const crowd = fileURLToPath(new URL("../../bench/crowd.js", import.meta.url));
