@@ -68,6 +68,7 @@ async function start(dataDir = freshDirectory(), applied = 0) {
       until: timeOf(last),
       limit: 100,
       after: "",
+      committed: logIndex(last),
     } as const;
     const lasting = { index: logIndex(last), at: timeOf(last), token: fencingToken(last), holds: [], last: null };
     actor.receive({ type: "query", call: 1, query, lasting });

@@ -133,6 +133,8 @@ const selection = {
   limit: integer,
   /** The `next` of the previous page; empty for the first page. */
   after: text,
+  /** What the gateway knows to be committed. Absent if it reaches no leader. */
+  committed: optional(index),
 };
 
 /** `lock` is empty for all locks with the prefix. */

@@ -48,6 +48,7 @@ import {
   onLevel,
   onPreviewed,
   proposeElapsed,
+  reachableLeader,
   reportStatus,
   rerouteAll,
   resend,
@@ -177,6 +178,9 @@ function onRequest(
   // A client that sends too many requests must not lose its leases, or keep locks that others wait for.
   const overQuota = isReleaseOrRenewal(operation) ? null : countRequest(account, now);
   if (overQuota !== null) return [rejectCall(call, overQuota)];
+  if ((operation.type === "history" || operation.type === "ranking") && reachableLeader(state) !== null) {
+    return [send("lock", { type: "query", call, query: { ...operation, committed: state.committed } })];
+  }
   if (isLocalQuery(operation)) return [send("lock", { type: "query", call, query: operation })];
   const caller = { from: { call }, deadline: after(now, request.budget), receivedAt, trace };
 

@@ -44,7 +44,7 @@ const sliceMax = 256;
 const resumingMax = 256;
 
 /** The leader, if requests can be sent to it. */
-function reachableLeader({ clusterStatus, node, links }: GatewayState): NodeId | null {
+export function reachableLeader({ clusterStatus, node, links }: GatewayState): NodeId | null {
   const { leader } = clusterStatus;
   return leader !== null && (leader === node.nodeId || links.get(leader)?.up === true) ? leader : null;
 }

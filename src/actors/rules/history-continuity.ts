@@ -44,6 +44,15 @@ export function unwrittenGaps(stored: HistoryPosition | null, applied: LogIndex,
   return stored.index >= applied ? [] : [gapAround("notKept", [...doubtedTimes(stored, stored.open), now])];
 }
 
+/** The gap after the last applied entry, if the node reaches no leader or knows of later entries. */
+export function behindGaps(
+  applied: Pick<HistoryPosition, "index" | "at">,
+  committed: LogIndex | undefined,
+  now: WallTime,
+): HistoryGap[] {
+  return committed !== undefined && committed <= applied.index ? [] : [gapAround("away", [applied.at, now])];
+}
+
 type Item = HistoryRecord | HistoryTally;
 
 const firstIndexOf = (item: Item): LogIndex => ("firstIndex" in item ? item.firstIndex : item.index);

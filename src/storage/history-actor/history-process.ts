@@ -5,7 +5,7 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from "no
 import { dirname } from "node:path";
 import { wallTime } from "../../actors/core/scalars.ts";
 import type { Result } from "../../actors/formats/operations.ts";
-import { unwrittenGaps } from "../../actors/rules/history-continuity.ts";
+import { behindGaps, unwrittenGaps } from "../../actors/rules/history-continuity.ts";
 import { joinedPage } from "../../actors/rules/history-pages.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
 import { prepareDatabaseFile } from "../file-check.ts";
@@ -42,8 +42,9 @@ function answer(store: HistoryStore, { query, lasting }: Question): Result {
     query.type === "ranking"
       ? { type: "rankPage" as const, ...store.rank(query) }
       : { type: "historyPage" as const, ...joinedPage(query, lasting, (each) => store.list(each)) };
-  const unwritten = unwrittenGaps(store.position(), lasting.index, wallTime(Math.max(Date.now(), lasting.at)));
-  const inPeriod = unwritten.filter(({ since, until }) => since <= query.until && until >= query.since);
+  const now = wallTime(Math.max(Date.now(), lasting.at));
+  const atEnd = [...unwrittenGaps(store.position(), lasting.index, now), ...behindGaps(lasting, query.committed, now)];
+  const inPeriod = atEnd.filter(({ since, until }) => since <= query.until && until >= query.since);
   return { ...page, gaps: [...inPeriod, ...page.gaps] };
 }
 

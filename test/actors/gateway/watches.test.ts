@@ -4,10 +4,11 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Inbox, send } from "../../../src/actors/core/actor.ts";
 import type { BackedUp, BackUp, CallId, Watched } from "../../../src/actors/core/messages.ts";
-import { fencingToken, leaseId, logIndex, millis, requestId } from "../../../src/actors/core/scalars.ts";
+import { fencingToken, leaseId, logIndex, millis, requestId, wallTime } from "../../../src/actors/core/scalars.ts";
 import type { WatchOptions } from "../../../src/actors/formats/operations.ts";
 import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { gateway } from "../../../src/actors/gateway/receive.ts";
+import { behindGaps } from "../../../src/actors/rules/history-continuity.ts";
 import { at, cancelled, expect, following, gatewayAfter, leading, refusal, request, responded } from "./builders.ts";
 
 const { receive } = gateway;
@@ -86,6 +87,19 @@ test("a draining node rejects new watches and backups", () => {
   const draining = gatewayAfter({ type: "drain" });
   expect(draining, 0, backUp, [responded(1, refusal("stopping"))]);
   expect(draining, 0, watch(1), [responded(1, refusal("stopping"))]);
+});
+
+test("the history lacks the present if the node is behind or reaches no leader, but not if it is only idle", () => {
+  const period = { since: wallTime(10), until: wallTime(900) };
+  const query = { type: "history", lock: "a", prefix: "", ...period, limit: 1, after: "" } as const;
+  const committed = logIndex(7);
+  const asked = (known: object) => [send("lock", { type: "query", call: 1, query: { ...query, ...known } } as const)];
+  expect(gatewayAfter(...following), 0, request(1, query), asked({ committed }));
+  expect(gatewayAfter(), 0, request(1, query), asked({}));
+  const gapsAt = (index: number, known?: typeof committed) =>
+    behindGaps({ index: logIndex(index), at: period.since }, known, period.until);
+  const away = [{ kind: "away", ...period }];
+  assert.equal([gapsAt(7, committed), gapsAt(6, committed), gapsAt(7)], [[], away, away]);
 });
 
 test("a local query goes to this node's lock actor, with or without a leader, and its outcome to the client", () => {

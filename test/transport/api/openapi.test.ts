@@ -105,12 +105,12 @@ test("the document and the server have the same routes", ({ document }) => {
 });
 
 test("the document has every path in the .proto files, and every call except the session", ({ document }) => {
-  const named = ["lock", "lease", "election", "cluster"]
+  const named = ["lock", "lease", "election", "cluster", "history"]
     .map((name) => readFileSync(protoFile(`lockmgr/v1/${name}.proto`), "utf8"))
     .flatMap((text) => [...text.matchAll(/\b(GET|POST|DELETE) (\/v1\/[^\s?,(]+?)(?=[\s?,(]|\.\s)/g)])
     .map(([, verb, path]) => `${verb} ${path}`);
   const isNative = (path: string): boolean =>
-    /^\/v1\/(locks|leases|requests|elections|events|waits|waiters|queues|deadlocks|members|leader|backup|usage|log-level|cluster$)\b/.test(
+    /^\/v1\/(locks|leases|requests|elections|events|waits|waiters|queues|deadlocks|members|leader|backup|usage|history|ranking|log-level|cluster$)\b/.test(
       path,
     );
   const native = operations(document).filter(({ path }) => isNative(path));
