@@ -17,7 +17,7 @@ import { lastPlace, newestFirst, numberMax, overlaps, type Period, type Place, t
 
 const listedRowsMax = 20_000;
 const summedRowsMax = 200_000;
-const pageCharactersMax = 256 * 1024;
+const pageCharactersMax = 128 * 1024;
 const gapsMax = 500;
 
 /** The caller's fault, not the file's. */
