@@ -8,7 +8,6 @@ import type { Result } from "../../actors/formats/operations.ts";
 import { behindGaps, unwrittenGaps } from "../../actors/rules/history-continuity.ts";
 import { joinedPage } from "../../actors/rules/history-pages.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
-import { prepareDatabaseFile } from "../file-check.ts";
 import { PageTokenError } from "../history/queries.ts";
 import { type HistoryStore, openHistoryStore } from "../history/store.ts";
 import type { Job, Question, Reply } from "./jobs.ts";
@@ -57,7 +56,6 @@ async function storeFor({ path, ageMsMax, bytesMax }: Job): Promise<HistoryStore
   if (inode === undefined) rmSync(`${path}-lock`, { force: true });
   // lmdb can crash when it fails to open a file, and a missing right would then look like damage.
   for (const file of [path, `${path}-lock`]) closeSync(openSync(file, "a+"));
-  prepareDatabaseFile(path);
   opened = { store: openHistoryStore(path, { ageMsMax, bytesMax }), inode: statSync(path).ino, bytesMax };
   return opened.store;
 }

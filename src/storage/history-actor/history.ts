@@ -15,7 +15,7 @@ export const questionsMax = 64;
 
 /** Times are counted in ticks, so a node that was suspended does not blame the process of the file. */
 export const ticks = {
-  /** Batches wait this long, so a short-lived node starts no process. After a crash, the log has them again. */
+  /** Batches wait this long, so a short-lived node starts no process. After a crash, the log usually has them. */
   hold: 10,
   /** Then the process ends, so an idle node has none. */
   idle: 30,
