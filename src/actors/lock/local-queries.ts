@@ -10,7 +10,7 @@ import type { CallId, WaiterRecord } from "../core/messages.ts";
 import { between, type Instant, type LogIndex, type Millis, millis } from "../core/scalars.ts";
 import type { LocalQuery, Outcome, UsageView, WaiterView } from "../formats/operations.ts";
 import { isWithin } from "../formats/principals.ts";
-import { queryHistory } from "./history/batches.ts";
+import { queryHistory } from "./history-batches.ts";
 import { type ChargedEvent, excessOf, payerOfEvent } from "./rules/event-shares.ts";
 import { newScan, scanSlice } from "./rules/queue-scan.ts";
 import { charactersOfCycle, charactersOfWaiter, type Examined, pageOf, waiterView } from "./rules/views.ts";

@@ -12,7 +12,7 @@ import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
 import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
 import { isAtLimit } from "../rules/limits.ts";
 import { auditGrants } from "./audit.ts";
-import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history/batches.ts";
+import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history-batches.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { asStored } from "./rules/aliases.ts";
 import { type Budget, begin, proceed } from "./rules/apply.ts";

@@ -82,12 +82,14 @@ const doubtedTimes = ({ at, othersSince }: HistoryPosition, holds: readonly Hold
   ...holds.map(({ beganAt }) => beganAt),
 ];
 
+const keyOf = ({ token, lock }: HoldRecord): string => `${token} ${lock}`;
+
 function afterGap(stored: HistoryPosition | null, batch: HistoryBatch, until: WallTime): Addition {
   const { records, tallies } = batch;
   const position = { ...batch.position, at: latest([batch.position.at, until]) };
   if (stored === null) return { position, records, tallies, gaps: [gapAround("notKept", [wallTime(0), until])] };
-  const known = new Set([...position.open, ...records].map((record) => (record.type === "hold" ? record.token : 0)));
-  const missing = stored.open.filter(({ token }) => !known.has(token));
+  const known = new Set([...position.open, ...records].filter((record) => record.type === "hold").map(keyOf));
+  const missing = stored.open.filter((hold) => !known.has(keyOf(hold)));
   const haveEnded = position.othersSince === null;
   const ended = missing.map((hold) => ({ ...hold, index: batch.after, endedAt: latest([hold.beganAt, until]) }));
   const times = [...doubtedTimes(stored, haveEnded ? [] : missing), until];

@@ -26,6 +26,7 @@ export interface Options {
   readonly digestEntries?: number;
   readonly sliceRecords?: number;
   readonly lockTableBytesMax?: number;
+  readonly history?: NonNullable<Config["node"]["history"]>;
 }
 
 export const config = ({ retention: kept, digestEntries, ...node }: Options = {}): Config =>

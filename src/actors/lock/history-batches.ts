@@ -1,13 +1,13 @@
 // Decides when the lock actor sends a batch to the history actor. It never waits for that actor, and an idle node sends
 // nothing. Entries whose batch was not sent before a stop are still in the log, and are recorded after the restart.
 
-import { type Effect, send, setTimer } from "../../core/actor.ts";
-import type { CallId } from "../../core/messages.ts";
-import { type LogIndex, logIndex, millis } from "../../core/scalars.ts";
-import type { LocalQuery } from "../../formats/operations.ts";
-import type { LockState } from "../state.ts";
-import { lastingHoldsOf, newSweep } from "./lasting-holds.ts";
-import { skipTo, takeBatch } from "./recorder.ts";
+import { type Effect, send, setTimer } from "../core/actor.ts";
+import type { CallId } from "../core/messages.ts";
+import { type LogIndex, logIndex, millis } from "../core/scalars.ts";
+import type { LocalQuery } from "../formats/operations.ts";
+import { lastingHoldsOf, newSweep } from "./history/lasting-holds.ts";
+import { skipTo, takeBatch } from "./history/recorder.ts";
+import type { LockState } from "./state.ts";
 
 type Effects = Effect<"lock">[];
 
