@@ -33,7 +33,7 @@ for (const [name, [flood, job]] of Object.entries(floods)) {
     const budget = new Budget(limits);
     let kept = 0;
     for (let now = 0; now < 60_000; now += 1) if (isKept(budget, flood(now), now)) kept += 1;
-    assert.ok(kept < 30_000, `${kept} records`);
+    assert.ok(kept * 400 < limits.bytesMax / 16, `${kept} records`);
     for (let run = 0; run < 5; run += 1) assert.ok(isKept(budget, job, 60_000));
   });
 }
