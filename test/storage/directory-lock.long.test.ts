@@ -29,7 +29,12 @@ for (const holder of ["old", "new"]) {
     } finally {
       await kill(node);
     }
-    await kill(await untilReady(launch(site, second)));
+    const next = launch(site, second);
+    const isReady = await untilReady(next).then(Boolean, () => false);
+    await kill(next);
+    // The old version gets the lock, and then finds entries of a higher level.
+    if (holder === "new") assert.match(next.stderr(), "was written by a newer version");
+    else assert.ok(isReady, next.stderr());
   });
 }
 
