@@ -1,7 +1,7 @@
 // What the two views of the history share: the choice of a period, and what an answer lacks in it.
 
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { localTime, span, zoneAt } from "../model/format.ts";
 import { describeGaps, type Gap } from "../model/history.ts";
 import { dayMs, linkTo, type Period, type Route } from "../model/routes.ts";
@@ -14,7 +14,7 @@ const spans = [60_000, 600_000, 3_600_000, dayMs, 7 * dayMs].map((ms) => [ms, sp
 export function PeriodChoice({ route }: { route: Extract<Route, Period> }): JSX.Element {
   const { spanMs, untilMs } = route;
   const input = useRef<HTMLInputElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (input.current !== null) input.current.value = untilMs === 0 ? "" : localTime(untilMs);
   }, [untilMs]);
   const go = (changed: Partial<Period>): void => location.assign(linkTo({ ...route, ...changed }));

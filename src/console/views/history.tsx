@@ -3,7 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useLockHistory } from "../live.ts";
-import { dateAndTime, span, timeOfDay } from "../model/format.ts";
+import { age, dateAndTime, span, timeOfDay } from "../model/format.ts";
 import { type LockHistory, outcomeOf } from "../model/history.ts";
 import type { HistoryRecord } from "../model/responses.ts";
 import { linkTo, type Route } from "../model/routes.ts";
@@ -74,7 +74,8 @@ function around({ lock, began_at_ms: beganAtMs, ended_at_ms: endedAtMs = nodeTim
 }
 
 function heldFor({ hold, began_at_ms: beganAtMs, ended_at_ms: endedAtMs }: HistoryRecord): string {
-  if (hold === undefined || endedAtMs === undefined) return "–";
+  if (hold === undefined) return "–";
+  if (endedAtMs === undefined) return `${age(nodeTime() - beganAtMs)} so far`;
   return `${hold.how === "unspecified" ? "at most " : ""}${span(endedAtMs - beganAtMs)}`;
 }
 
