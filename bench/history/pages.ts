@@ -40,7 +40,14 @@ function batchAfter(after: number): HistoryBatch {
     after: logIndex(after),
     wasAway: false,
     since: timeOf(after),
-    position: { index: logIndex(last), term: term(1), at: timeOf(last), open: [], othersSince: null },
+    position: {
+      index: logIndex(last),
+      term: term(1),
+      at: timeOf(last),
+      lastAt: timeOf(last),
+      open: [],
+      othersSince: null,
+    },
     records: Array.from({ length: batchRecords }, (_, place) => holdOf(after + place + 1)),
     tallies: [],
   };

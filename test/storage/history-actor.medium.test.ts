@@ -37,7 +37,7 @@ function batchOf(entry: number, reason = ""): HistoryBatch {
     forcedBy: "",
     reason,
   };
-  const position = { index, term: term(1), at, open: [], othersSince: null };
+  const position = { index, term: term(1), at, lastAt: at, open: [], othersSince: null };
   return { after: logIndex(entry - 1), wasAway: false, since: at, position, records: [hold], tallies: [] };
 }
 

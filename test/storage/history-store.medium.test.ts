@@ -102,7 +102,7 @@ class History {
       after: logIndex(index - 1),
       wasAway: false,
       since: at(time),
-      position: { index, term: 1 as Term, at: at(time), open, othersSince: null },
+      position: { index, term: 1 as Term, at: at(time), lastAt: at(time), open, othersSince: null },
       records: all.filter((item) => "lock" in item),
       tallies: all.filter((item) => "name" in item),
     };

@@ -86,6 +86,10 @@ export const historyTally = record({
 });
 export type HistoryTally = ValueOf<typeof historyTally>;
 
+/** A clock that jumps by decades makes waits so long that their sum could not be encoded. */
+export const sumOfWaits = (oneMs: number, otherMs: number): number =>
+  Math.min(oneMs + otherMs, Number.MAX_SAFE_INTEGER);
+
 const gapKind = oneOf("gap", { counted: 0, removed: 1, away: 2, notKept: 3 });
 
 /** A period of which records may be missing. Only a gap of the kind `counted` can have counts. */
@@ -104,6 +108,8 @@ export const historyPosition = record({
   term,
   /** The latest time of the entries so far; 0 if none had one. */
   at: time,
+  /** Where a later gap begins: the time of the last entry. It is before `at` if a clock has been ahead. */
+  lastAt: time,
   open: list(holdRecord),
   /** Null if `open` is complete. Otherwise no lasting hold has begun before this time. */
   othersSince: nullable(time),

@@ -76,9 +76,9 @@ function isOfAnotherLog(stored: HistoryPosition, { position, records, tallies }:
 }
 
 /** A hold is recorded at its end, so a gap reaches back to the beginning of the holds that may have ended in it. */
-const doubtedTimes = ({ at, othersSince }: HistoryPosition, holds: readonly HoldRecord[]): WallTime[] => [
-  at,
-  othersSince ?? at,
+const doubtedTimes = ({ lastAt, othersSince }: HistoryPosition, holds: readonly HoldRecord[]): WallTime[] => [
+  lastAt,
+  othersSince ?? lastAt,
   ...holds.map(({ beganAt }) => beganAt),
 ];
 
@@ -86,7 +86,8 @@ const keyOf = ({ token, lock }: HoldRecord): string => `${token} ${lock}`;
 
 function afterGap(stored: HistoryPosition | null, batch: HistoryBatch, until: WallTime): Addition {
   const { records, tallies } = batch;
-  const position = { ...batch.position, at: latest([batch.position.at, until]) };
+  const lastAt = batch.since === null ? until : batch.position.lastAt;
+  const position = { ...batch.position, at: latest([batch.position.at, until]), lastAt };
   if (stored === null) return { position, records, tallies, gaps: [gapAround("notKept", [wallTime(0), until])] };
   const known = new Set([...position.open, ...records].filter((record) => record.type === "hold").map(keyOf));
   const missing = stored.open.filter((hold) => !known.has(keyOf(hold)));

@@ -11,6 +11,7 @@ import {
   historyPosition,
   historyRecord,
   historyTally,
+  sumOfWaits,
 } from "../../actors/formats/history.ts";
 import { codecFor, decode, encode } from "../../host/codec/schema.ts";
 import { checkedBody, withChecksum } from "../checksum.ts";
@@ -51,7 +52,7 @@ const records: RowKind<HistoryRecord> = {
       endedAt: laterOf(until, periodOf(later).until),
       index: later.index,
       count: earlier.count + later.count,
-      waitedMs: earlier.waitedMs + later.waitedMs,
+      waitedMs: sumOfWaits(earlier.waitedMs, later.waitedMs),
     };
   },
 };
@@ -66,7 +67,7 @@ const sums: RowKind<HistoryTally> = {
     index: later.index,
     holds: earlier.holds + later.holds,
     attempts: earlier.attempts + later.attempts,
-    waitedMs: earlier.waitedMs + later.waitedMs,
+    waitedMs: sumOfWaits(earlier.waitedMs, later.waitedMs),
     losses: earlier.losses + later.losses,
   }),
 };

@@ -11,6 +11,7 @@ import type {
   RankPage,
   RankQuery,
 } from "../../actors/formats/history.ts";
+import { sumOfWaits } from "../../actors/formats/history.ts";
 import { isWithin } from "../../actors/formats/principals.ts";
 import { gapOf, type Header, intervalOf, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
 import { lastPlace, newestFirst, numberMax, overlaps, type Period, type Place, type Placed } from "./timeline.ts";
@@ -164,7 +165,7 @@ export function rank(timelines: Timelines, header: Header, query: RankQuery): Ra
       const { waitedMs = 0, refusals = 0, losses = 0 } = sums.get(row.name) ?? {};
       sums.set(row.name, {
         lock: row.name,
-        waitedMs: waitedMs + row.waitedMs,
+        waitedMs: sumOfWaits(waitedMs, row.waitedMs),
         refusals: refusals + row.attempts,
         losses: losses + row.losses,
       });

@@ -4,6 +4,7 @@
 import type { Entry, LockRecord } from "../../core/messages.ts";
 import { type LogIndex, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { AttemptsRecord, HistoryBatch, HistoryRecord, HistoryTally, HoldRecord } from "../../formats/history.ts";
+import { sumOfWaits } from "../../formats/history.ts";
 import type { Table } from "../table/table.ts";
 import { Budget, familyOf, type HistoryLimits } from "./budget.ts";
 import { holdOf, newSweep, openHolds, type Sweep } from "./lasting-holds.ts";
@@ -80,7 +81,13 @@ function endSums({ attempts, byLock, byPrefix }: Recorder): void {
 /** Must be called between two entries. */
 export function takeBatch(recorder: Recorder, table: Table): HistoryBatch {
   const { after, wasAway, since, latest, records, tallies } = recorder;
-  const position = { index: table.index, term: table.term, at: latest, ...openHolds(table, recorder) };
+  const position = {
+    index: table.index,
+    term: table.term,
+    at: latest,
+    lastAt: recorder.at,
+    ...openHolds(table, recorder),
+  };
   skipTo(recorder, table.index, false);
   recorder.lastToken = table.fencingToken;
   endSums(recorder);
@@ -117,7 +124,7 @@ export function addAttempt(recorder: Recorder, attempt: Mutable<AttemptsRecord>)
     return;
   }
   sum.count += 1;
-  sum.waitedMs += attempt.waitedMs;
+  sum.waitedMs = sumOfWaits(sum.waitedMs, attempt.waitedMs);
   sum.index = attempt.index;
   sum.beganAt = wallTime(Math.min(sum.beganAt, attempt.beganAt));
   sum.endedAt = wallTime(Math.max(sum.endedAt ?? 0, recorder.at));
@@ -199,7 +206,7 @@ function count(tally: Tally, record: HistoryRecord): void {
   tally.since = wallTime(Math.min(tally.since, record.beganAt));
   tally.until = wallTime(Math.max(tally.until, record.endedAt ?? 0));
   tally.index = record.index;
-  tally.waitedMs += record.waitedMs;
+  tally.waitedMs = sumOfWaits(tally.waitedMs, record.waitedMs);
   if (record.type === "attempts") tally.attempts += 1;
   else tally.holds += 1;
   if (record.type === "hold" && record.how !== "released") tally.losses += 1;

@@ -7,7 +7,7 @@ import { openHoldsMax } from "../../../../src/actors/lock/history/lasting-holds.
 import { waitAlarm } from "../../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, applyWrite, nextEntry, noop, receive, snapshotOf, writeCommand } from "../build.ts";
 import { acquireAll, alarmEntry, cancel, endLease, forceRelease, releaseAll, shared } from "../queue-build.ts";
-import { RecordingNode, withStore } from "./build.ts";
+import { queryOf, RecordingNode, withStore } from "./build.ts";
 
 const test = suite("the recorder of the history");
 
@@ -214,5 +214,32 @@ scenario("lasting holds are selected by name, prefix, rights and time", (node) =
     ["x", "x,x1,x2", "w,x2", "", "x"],
   );
 });
+
+scenario("a gap covers the missed time even if the clock of a former leader was ahead", (node) => {
+  node.write(5000, releaseAll(1, 1));
+  node.write(20, acquire("other", "job"));
+  node.flush();
+  node.losesBatches = true;
+  node.write(30, acquire("y", "job"));
+  node.write(40, forceRelease("y"));
+  node.flush();
+  node.losesBatches = false;
+  node.write(50, forceRelease("other"));
+  assert.equal(node.lines({ lock: "y" }), ["notKept 20-50"]);
+});
+
+test("waits across a clock's jump from 1970 have sums that can be encoded", () =>
+  withStore((store) => {
+    const node = new RecordingNode(store).openLeases();
+    const waiters = Array.from({ length: 100 }, (_, n) => `waiter-${n}`);
+    node.write(10, acquireAll(1, "x"));
+    for (const as of waiters) node.write(11, acquireAll(2, "x", { context: as }), as);
+    // With today's date it takes 5,000 waiters. These sums grow in a batch, in the file, and in the ranking.
+    const second = 250e9;
+    for (const [n, as] of waiters.entries()) node.write(second + Math.max(0, n - 50) * 60, cancel(as, 2));
+    node.flush();
+    const { locks } = store.rank({ ...queryOf({ until: wallTime(second * 1001) }), order: "waited" });
+    assert.equal(locks, [{ lock: "x", waitedMs: Number.MAX_SAFE_INTEGER, refusals: 100, losses: 0 }]);
+  }));
 
 test.run();
