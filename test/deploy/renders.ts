@@ -237,6 +237,7 @@ export const refused: readonly (Render & { readonly error: RegExp })[] = [
   },
   { ...switched("a limit that is no quantity", "resources.limits.memory=2GB"), error: /memory: "2GB" is invalid/ },
   { ...switched("a negative size", "persistence.size=-1Gi"), error: /persistence\.size: "-1Gi" is invalid/ },
+  { ...switched("a node that records the creation", "config.CREATE_CLUSTER=once"), error: /one of true, false/ },
   { ...switched("an unknown word", "config.AUDIT=true"), error: /AUDIT: "true" is invalid; it must be one of off, / },
   { ...switched("a region that YAML has made a boolean", "config.LEADER_REGIONS=false"), error: /LEADER_REGIONS/ },
   { ...switched("a text that no env file can hold", "config.OTEL_SERVICE_NAME=`'"), error: /cannot contain both/ },

@@ -83,8 +83,9 @@ function spellingsOf(name: Variable): readonly Spelling[] {
   // The description has the words or the limits of a setting, and the parser has the synonyms.
   const source = kind.accepts.startsWith("one of") ? readFileSync(join(root, "src", "config", "kinds.ts"), "utf8") : "";
   const words = source ? `${kind.accepts} ${source}`.toLowerCase().match(/\w+/g) : kind.accepts.match(/\b\d[\d.]*/g);
+  // The chart records the creation itself, so it refuses CREATE_CLUSTER=once (see renders.ts).
   const texts = [...new Set([defaultValue, ...(words ?? []), ...samples])].filter(
-    (text) => text !== "" && "value" in readByNode(name, text),
+    (text) => text !== "" && text !== "once" && "value" in readByNode(name, text),
   );
   ok(texts.length > 0, `${name} needs a sample`);
   const quoted = (text: string): Spelling => ({ yaml: JSON.stringify(text), text });
