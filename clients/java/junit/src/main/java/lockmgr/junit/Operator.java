@@ -4,6 +4,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.AbstractStub;
 import java.net.InetSocketAddress;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -35,7 +36,11 @@ final class Operator implements AutoCloseable {
     if (tokens.isEmpty()) {
       throw new IllegalStateException("cannot take away lock \"" + name + "\": it is not held");
     }
-    long last = Collections.max(tokens);
+    awaitDelays(name, Collections.max(tokens));
+  }
+
+  /** The node ends the lock-delays a moment after the forced release. */
+  private void awaitDelays(String name, long last) throws InterruptedException {
     long start = System.nanoTime();
     var request = CheckRequest.newBuilder().setLock(name).build();
     // A higher token is that of a waiter, which has had the lock in the meantime.
@@ -70,7 +75,7 @@ final class Operator implements AutoCloseable {
   }
 
   /** Frees each lock once. Unlike {@link #clear}, it tolerates code that acquires it again. */
-  void sweep() {
+  void sweep() throws InterruptedException {
     var request = ListLocksRequest.newBuilder();
     do {
       var page = locks().listLocks(request.build());
@@ -79,7 +84,10 @@ final class Operator implements AutoCloseable {
           int cancelled = cancelWaiters(lock.getName());
           left = cancelled == 0 ? 0 : left - cancelled;
         }
-        force(lock.getName());
+        var tokens = new ArrayList<>(force(lock.getName()));
+        lock.getHoldersList().forEach(holder -> tokens.add(holder.getToken()));
+        lock.getDelaysList().forEach(delay -> tokens.add(delay.getToken()));
+        awaitDelays(lock.getName(), tokens.stream().reduce(0L, Math::max));
       }
       request.setPageToken(page.getNextPageToken());
     } while (!request.getPageToken().isEmpty());
