@@ -24,8 +24,14 @@ const boms: Readonly<Record<string, readonly string[]>> = {
 const server = join(root, "dist", "src", "cli", "main.js");
 
 function stdoutOf({ code, output, stdout }: RunResult): string {
-  assert.equal(code, 0, output);
+  assert.equal(code, 0, withErrorsFirst(output));
   return stdout;
+}
+
+/** The summary of CI has only the first lines of a failure. Maven names the failed tests after "Results:". */
+function withErrorsFirst(output: string): string {
+  const end = output.slice(Math.max(0, output.lastIndexOf("[INFO] Results:")));
+  return [...(end.match(/\[ERROR\] +\S.*/g) ?? []), output].join("\n");
 }
 
 export async function buildJavaDriver(): Promise<Toolchain> {

@@ -2,6 +2,7 @@ package lockmgr;
 
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -88,6 +89,8 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
 
   @Override
   public StreamObserver<SessionRequest> session(StreamObserver<SessionResponse> responses) {
+    // Otherwise a response throws if the client has left this stream in the meantime.
+    ((ServerCallStreamObserver<SessionResponse>) responses).setOnCancelHandler(() -> {});
     return new StreamObserver<>() {
       @Override
       public void onNext(SessionRequest request) {
