@@ -52,7 +52,7 @@ export const help = `npm run bench [-- OPTIONS]
   --pictures DIR     directory for the charts of the report as SVG files
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
-Other benchmarks: npm run bench -- small | crowd | waiting | snapshots | history | abuse`;
+Other benchmarks: npm run bench -- libraries | small | crowd | waiting | snapshots | history | abuse`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {

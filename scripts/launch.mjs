@@ -12,6 +12,7 @@ const benchmarks = new Map([
   ["abuse", "bench/abuse/main.js"],
   ["crowd", "bench/crowd.js"],
   ["history", "bench/history/main.js"],
+  ["libraries", "bench/libraries/main.js"],
   ["small", "bench/small/main.js"],
   ["snapshots", "bench/snapshots.js"],
   ["waiting", "bench/waiting.js"],

@@ -1,0 +1,107 @@
+// Builds the program of each language. The libraries of the peers go into caches, never into a package of lockmgr.
+
+import { cpSync, readFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/interop/cache.ts";
+import {
+  buildReleasedJava,
+  classpathGoal,
+  dependenciesOf,
+  javac,
+  javaFolder,
+  maven,
+} from "../../test/interop/clients/java-build.ts";
+import { fetchStep } from "../../test/interop/fetching.ts";
+import { type RunResult, root, run } from "../../test/interop/run.ts";
+import { pythonEnvironment, requirementsIn } from "../../test/interop/toolchains.ts";
+import { buildRelease, type Release } from "../../tools/releases.ts";
+
+export interface Language {
+  readonly tools: readonly string[];
+  readonly peer: { readonly library: string; readonly server: "etcd" | "redis" };
+  /** Until runtime and node have compiled their code. */
+  readonly warmUpSeconds: number;
+  /** Returns the command of the program, with the library of a release. Default: that of the checkout. */
+  readonly build: (release?: Release) => Promise<string[]>;
+}
+
+const folder = join(root, "bench", "libraries");
+const buildMsMax = 1_800_000;
+const sourcesOf = async (release?: Release) => (release === undefined ? root : buildRelease(release));
+const problemOf = ({ code, output }: RunResult) => (code === 0 ? null : output);
+
+function check(problem: string | null): void {
+  if (problem !== null) throw new Error(problem);
+}
+
+export const go: Language = {
+  tools: ["go"],
+  peer: { library: "etcd's concurrency", server: "etcd" },
+  warmUpSeconds: 5,
+  build: async (release) => {
+    const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
+    cpSync(join(folder, "go"), cwd, { recursive: true });
+    const client = join(await sourcesOf(release), "clients", "go");
+    check(problemOf(await run("go", ["mod", "edit", `-replace=lockmgr=${client}`], { cwd })));
+    check(await fetchStep("go", ["mod", "download"], { cwd }));
+    check(
+      problemOf(
+        await run("go", ["build", "-buildvcs=false", "-ldflags=-w", "-o", "pairs"], { cwd, withinMs: buildMsMax }),
+      ),
+    );
+    return [join(cwd, "pairs")];
+  },
+};
+
+export const python: Language = {
+  tools: ["python3"],
+  peer: { library: "aetcd", server: "etcd" },
+  warmUpSeconds: 5,
+  build: async (release) => {
+    const found = await pythonEnvironment("bench-python", requirementsIn(join(folder, "python", "requirements.txt")));
+    if (found.folder === null) throw new Error(found.reason);
+    const path = `PYTHONPATH=${join(await sourcesOf(release), "clients", "python", "src")}`;
+    return ["env", path, "PYTHONDONTWRITEBYTECODE=1", join(found.folder, "python"), join(folder, "python", "pairs.py")];
+  },
+};
+
+export const java: Language = {
+  tools: ["mvn", "java", "javac"],
+  peer: { library: "Redisson", server: "redis" },
+  warmUpSeconds: 20,
+  build: async (release) => {
+    const cwd = join(folder, "java");
+    const redisson = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
+    const fetch = async (target: string) => {
+      const output = `-Dmdep.outputFile=${join(target, "target", "classpath")}`;
+      return problemOf(await maven(["--quiet", "dependency:build-classpath", output], { cwd }));
+    };
+    check(await installOnce(redisson, fetch));
+    if (release === undefined) check(problemOf(await maven(["--quiet", "-pl", "client", "compile", ...classpathGoal])));
+    const modules = release === undefined ? javaFolder : await buildReleasedJava(release);
+    const classes = emptyBuildFolder(`bench-java-${release ?? "checkout"}`);
+    // A release runs with the dependencies of the checkout, which is built first.
+    const dependencies = [join(javaFolder, "client"), redisson].map(dependenciesOf);
+    const classpath = [classes, join(modules, "client", "target", "classes"), ...dependencies].join(delimiter);
+    await javac(classpath, classes, [join(cwd, "Pairs.java")]);
+    return ["java", "-cp", classpath, "Pairs"];
+  },
+};
+
+export const typescript: Language = {
+  tools: ["npm"],
+  peer: { library: "redis-semaphore", server: "redis" },
+  warmUpSeconds: 5,
+  build: async (release) => {
+    const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0"];
+    const peer = cachedFolder("bench-typescript", ...packages);
+    check(
+      await installOnce(peer, (target) =>
+        fetchStep("npm", ["install", "--ignore-scripts", "--prefix", target, ...packages]),
+      ),
+    );
+    const program = fileURLToPath(new URL("pairs.js", import.meta.url));
+    return ["env", `NODE_PATH=${join(peer, "node_modules")}`, process.execPath, program, await sourcesOf(release)];
+  },
+};

@@ -1,0 +1,48 @@
+"""Acquires and releases locks through an asyncio library. ../program.ts describes arguments, input and output."""
+
+import asyncio
+import sys
+import time
+from collections.abc import Awaitable, Callable
+
+
+async def serve(tasks: int, pair: Callable[[str], Awaitable[None]]) -> None:
+    async def repeat(name: str, deadline: float) -> int:
+        pairs = 0
+        while pairs == 0 or time.monotonic() < deadline:
+            await pair(name)
+            pairs += 1
+        return pairs
+
+    while ms := await asyncio.to_thread(sys.stdin.readline):
+        deadline = time.monotonic() + int(ms) / 1000
+        print(sum(await asyncio.gather(*(repeat(f"own-{task}", deadline) for task in range(tasks)))), flush=True)
+
+
+async def use_lockmgr(address: str, tasks: int) -> None:
+    import lockmgr
+
+    async def pair(name: str) -> None:
+        async with client.lock(name):
+            pass
+
+    async with lockmgr.connect_async(address) as client:
+        await serve(tasks, pair)
+
+
+async def use_aetcd(address: str, tasks: int) -> None:
+    import aetcd  # type: ignore[import-not-found]
+
+    async def pair(name: str) -> None:
+        # `async with` makes the same calls, but ignores their results.
+        lock = client.lock(name.encode())
+        if not (await lock.acquire() and await lock.release()):
+            raise RuntimeError(f"{name} was not acquired and released")
+
+    host, port = address.split(":")
+    async with aetcd.Client(host, int(port)) as client:
+        await serve(tasks, pair)
+
+
+use = use_lockmgr if sys.argv[1] == "lockmgr" else use_aetcd
+asyncio.run(use(sys.argv[2], int(sys.argv[3])))
