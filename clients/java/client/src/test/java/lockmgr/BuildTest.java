@@ -21,6 +21,12 @@ import org.junit.jupiter.api.Timeout;
 /** The client in builds whose libraries do not fit together. */
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class BuildTest {
+  /**
+   * The class loaders with a copy of Netty, which must never be collected. Unloading its native
+   * library would unregister the native methods of the Netty that serves the other tests.
+   */
+  static final List<ClassLoader> KEPT_LOADERS = new ArrayList<>();
+
   /** Runs in a class loader of its own. */
   public static final class Program implements UnaryOperator<String> {
     /** Is called by reflection. */
@@ -62,6 +68,7 @@ class BuildTest {
                 return Collections.enumeration(found);
               }
             }) {
+      KEPT_LOADERS.add(loader);
       var program = loader.loadClass(Program.class.getName()).getConstructor().newInstance();
       return ((UnaryOperator<String>) program).apply(service.endpoint());
     }

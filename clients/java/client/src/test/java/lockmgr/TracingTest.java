@@ -137,6 +137,7 @@ class TracingTest extends NodeTestBase {
     }
     // It stays open, because the threads of the client load classes until they end.
     var loader = new URLClassLoader(urls.toArray(URL[]::new), ClassLoader.getPlatformClassLoader());
+    BuildTest.KEPT_LOADERS.add(loader);
     assertThrows(ClassNotFoundException.class, () -> loader.loadClass(Span.class.getName()));
     var program = loader.loadClass(Program.class.getName()).getConstructor().newInstance();
     assertTrue(((BiFunction<String, String, Long>) program).apply(ENDPOINT, name) > 0);
