@@ -4399,9 +4399,11 @@ type Welcome struct {
 	Term *uint64 `protobuf:"varint,5,opt,name=term,proto3,oneof" json:"term,omitempty"`
 	// The leader, if it is another node in the region of this one, and reachable. It has this `node_id` in its welcome.
 	// A session at the leader has shorter waits.
-	LeaderId      *string `protobuf:"bytes,6,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LeaderId *string `protobuf:"bytes,6,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
+	// The largest SessionRequest that this node accepts, in bytes. If it is absent, the limit is at least 1024.
+	RequestBytesMax *uint32 `protobuf:"varint,7,opt,name=request_bytes_max,json=requestBytesMax,proto3,oneof" json:"request_bytes_max,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -4474,6 +4476,13 @@ func (x *Welcome) GetLeaderId() string {
 		return *x.LeaderId
 	}
 	return ""
+}
+
+func (x *Welcome) GetRequestBytesMax() uint32 {
+	if x != nil && x.RequestBytesMax != nil {
+		return *x.RequestBytesMax
+	}
+	return 0
 }
 
 // The state of a waiting request.
@@ -4971,7 +4980,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpened\x12K\n" +
 	"\rlease_waiters\x18\x17 \x01(\v2$.lockmgr.v1.ListLeaseWaitersResponseH\x00R\fleaseWaiters\x12E\n" +
 	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSetB\t\n" +
-	"\amessage\"\xfb\x01\n" +
+	"\amessage\"\xc2\x02\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -4979,11 +4988,13 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
 	"clusterUid\x88\x01\x01\x12\x17\n" +
 	"\x04term\x18\x05 \x01(\x04H\x01R\x04term\x88\x01\x01\x12 \n" +
-	"\tleader_id\x18\x06 \x01(\tH\x02R\bleaderId\x88\x01\x01B\x0e\n" +
+	"\tleader_id\x18\x06 \x01(\tH\x02R\bleaderId\x88\x01\x01\x12/\n" +
+	"\x11request_bytes_max\x18\a \x01(\rH\x03R\x0frequestBytesMax\x88\x01\x01B\x0e\n" +
 	"\f_cluster_uidB\a\n" +
 	"\x05_termB\f\n" +
 	"\n" +
-	"_leader_id\"V\n" +
+	"_leader_idB\x14\n" +
+	"\x12_request_bytes_max\"V\n" +
 	"\x06Queued\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x120\n" +
 	"\bobstacle\x18\x02 \x01(\v2\x14.lockmgr.v1.ObstacleR\bobstacle\"Q\n" +

@@ -621,20 +621,22 @@ class ServerMessage(_message.Message):
     def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., lease_waiters: _Optional[_Union[ListLeaseWaitersResponse, _Mapping]] = ..., lease_ttl_set: _Optional[_Union[SetLeaseTtlResponse, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term", "leader_id")
+    __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term", "leader_id", "request_bytes_max")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_UID_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
     lease: OpenLeaseResponse
     node_id: str
     revision: int
     cluster_uid: str
     term: int
     leader_id: str
-    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ...) -> None: ...
+    request_bytes_max: int
+    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ..., request_bytes_max: _Optional[int] = ...) -> None: ...
 
 class Queued(_message.Message):
     __slots__ = ("position", "obstacle")

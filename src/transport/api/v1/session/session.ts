@@ -9,7 +9,13 @@ import type { CallId } from "../../../../actors/core/messages.ts";
 import { type Instant, type LogIndex, memberId, memberName, millis } from "../../../../actors/core/scalars.ts";
 import type { WatchOptions } from "../../../../actors/formats/operations.ts";
 import { escapeControls } from "../../../../host/logger.ts";
-import type { ClientMessage, Hello, SessionRequest, WatchRequest } from "../../../generated/lockmgr/v1/lock.ts";
+import type {
+  ClientMessage,
+  Hello,
+  SessionRequest,
+  WatchRequest,
+  Welcome,
+} from "../../../generated/lockmgr/v1/lock.ts";
 import type { Queued } from "../../calls.ts";
 import type { ServerCall } from "../../grpc/call.ts";
 import { type Keepalive, newKeepalive } from "../../keepalive.ts";
@@ -236,8 +242,7 @@ export class Session {
     const { leaseId, open, afterRevision, withoutLease } = hello;
     if (leaseId === 0n && withoutLease === true && this.#shared.checkLeader !== undefined) {
       return this.#withLeader(() => {
-        const nodeId = this.#shared.context.settings.nodeName;
-        this.#send(id, { $case: "welcome", value: { lease: undefined, nodeId, clusterUid: uid, revision: 0n } });
+        this.#sendWelcome(id, { lease: undefined, clusterUid: uid, revision: 0n });
         this.#state = { type: "open", lease: 0n, helloId: id };
       });
     }
@@ -270,9 +275,8 @@ export class Session {
     this.#openWatch(id, { what: { holder: leaseNamed(lease.leaseId) }, after }, (page) => {
       if (isFailure(page)) return this.#stream.fail(page);
       if (this.#state.type !== "opening") return this.#sendEvents(id, page);
-      const nodeId = this.#shared.context.settings.nodeName;
       const revision = BigInt(after ?? page.response.revision);
-      this.#send(id, { $case: "welcome", value: { lease, nodeId, clusterUid, revision, ...this.#leadership() } });
+      this.#sendWelcome(id, { lease, clusterUid, revision, ...this.#leadership() });
       // A page without events has the current revision, which the client needs to resume its lease later.
       if (after === null) page.next();
       else this.#sendEvents(id, page);
@@ -363,6 +367,11 @@ export class Session {
 
   #send(id: bigint, message: ServerPayload, taken?: () => void): void {
     if (this.#state.type !== "ended") this.#outbox.add({ id, message }, taken);
+  }
+
+  #sendWelcome(id: bigint, welcome: Omit<Welcome, "nodeId">): void {
+    const { nodeName: nodeId, requestBytesMax } = this.#shared.context.settings;
+    this.#send(id, { $case: "welcome", value: { ...welcome, nodeId, requestBytesMax } });
   }
 
   #sendEvents(id: bigint, { response, next }: WatchPage): void {

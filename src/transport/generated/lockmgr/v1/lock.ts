@@ -782,6 +782,8 @@ export interface Welcome {
    * A session at the leader has shorter waits.
    */
   leaderId?: string | undefined;
+  /** The largest SessionRequest that this node accepts, in bytes. If it is absent, the limit is at least 1024. */
+  requestBytesMax?: number | undefined;
 }
 
 /** The state of a waiting request. */
@@ -4882,7 +4884,15 @@ export const ServerMessage: MessageFns<ServerMessage> = {
 };
 
 function createBaseWelcome(): Welcome {
-  return { lease: undefined, nodeId: "", revision: 0n, clusterUid: undefined, term: undefined, leaderId: undefined };
+  return {
+    lease: undefined,
+    nodeId: "",
+    revision: 0n,
+    clusterUid: undefined,
+    term: undefined,
+    leaderId: undefined,
+    requestBytesMax: undefined,
+  };
 }
 
 export const Welcome: MessageFns<Welcome> = {
@@ -4910,6 +4920,9 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.leaderId !== undefined) {
       writer.uint32(50).string(message.leaderId);
+    }
+    if (message.requestBytesMax !== undefined) {
+      writer.uint32(56).uint32(message.requestBytesMax);
     }
     return writer;
   },
@@ -4973,6 +4986,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.leaderId = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.requestBytesMax = reader.uint32();
             continue;
           }
         }
