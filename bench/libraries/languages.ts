@@ -66,25 +66,29 @@ export const python: Language = {
   },
 };
 
+/** The class path for Pairs.java, after the checkout is built. A release gets the same dependencies. */
+export async function pairsClasspath(modules: string): Promise<string> {
+  const cwd = join(folder, "java");
+  const redisson = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
+  const fetch = async (target: string) => {
+    const output = `-Dmdep.outputFile=${join(target, "target", "classpath")}`;
+    return problemOf(await maven(["--quiet", "dependency:build-classpath", output], { cwd }));
+  };
+  check(await installOnce(redisson, fetch));
+  const dependencies = [join(javaFolder, "client"), redisson].map(dependenciesOf);
+  return [join(modules, "client", "target", "classes"), ...dependencies].join(delimiter);
+}
+
 export const java: Language = {
   tools: ["mvn", "java", "javac"],
   peer: { library: "Redisson", server: "redis" },
   warmUpSeconds: 20,
   build: async (release) => {
-    const cwd = join(folder, "java");
-    const redisson = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
-    const fetch = async (target: string) => {
-      const output = `-Dmdep.outputFile=${join(target, "target", "classpath")}`;
-      return problemOf(await maven(["--quiet", "dependency:build-classpath", output], { cwd }));
-    };
-    check(await installOnce(redisson, fetch));
     if (release === undefined) check(problemOf(await maven(["--quiet", "-pl", "client", "compile", ...classpathGoal])));
     const modules = release === undefined ? javaFolder : await buildReleasedJava(release);
     const classes = emptyBuildFolder(`bench-java-${release ?? "checkout"}`);
-    // A release runs with the dependencies of the checkout, which is built first.
-    const dependencies = [join(javaFolder, "client"), redisson].map(dependenciesOf);
-    const classpath = [classes, join(modules, "client", "target", "classes"), ...dependencies].join(delimiter);
-    await javac(classpath, classes, [join(cwd, "Pairs.java")]);
+    const classpath = [classes, await pairsClasspath(modules)].join(delimiter);
+    await javac(classpath, classes, [join(folder, "java", "Pairs.java")]);
     return ["java", "-cp", classpath, "Pairs"];
   },
 };

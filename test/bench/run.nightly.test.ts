@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
+import { findPeers } from "../../bench/systems/peers.ts";
 import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { isInstalled } from "../interop/run.ts";
 import { suite } from "../suite.ts";
@@ -54,6 +55,22 @@ test("small prints a figure for every row, and a ratio if the peer is installed"
   const count = (pattern: RegExp) => table.filter((line) => !line.includes("resting") && pattern.test(line)).length;
   assert.is(count(/ {2}\d[\d. ]* (ms|ms\/s|µs|MiB|pairs\/s|grants\/s)( {2}|$)/), 18, stdout);
   assert.is(count(/ \(\d.* – \d.*\)$/), stdout.includes("etcd is not compared") ? 5 : 18, stdout);
+});
+
+test("libraries compares every row with the last release, and with its peer if that is installed", async () => {
+  const libraries = fileURLToPath(new URL("../../bench/libraries/main.js", import.meta.url));
+  const against = ["release"];
+  let ratios = 6;
+  for (const [name, rows] of Object.entries({ etcd: 4, redis: 2 })) {
+    const [missing] = findPeers([{ name, program: null }], []).missing;
+    if (missing === undefined) {
+      against.push(name);
+      ratios += rows;
+    } else console.log(`\nNOT TESTED: libraries: ${missing}`);
+  }
+  const args = [libraries, "--against", against.join(), "--rounds", "1", "--seconds", "0.1", "--warm-up", "0.1"];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, ratios, stdout);
 });
 
 test("history prints a ratio for every row", async () => {

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Fetches Redisson, and inherits the linters. ../languages.ts compiles the program, for any version of the client. -->
+<!-- Fetches Redisson, and inherits the linters. ../languages.ts compiles the program. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
@@ -20,7 +20,31 @@
     </dependency>
   </dependencies>
 
-  <build>
-    <sourceDirectory>.</sourceDirectory>
-  </build>
+  <profiles>
+    <profile>
+      <id>lint</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>com.diffplug.spotless</groupId>
+            <artifactId>spotless-maven-plugin</artifactId>
+            <configuration>
+              <java>
+                <includes>*.java</includes>
+              </java>
+            </configuration>
+          </plugin>
+          <plugin>
+            <artifactId>maven-checkstyle-plugin</artifactId>
+            <configuration>
+              <configLocation>../../../clients/java/checkstyle.xml</configLocation>
+              <sourceDirectories>
+                <sourceDirectory>.</sourceDirectory>
+              </sourceDirectories>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

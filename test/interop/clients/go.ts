@@ -45,9 +45,12 @@ export async function buildGoDriver(): Promise<Toolchain> {
 
 export const goChecks = {
   "gofmt and go vet find nothing": async () => {
-    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder])), "");
+    const bench = join(root, "bench", "libraries", "go");
+    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench])), "");
     await go("vet", ["./..."]);
     await go("vet", [join(replicaFolder, "replica.go")]);
+    stdoutOf(await runFetching("go", ["mod", "download"], { cwd: bench }));
+    await go("vet", ["."], { cwd: bench });
   },
   [replicaRule]: async (endpoint: string) => {
     const program = join(temporaryDirectory(), "replica");

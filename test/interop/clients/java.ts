@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative } from "node:path";
+import { pairsClasspath } from "../../../bench/libraries/languages.ts";
 import { at, withCluster } from "../../cluster/nodes/cluster.ts";
 import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
@@ -91,6 +92,12 @@ const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"
 export const javaChecks = {
   "all modules compile without warnings, pass their tests and linters, and install": async (endpoint: string) => {
     await installed(endpoint);
+  },
+  "the program of the benchmark compiles without warnings, and passes the linters": async () => {
+    const cwd = join(root, "bench", "libraries", "java");
+    const flags = ["-Xlint:all,-path", "-Werror", "-proc:none", "-cp", await pairsClasspath(javaFolder)];
+    stdoutOf(await run("javac", [...flags, "-d", temporaryDirectory(), "Pairs.java"], { cwd }));
+    stdoutOf(await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd }));
   },
   [replicaRule]: (endpoint: string) => {
     const client = join(javaFolder, "client");

@@ -18,7 +18,8 @@ import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "python");
-const wheelFolder = join(root, "packages", "wheel");
+/** Python outside the client, which gets the same linters. */
+const otherFolders = [replicaFolder, join(root, "packages", "wheel"), join(root, "bench", "libraries", "python")];
 
 /** What `buildPythonDriver` has installed, which the checks use. */
 const installed = { developerPrograms: "", python: "", client: "", mypyCache: "" };
@@ -89,18 +90,9 @@ async function runTests(file: string, env: RunOptions["env"], python = "python")
 
 export const pythonChecks = {
   "ruff and mypy find nothing": async () => {
-    await develop("ruff", [
-      "format",
-      "--no-cache",
-      "--diff",
-      "--config",
-      "pyproject.toml",
-      ".",
-      replicaFolder,
-      wheelFolder,
-    ]);
-    await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", replicaFolder, wheelFolder]);
-    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests", replicaFolder, wheelFolder]);
+    await develop("ruff", ["format", "--no-cache", "--diff", "--config", "pyproject.toml", ".", ...otherFolders]);
+    await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", ...otherFolders]);
+    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests", ...otherFolders]);
   },
   [replicaRule]: (endpoint: string) => checkReplica(pythonCommand(join(replicaFolder, "replica.py")), endpoint),
   "the stubs match the schema": async () => {
