@@ -1,17 +1,10 @@
 // Builds the program of each language. The libraries of the peers go into caches, never into a package of lockmgr.
 
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/interop/cache.ts";
-import {
-  buildReleasedJava,
-  classpathGoal,
-  dependenciesOf,
-  javac,
-  javaFolder,
-  maven,
-} from "../../test/interop/clients/java-build.ts";
+import { classpathGoal, dependenciesOf, javac, maven } from "../../test/interop/clients/java-build.ts";
 import { fetchStep } from "../../test/interop/fetching.ts";
 import { type RunResult, root, run } from "../../test/interop/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../test/interop/toolchains.ts";
@@ -66,7 +59,22 @@ export const python: Language = {
   },
 };
 
-/** The class path for Pairs.java, after the checkout is built. A release gets the same dependencies. */
+/** Compiles a copy, once for each content, because tests may run Maven in the checkout at the same time. */
+async function compileJavaClient(sources: string): Promise<string> {
+  const files = ["clients/java", "proto"]
+    .flatMap((part) => readdirSync(join(sources, part), { recursive: true }).map((path) => `${part}/${path}`))
+    .filter((path) => !path.includes("/target/") && statSync(join(sources, path)).isFile());
+  const copy = cachedFolder("bench-java-client", ...files.map((path) => readFileSync(join(sources, path), "utf8")));
+  const compile = async (target: string) => {
+    for (const path of files) cpSync(join(sources, path), join(target, path));
+    const cwd = join(target, "clients", "java");
+    return problemOf(await maven(["--quiet", "-pl", "client", "compile", ...classpathGoal], { cwd }));
+  };
+  check(await installOnce(copy, compile));
+  return join(copy, "clients", "java");
+}
+
+/** The class path for Pairs.java, with the compiled client in `modules`. */
 export async function pairsClasspath(modules: string): Promise<string> {
   const cwd = join(folder, "java");
   const redisson = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
@@ -75,7 +83,7 @@ export async function pairsClasspath(modules: string): Promise<string> {
     return problemOf(await maven(["--quiet", "dependency:build-classpath", output], { cwd }));
   };
   check(await installOnce(redisson, fetch));
-  const dependencies = [join(javaFolder, "client"), redisson].map(dependenciesOf);
+  const dependencies = [join(modules, "client"), redisson].map(dependenciesOf);
   return [join(modules, "client", "target", "classes"), ...dependencies].join(delimiter);
 }
 
@@ -84,8 +92,7 @@ export const java: Language = {
   peer: { library: "Redisson", server: "redis" },
   warmUpSeconds: 20,
   build: async (release) => {
-    if (release === undefined) check(problemOf(await maven(["--quiet", "-pl", "client", "compile", ...classpathGoal])));
-    const modules = release === undefined ? javaFolder : await buildReleasedJava(release);
+    const modules = await compileJavaClient(await sourcesOf(release));
     const classes = emptyBuildFolder(`bench-java-${release ?? "checkout"}`);
     const classpath = [classes, await pairsClasspath(modules)].join(delimiter);
     await javac(classpath, classes, [join(folder, "java", "Pairs.java")]);
