@@ -166,12 +166,12 @@ final class Calls {
     session = null;
     backlog.clear();
     behind.clear();
-    // A node ends the stream in this way if a request exceeds its REQUEST_BYTES_MAX.
+    // A node that does not announce its REQUEST_BYTES_MAX ends the stream in this way above it.
     boolean isTooLarge = why.code() == Code.OVERLOADED && why.serviceReason.isEmpty();
     var suspects =
         open.stream()
             .filter(call -> isTooLarge && call.id != 0 && !call.isQueued)
-            .filter(call -> call.message.hasAcquire() || call.message.hasProclaim())
+            .filter(call -> Session.isLarge(call.message, call.id))
             .toList();
     for (var call : open) {
       endAttempt(call);
@@ -189,8 +189,10 @@ final class Calls {
     if (session == null || call.id != 0 || call.isEnding || !open.contains(call)) {
       return;
     }
-    if (call.cluster != null && call.cluster != cluster) {
-      loop.post(() -> end(call, null, Errors.otherCluster()));
+    boolean isForeign = call.cluster != null && call.cluster != cluster;
+    var refusal = isForeign ? Errors.otherCluster() : session.refusalOf(call.message);
+    if (refusal != null) {
+      loop.post(() -> end(call, null, refusal));
     } else if (call.staysBehind && followsRelease(call)) {
       behind.add(call);
     } else if (call.isShort() && shortCalls == SHORT_CALLS_MAX) {

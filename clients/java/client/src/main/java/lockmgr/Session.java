@@ -1,5 +1,6 @@
 package lockmgr;
 
+import com.google.protobuf.CodedOutputStream;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
@@ -29,6 +30,9 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   private static final Metadata.Key<String> REASON =
       Metadata.Key.of("lockmgr-reason", Metadata.ASCII_STRING_MARSHALLER);
 
+  /** The lowest REQUEST_BYTES_MAX that a node can have. */
+  private static final int SAFE_BYTES = 1024;
+
   final String node;
   final Attempt attempt;
 
@@ -42,9 +46,13 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   private long lastId;
   private boolean hasEnded;
 
-  /** What waits for flow control. The limits of open calls bound it. */
-  private final Deque<SessionRequest> outbox = new ArrayDeque<>();
+  /** What waits for the flush or for flow control. The limits of open calls bound it. */
+  private final Deque<ClientMessage> outbox = new ArrayDeque<>();
 
+  /** The node's limit for a request, or 0 if it has announced none. */
+  private long bytesMax;
+
+  private final Loop.Step flush;
   private Loop.Step welcomeTimer;
 
   /** The listener must be safe to repeat. The dialer closes the connection. */
@@ -53,6 +61,7 @@ final class Session extends ClientCall.Listener<SessionResponse> {
     node = attempt.target.toString();
     this.loop = loop;
     this.onEnd = onEnd;
+    flush = loop.step(this::flush);
     var options = CallOptions.DEFAULT.withExecutor(loop::post);
     stream = attempt.connection.channel().newCall(LockServiceGrpc.getSessionMethod(), options);
   }
@@ -67,9 +76,29 @@ final class Session extends ClientCall.Listener<SessionResponse> {
         response -> {
           if (response.hasWelcome()) {
             welcomeTimer.cancel();
+            bytesMax = Integer.toUnsignedLong(response.getWelcome().getRequestBytesMax());
           }
           receiver.accept(response);
         });
+  }
+
+  /** Returns why the message must not be the next to be sent, or null. */
+  LockException refusalOf(ClientMessage message) {
+    int bytes = bytesOf(message, lastId + 1);
+    if (bytesMax == 0 || bytes <= bytesMax) {
+      return null;
+    }
+    return Checks.invalid(
+        "the request has "
+            + bytes
+            + " bytes, but the node accepts at most "
+            + bytesMax
+            + " (REQUEST_BYTES_MAX)");
+  }
+
+  /** Whether a message that was sent with this id can be too large for a node. */
+  static boolean isLarge(ClientMessage message, long id) {
+    return bytesOf(message, id) > SAFE_BYTES;
   }
 
   /** Returns the id of the call. The receiver gets its messages, up to the final one. */
@@ -156,22 +185,42 @@ final class Session extends ClientCall.Listener<SessionResponse> {
 
   @Override
   public void onReady() {
-    while (!hasEnded && !outbox.isEmpty() && stream.isReady()) {
-      stream.sendMessage(outbox.remove());
+    if (!outbox.isEmpty()) {
+      flush.post();
     }
   }
 
-  /** Does not block. A renewal passes the messages that wait. */
+  /** Does not block. A renewal or a pong passes the messages that wait. */
   private void write(ClientMessage.Builder message) {
     if (hasEnded) {
       return;
     }
-    var request = SessionRequest.newBuilder().addMessages(message).build();
-    if (message.hasHello() || message.hasRenew()) {
-      stream.sendMessage(request);
+    if (message.hasHello() || message.hasRenew() || message.hasPong()) {
+      stream.sendMessage(SessionRequest.newBuilder().addMessages(message).build());
     } else {
-      outbox.add(request);
-      onReady();
+      outbox.add(message.build());
+      flush.post();
     }
+  }
+
+  /** Follows the steps that were ready before it, so their messages share a request. */
+  private void flush() {
+    while (!hasEnded && !outbox.isEmpty() && stream.isReady()) {
+      var request = SessionRequest.newBuilder();
+      long room = bytesMax == 0 ? SAFE_BYTES : bytesMax;
+      do {
+        room -= bytesOf(outbox.element());
+        request.addMessages(outbox.remove());
+      } while (!outbox.isEmpty() && bytesOf(outbox.element()) <= room);
+      stream.sendMessage(request.build());
+    }
+  }
+
+  private static int bytesOf(ClientMessage message) {
+    return CodedOutputStream.computeMessageSize(SessionRequest.MESSAGES_FIELD_NUMBER, message);
+  }
+
+  private static int bytesOf(ClientMessage message, long id) {
+    return bytesOf(message.toBuilder().setId(id).build());
   }
 }

@@ -36,6 +36,8 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
 
   final List<Call> calls = new CopyOnWriteArrayList<>();
   volatile Predicate<ClientMessage> holdsBack = message -> false;
+  final List<SessionRequest> requests = new CopyOnWriteArrayList<>();
+  volatile int requestBytesMax;
   volatile long term = 1;
   volatile long usableMs = 600_000;
   private final Server server;
@@ -64,7 +66,7 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
   Lock.Welcome.Builder welcome() {
     var welcome = Lock.Welcome.newBuilder().setNodeId(endpoint()).setTerm(term);
     welcome.getLeaseBuilder().setLeaseId(LEASE).setUsableMs(usableMs);
-    return welcome;
+    return welcome.setRequestBytesMax(requestBytesMax);
   }
 
   void respond(Call call) {
@@ -94,6 +96,7 @@ final class FakeService extends LockServiceGrpc.LockServiceImplBase implements A
     return new StreamObserver<>() {
       @Override
       public void onNext(SessionRequest request) {
+        requests.add(request);
         for (var message : request.getMessagesList()) {
           var call = new Call(message, responses);
           if (!holdsBack.test(message)) {

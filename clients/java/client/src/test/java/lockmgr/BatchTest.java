@@ -1,0 +1,142 @@
+package lockmgr;
+
+import static lockmgr.NodeTestBase.assertFails;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.grpc.Status;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import lockmgr.LockException.Code;
+import lockmgr.internal.RawCalls;
+import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.SessionRequest;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** How calls share the requests of a stream. */
+@Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class BatchTest {
+  /** The id, and the tags and lengths of the message, its call and a long name. */
+  private static final int FRAME_BYTES = 11;
+
+  private static final LockRequest LARGE = LockRequest.of("large").metadata("m".repeat(2000));
+
+  private FakeService service;
+  private LockClient client;
+  private Loop loop;
+
+  @BeforeEach
+  void startService() throws IOException {
+    service = new FakeService();
+  }
+
+  @AfterEach
+  void stop() {
+    client.close();
+    service.close();
+  }
+
+  private void connect(int requestBytesMax) throws InterruptedException {
+    service.requestBytesMax = requestBytesMax;
+    client = NodeTestBase.patient(service.endpoint()).connect();
+    try (var lock = (Grant) client.acquire("first")) {
+      loop = lock.keeper.loop;
+    }
+  }
+
+  private static ClientMessage verifyOf(int bytes) {
+    var message = ClientMessage.newBuilder();
+    message.getVerifyBuilder().setLock("a".repeat(bytes - FRAME_BYTES));
+    return message.build();
+  }
+
+  /** The calls are made in one step of the loop, so all are ready together. */
+  private List<CompletableFuture<RawCalls.Response>> send(Stream<ClientMessage> messages) {
+    var calls = messages.map(it -> ((RawCalls) client).call(it, null, NodeTestBase.LONG, null));
+    return CompletableFuture.supplyAsync(calls::toList, loop::post).join();
+  }
+
+  private List<CompletableFuture<RawCalls.Response>> send(Integer... sizes) {
+    return send(Stream.of(sizes).map(BatchTest::verifyOf));
+  }
+
+  private List<Integer> sentSizes() {
+    return service.requests.stream()
+        .filter(request -> request.getMessages(0).hasVerify())
+        .map(SessionRequest::getSerializedSize)
+        .toList();
+  }
+
+  private void failStream(FakeService.Call call, Status status) {
+    synchronized (call.stream()) {
+      call.stream().onError(status.asException());
+    }
+  }
+
+  @Test
+  void readyCallsKeepTheirOrderAndAreSplitExactlyAtTheLimit() throws Exception {
+    connect(2000);
+    send(500, 500, 1000, 1000, 1001, 200).forEach(Futures::join);
+    assertEquals(List.of(2000, 1000, 1201), sentSizes());
+  }
+
+  @Test
+  void nodeThatAnnouncesNoLimitGetsSmallBatchesAndLargeMessagesAlone() throws Exception {
+    connect(0);
+    send(512, 512, 512, 513, 3000, 200).forEach(Futures::join);
+    assertEquals(List.of(1024, 512, 513, 3000, 200), sentSizes());
+  }
+
+  @Test
+  void onlyTheMessageAboveTheLimitFails() throws Exception {
+    connect(2000);
+    var calls = send(2001, 2000);
+    assertEquals(
+        "the request has 2001 bytes, but the node accepts at most 2000 (REQUEST_BYTES_MAX)",
+        assertFails(Code.INVALID, () -> Futures.join(calls.get(0))).getMessage());
+    calls.get(1).get();
+    assertEquals(List.of(2000), sentSizes());
+  }
+
+  @Test
+  void renewalPassesTheCallsThatAreReady() throws Exception {
+    connect(2000);
+    var renew = ClientMessage.newBuilder();
+    renew.getRenewBuilder().setLeaseId(FakeService.LEASE + 1);
+    send(Stream.of(verifyOf(200), renew.build()));
+    var first = service.await(it -> it.hasVerify() || it.getRenew().equals(renew.getRenew()), 1);
+    assertTrue(first.message().hasRenew());
+  }
+
+  @Test
+  void requestThatIsTooLargeForTheNextNodeIsCancelled() throws Exception {
+    connect(4000);
+    service.holdsBack = ClientMessage::hasAcquire;
+    var lock = client.acquireAsync(LARGE);
+    var sent = service.await(ClientMessage::hasAcquire, 2);
+    service.requestBytesMax = 1024;
+    failStream(sent, Status.UNAVAILABLE);
+    assertFails(Code.INVALID, () -> Futures.join(lock));
+    assertEquals(
+        sent.message().getAcquire().getRequestId(),
+        service.await(ClientMessage::hasCancel, 1).message().getCancel().getRequestId());
+  }
+
+  @Test
+  void smallRequestOutlastsTheStreamThatALargeOneHasEnded() throws Exception {
+    connect(0);
+    service.holdsBack = ClientMessage::hasAcquire;
+    var small = client.acquireAsync("small");
+    var large = client.acquireAsync(LARGE);
+    var sent = service.await(ClientMessage::hasAcquire, 3);
+    service.holdsBack = message -> false;
+    failStream(sent, Status.RESOURCE_EXHAUSTED);
+    assertFails(Code.OVERLOADED, () -> Futures.join(large));
+    assertEquals(List.of("small"), small.get().names());
+  }
+}
