@@ -8,8 +8,12 @@ import { root } from "./setup.mjs";
 
 /** @typedef {{ code: number | string | null, output: string }} FileResult */
 
-/** Ends a file that hangs. On a machine that is ten times slower, a file with real nodes takes a quarter of an hour. */
-const fileMsMax = 30 * 60_000;
+/**
+ * Ends a file that hangs. On a machine that is ten times slower, a file with real nodes takes a quarter of an hour. The
+ * nightly week of history computes for 20 minutes, and shares its core.
+ * @param {string} file
+ */
+const minutesMaxOf = (file) => (file.endsWith(".nightly.test.ts") ? 55 : 30);
 
 /** @param {string} file */
 const compiled = (file) => join(root, "dist", file.replace(/\.ts$/, ".js"));
@@ -18,7 +22,7 @@ const compiled = (file) => join(root, "dist", file.replace(/\.ts$/, ".js"));
  * @param {string} file
  * @returns {Promise<FileResult>}
  */
-export const runAlone = (file) => resultOf(start([compiled(file)], "ignore"), null);
+export const runAlone = (file) => resultOf(start([compiled(file)], "ignore"), null, file);
 
 /** Runs one file at a time. If a file ends the process, that file fails, and the next one gets a new process. */
 export function newSharedProcess() {
@@ -34,7 +38,7 @@ export function newSharedProcess() {
         child.stdin?.on("error", () => undefined);
       }
       child.stdin?.write(`${compiled(file)}\n`);
-      return resultOf(child, `${endMark}\n`);
+      return resultOf(child, `${endMark}\n`, file);
     },
     /** Lets the process exit, so that it removes its temporary files. */
     end: async () => {
@@ -61,14 +65,14 @@ const start = (args, input) =>
  * @param {string | null} endMark
  * @returns {Promise<FileResult>}
  */
-function resultOf(child, endMark) {
+function resultOf(child, endMark, file = "") {
   return new Promise((resolve) => {
     const streams = [child.stdout, child.stderr];
     let output = "";
     let limit = setTimeout(() => {
-      output += `\nnot finished after ${fileMsMax / 60_000} minutes\n`;
+      output += `\nnot finished after ${minutesMaxOf(file)} minutes\n`;
       killGroup(child);
-    }, fileMsMax);
+    }, minutesMaxOf(file) * 60_000);
     /** @param {string} text */
     const collect = (text) => {
       output += text;
