@@ -107,7 +107,8 @@ async function image(report: Report): Promise<boolean> {
       .filter((line) => / COPY /.test(line))
       .reduce((total, line) => total + Number(line.split(" ", 1)[0]), 0);
     console.log(`      ${Math.round(added / 1e6)} MB on top of the node image`);
-    ok(added < 60e6, layers);
+    // About a tenth more than the size that DEPLOYMENT.md states.
+    ok(added < 90e6, layers);
     const unexpected = await must(
       docker(
         "run",
