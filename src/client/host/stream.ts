@@ -1,4 +1,4 @@
-// One gRPC stream to one node. Sends the messages of an event-loop turn together, and lets renewals overtake the others.
+// One gRPC stream to one node. Sends the messages of an event-loop turn together.
 
 import { connectivityState, type ServiceError } from "@grpc/grpc-js";
 import type { HttpProxy } from "../../system/proxy.ts";
@@ -10,6 +10,7 @@ import {
 import { connectionProblem, status, unknownHostProblem } from "../keeper/errors.ts";
 import type { FromStream, Route } from "../keeper/state.ts";
 import type { Security } from "../threads/messages.ts";
+import { Batches } from "./batches.ts";
 import { type NodeClient, nodeClientFor } from "./credentials.ts";
 
 export interface Stream {
@@ -19,13 +20,14 @@ export interface Stream {
 
 type Deliver = (message: FromStream) => void;
 
-/** A node limits the size of a request, by default to 64 KiB. Only a single message can be larger than this. */
-const requestBytesMax = 16 * 1024;
-/** This many messages of the usual size fit into one request. */
-const batchMessagesMax = 128;
-const channelOptions = { "grpc.max_receive_message_length": 16 * 1024 * 1024, "grpc.enable_retries": 0 };
+const channelOptions = {
+  "grpc.max_receive_message_length": 16 * 1024 * 1024,
+  "grpc.enable_retries": 0,
+  // Even without retries, grpc-js confirms all writes at once that fit into this buffer.
+  "grpc.per_rpc_retry_buffer_size": 0,
+};
 
-const { path, requestSerialize, responseDeserialize } = LockServiceService.session;
+const { path, responseDeserialize } = LockServiceService.session;
 
 /** Calls `deliver` neither before it has returned, nor after `close`. */
 export function openStream(route: Route, proxy: HttpProxy | null, security: Security, deliver: Deliver): Stream {
@@ -39,31 +41,17 @@ export function openStream(route: Route, proxy: HttpProxy | null, security: Secu
   }
 }
 
-/** Encodes the messages in one request, or in several if that would be too large. */
-function requestsOf(messages: ClientMessage[]): Buffer[] {
-  const bytes = requestSerialize({ messages });
-  if (bytes.length <= requestBytesMax || messages.length === 1) return [bytes];
-  const count = Math.max(1, Math.floor((messages.length * requestBytesMax) / bytes.length));
-  const requests: Buffer[] = [];
-  for (let at = 0; at < messages.length; at += count) requests.push(...requestsOf(messages.slice(at, at + count)));
-  return requests;
-}
-
 function connect({ client, metadata, authority }: NodeClient, deliver: Deliver): Stream {
   const call = client.makeBidiStreamRequest(path, (bytes: Buffer) => bytes, responseDeserialize, metadata);
   let isOpen = true;
-  const batch: ClientMessage[] = [];
+  const batches = new Batches();
+  let isFlushing = false;
 
-  const send = (messages: ClientMessage[]) => {
-    try {
-      for (const request of requestsOf(messages)) call.write(request);
-    } catch (error) {
-      // The next stream repeats the calls.
-      setImmediate(() => broken(status.unavailable, `cannot send: ${String(error)}`));
-    }
-  };
+  // B3: gRPC gets one request at a time, because a renewal cannot pass those that it has.
   const flush = () => {
-    while (isOpen && batch.length > 0 && !call.writableNeedDrain) send(batch.splice(0, batchMessagesMax));
+    const request = isOpen ? batches.take() : null;
+    isFlushing = request !== null;
+    if (request !== null) call.write(request, flush);
   };
   const report: Deliver = (message) => {
     if (isOpen) deliver(message);
@@ -79,9 +67,11 @@ function connect({ client, metadata, authority }: NodeClient, deliver: Deliver):
     else if (isOpen) channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, checkState);
   };
   checkState();
-  call.on("drain", flush);
   call.on("data", ({ messages }: SessionResponse) => {
-    for (const message of messages) report({ type: "received", message });
+    for (const message of messages) {
+      if (message.message?.$case === "welcome") batches.limit = message.message.value.requestBytesMax;
+      report({ type: "received", message });
+    }
   });
   call.on("error", ({ code, details, message, metadata: trailers }: ServiceError) => {
     const problem = unknownHostProblem(code, details, authority) ?? connectionProblem(details || message);
@@ -90,9 +80,18 @@ function connect({ client, metadata, authority }: NodeClient, deliver: Deliver):
   call.on("end", () => broken(status.unavailable, "the server closed the session"));
   return {
     write: (message) => {
-      if (message.message?.$case === "renew") send([message]);
-      else if (batch.push(message) === 1) setImmediate(flush);
-      else if (batch.length === batchMessagesMax) flush();
+      try {
+        batches.add(message);
+      } catch (error) {
+        // B4: the keeper handles it like an error of the node, and so cancels a request that it has sent before.
+        const problem = `cannot send the request: ${(error as Error).message}`;
+        const value = { code: status.invalidArgument, message: problem, reason: "" };
+        setImmediate(() =>
+          report({ type: "received", message: { id: message.id, message: { $case: "error", value } } }),
+        );
+      }
+      if (!isFlushing) setImmediate(flush);
+      isFlushing = true;
     },
     close: () => {
       isOpen = false;

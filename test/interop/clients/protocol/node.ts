@@ -6,8 +6,9 @@ import { createServer, type Server as Listener, type Socket } from "node:net";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import type { ClientPayload, ServerPayload } from "../../../../src/client/threads/messages.ts";
 import {
+  type ClientMessage,
   LockServiceService,
-  type SessionRequest,
+  SessionRequest,
   type SessionResponse,
 } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../../../src/transport/generated/lockmgr/v1/types.ts";
@@ -30,6 +31,11 @@ export interface Stream {
   isOpen: boolean;
   /** Its messages get no response, unless a script gives one. */
   isSilent: boolean;
+  /** The requests that the node has read. */
+  readonly batches: { readonly bytes: number; readonly kinds: readonly (Kind | undefined)[] }[];
+  /** The node reads nothing until `resume`. */
+  readonly pause: () => void;
+  readonly resume: () => void;
   readonly send: (id: bigint, message: ServerPayload) => void;
   /** Sends a page with events of the lease. */
   readonly tell: (...events: readonly Partial<Event>[]) => void;
@@ -42,10 +48,14 @@ export interface Call<Of extends Kind = Kind> {
   readonly id: bigint;
   readonly value: Extract<ClientPayload, { $case: Of }>["value"];
   readonly at: number;
+  /** The size of a request with only this message. */
+  readonly bytes: number;
   readonly stream: Stream;
   /** Default: the response of the table. An error for a hello ends the stream with that status. */
   readonly respond: (response?: ServerPayload) => void;
 }
+
+const sizeOf = (messages: ClientMessage[]): number => SessionRequest.encode({ messages }).finish().length;
 
 export class ScriptedNode {
   table = new Table("first");
@@ -177,6 +187,9 @@ export class ScriptedNode {
       node,
       isOpen: true,
       isSilent: false,
+      batches: [],
+      pause: () => wire.pause(),
+      resume: () => wire.resume(),
       send,
       tell: (...events) => send(helloId, page(++this.table.revision, ...events)),
       end: () => send(helloId, noLeader),
@@ -187,12 +200,15 @@ export class ScriptedNode {
       wire.end();
     });
     wire.on("data", ({ messages }: SessionRequest) => {
-      for (const { id, message } of messages) {
+      stream.batches.push({ bytes: sizeOf(messages), kinds: messages.map(({ message }) => message?.$case) });
+      for (const each of messages) {
+        const { id, message } = each;
         if (message === undefined || !stream.isOpen) continue;
         if (message.$case === "hello") helloId = id;
         const respond = (response = this.table.execute(message, node, lease)) => response && send(id, response);
         this.#changed(`${label} -> ${id} ${message.$case}`, message.value);
-        this.#received({ kind: message.$case, id, value: message.value, at: performance.now(), stream, respond });
+        const { $case: kind, value } = message;
+        this.#received({ kind, id, value, bytes: sizeOf([each]), at: performance.now(), stream, respond });
       }
     });
   }

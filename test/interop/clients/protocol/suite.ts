@@ -5,6 +5,7 @@ import type { Report } from "../../report.ts";
 import { type Driver, startDriver } from "../driver.ts";
 import { languages } from "../languages.ts";
 import { play, type Script } from "./script.ts";
+import { batchScripts } from "./scripts/batches.ts";
 import { closingScripts } from "./scripts/closing.ts";
 import { comparisonScripts } from "./scripts/comparisons.ts";
 import { connectionScripts } from "./scripts/connections.ts";
@@ -20,6 +21,7 @@ export const scripts: readonly Script[] = [
   ...closingScripts,
   ...moveScripts,
   ...requestScripts,
+  ...batchScripts,
   ...watchScripts,
   ...comparisonScripts,
   ...lockScripts,

@@ -56,6 +56,8 @@ export class Table {
   revision = 10n;
   lastToken = 0n;
   leader: string | undefined;
+  /** Undefined: the welcome announces no limit. */
+  requestBytesMax: number | undefined = 64 * 1024;
   grants: Grant[] = [];
   readonly clusterUid: string;
   /** The request ids that have opened leases. The first has the lease 1. */
@@ -118,7 +120,7 @@ export class Table {
   }
 
   #welcome({ leaseId, open, afterRevision, clusterUid: expected }: Hello, nodeId: string): ServerPayload {
-    const { clusterUid } = this;
+    const { clusterUid, requestBytesMax } = this;
     if (leaseId !== 0n && expected && expected !== clusterUid) return leaseUnknown;
     if (leaseId === 0n && open !== undefined) {
       this.#times = { ttlMs: open.ttlMs, usableMs: BigInt(usableMs(Number(open.ttlMs))) };
@@ -126,7 +128,10 @@ export class Table {
     }
     const lease = { ...this.#times, leaseId: leaseId || BigInt(this.#openings.indexOf(open?.requestId ?? "") + 1) };
     const revision = afterRevision || this.revision;
-    return { $case: "welcome", value: { lease, nodeId, clusterUid, revision, ...this.#leadership(nodeId) } };
+    return {
+      $case: "welcome",
+      value: { lease, nodeId, clusterUid, revision, requestBytesMax, ...this.#leadership(nodeId) },
+    };
   }
 
   #grant({ requestId, demands, context }: AcquireRequest, leaseId: bigint): ServerPayload {

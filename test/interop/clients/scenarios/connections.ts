@@ -47,6 +47,20 @@ export const connectionScenarios: readonly Scenario[] = [
     },
   },
   {
+    rule: "with the smallest REQUEST_BYTES_MAX, many requests at once succeed, and one that is too large fails alone",
+    connect: null,
+    run: ({ connect, hold, request }) =>
+      withCluster({ size: 1, env: { REQUEST_BYTES_MAX: "1024" } }, async ({ sites }) => {
+        await expect(connect({ endpoints: at(sites, 0).grpc }));
+        const locks = Array.from({ length: 64 }, (_, index) => hold({ names: [`a${index}`] }));
+        const { response } = request({ metadata: "x".repeat(1_024) });
+        await Promise.all(locks.map(async (lock) => expect((await lock).unlock())));
+        await expect(response, { error: "INVALID" });
+        assert.match((await response).message ?? "", /REQUEST_BYTES_MAX/);
+        await expect((await hold({ metadata: "x".repeat(700) })).unlock());
+      }),
+  },
+  {
     rule: "with TLS, the node must be trusted, and the client needs a certificate or a current token",
     connect: null,
     run: async ({ driver, connect, hold }) => {

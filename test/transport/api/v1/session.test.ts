@@ -42,7 +42,8 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   assert.equal(others, []);
   const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_850n };
   const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined, term: 0n, leaderId: undefined };
-  assert.equal(welcome, { id: 1n, message: { $case: "welcome", value } });
+  const { requestBytesMax } = harness.context.settings;
+  assert.equal(welcome, { id: 1n, message: { $case: "welcome", value: { ...value, requestBytesMax } } });
   assert.is(harness.pipe.resumed, 1);
   harness.watched(22, [event(21, { kind: "forced", text: "why" })]);
   const [events] = harness.takeFrames().flat();
