@@ -44,6 +44,7 @@ from lockmgr._keeper.session import Session
 from lockmgr._keeper.stream import Stream
 from lockmgr._keeper.watch import BUFFERED_MAX, Watch
 from lockmgr._options import settings_in
+from lockmgr._stage import Stage, Wakeups
 from lockmgr.v1 import lock_pb2 as wire
 from lockmgr.v1 import types_pb2 as types
 
@@ -559,6 +560,30 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
                 await asyncio.sleep(PATIENCE)
                 self.fail("the block was not cancelled")
 
+    async def test_a_loss_does_not_hide_another_cancellation_of_the_block(self) -> None:
+        async def work() -> None:
+            async with self.connect().lock_async(self.name):
+                self.http(":forceRelease", b'{"reason": "stuck"}')
+                with suppress(asyncio.CancelledError):
+                    await asyncio.sleep(PATIENCE)
+                task.cancel()
+                await asyncio.sleep(PATIENCE)
+
+        task = asyncio.create_task(work())
+        await asyncio.wait([task])
+        self.assertTrue(task.cancelled())
+
+    async def test_a_batch_of_messages_wakes_the_event_loop_once(self) -> None:
+        loop, stages, wakeups = asyncio.get_running_loop(), [Stage(), Stage()], Wakeups()
+        waiting = asyncio.gather(*(stage.wait_async() for stage in stages))
+        await asyncio.sleep(0)
+        with patch.object(loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe) as wake:
+            for stage in stages:
+                stage.reach({"type": "done"}, wakeups)
+            wakeups.deliver()
+        await waiting
+        self.assertEqual(wake.call_count, 1)
+
     async def test_a_timeout_of_the_block_is_not_a_loss(self) -> None:
         with self.assertRaises(TimeoutError):
             async with self.connect().lock_async(self.name):
@@ -999,17 +1024,21 @@ class Buffers(unittest.IsolatedAsyncioTestCase):
         self.session = Session(settings_in(ENDPOINTS, None, 10, None, None, 10, False, None, None), 0, *[unused] * 3)
         self.stream = self.session.stream = Stream(unused, unused)
         self.items: list[Any] = []
+        self.unread: list[wire.ClientMessage] = []
         command = {"type": "watch", "request": {"prefix": ""}, "traceparent": None}
         self.watch = Watch(self.session, command, lambda items=(), **_: self.items.extend(items))
         self.running = asyncio.create_task(self.watch.run())
         self.addCleanup(self.running.cancel)
 
     async def sent(self) -> wire.ClientMessage:
-        return (await asyncio.wait_for(self.stream._outbox.get(), PATIENCE))[-1]
+        if not self.unread:
+            batch = await asyncio.wait_for(self.stream._outbox.take(), PATIENCE)
+            self.unread += wire.SessionRequest.FromString(batch).messages
+        return self.unread.pop(0)
 
     def respond(self, call: wire.ClientMessage, revision: int, count: int) -> None:
         events = [types.Event(token=token) for token in range(count)]
-        self.stream._inboxes[call.id].put_nowait(wire.ServerMessage(events={"events": events, "revision": revision}))
+        self.stream._inboxes[call.id].put(wire.ServerMessage(events={"events": events, "revision": revision}))
 
     def read_all(self) -> int:
         before = None
@@ -1022,24 +1051,24 @@ class Buffers(unittest.IsolatedAsyncioTestCase):
         for revision in (5, 6, 7):
             self.respond(call, revision, BUFFERED_MAX)
         self.assertEqual((await self.sent()).forget, call.id)
-        self.assertEqual((self.items, self.stream._outbox.qsize()), ([], 0))
+        self.assertEqual((self.items, len(self.stream._outbox) + len(self.unread)), ([], 0))
         self.assertEqual(self.read_all(), 2 * BUFFERED_MAX)
         self.assertEqual((await self.sent()).watch.after_revision, 6)
 
     async def test_initial_grants_are_not_repeated_if_the_stream_breaks_between_them(self) -> None:
         self.respond(call := await self.sent(), 0, 3)
-        self.stream._inboxes.pop(call.id).put_nowait(None)
+        self.stream._inboxes.pop(call.id).put(None)
         self.respond(call := await self.sent(), 0, 3)
         self.respond(call, 5, 1)
-        self.stream._inboxes.pop(call.id).put_nowait(wire.ServerMessage(error={"code": 8, "reason": "unread"}))
+        self.stream._inboxes.pop(call.id).put(wire.ServerMessage(error={"code": 8, "reason": "unread"}))
         self.assertEqual(((await self.sent()).watch.after_revision, self.read_all()), (5, 4))
 
     def respond_with(self, call: wire.ClientMessage, revision: int, *revisions: int) -> None:
         events = [types.Event(revision=each) for each in revisions]
-        self.stream._inboxes[call.id].put_nowait(wire.ServerMessage(events={"events": events, "revision": revision}))
+        self.stream._inboxes[call.id].put(wire.ServerMessage(events={"events": events, "revision": revision}))
 
     async def break_stream(self, call: wire.ClientMessage) -> wire.ClientMessage:
-        self.stream._inboxes.pop(call.id).put_nowait(None)
+        self.stream._inboxes.pop(call.id).put(None)
         return await self.sent()
 
     def positions(self) -> list[tuple[int, int]]:

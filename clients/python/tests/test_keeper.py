@@ -14,7 +14,9 @@ import grpc
 import psutil
 
 from lockmgr._deadlines import Deadlines
+from lockmgr._errors import LockError
 from lockmgr._keeper.comparison import CALLS_MAX
+from lockmgr._keeper.outbox import Outbox, encode
 from lockmgr._keeper.requests import Requests
 from lockmgr._keeper.session import Session
 from lockmgr._keeper.stream import Stream
@@ -32,8 +34,9 @@ class Service:
         self.term = 1
         self.streams: dict[str, asyncio.Queue[wire.ServerMessage]] = {}
         self.received: list[tuple[str, wire.ClientMessage]] = []
+        self.batches: list[list[str | None]] = []
         self.responses: dict[str, Callable[[Any], dict[str, Any]]] = {
-            "hello": lambda _: {"welcome": {"lease": LEASE, "term": self.term}},
+            "hello": lambda _: {"welcome": {"lease": LEASE, "term": self.term, "request_bytes_max": 2048}},
             "renew": lambda _: {"renewed": {"usable_ms": LEASE["usable_ms"], "term": self.term}},
             "list_lease_waiters": lambda _: {"lease_waiters": {}},
             "list_locks": lambda _: {"locks": {}},
@@ -44,6 +47,7 @@ class Service:
     async def serve(self, requests: AsyncIterator[wire.SessionRequest], context: Any) -> AsyncIterator[Any]:
         async def read() -> None:
             async for request in requests:
+                self.batches.append([message.WhichOneof("message") for message in request.messages])
                 for message in request.messages:
                     self.received.append((peer, message))
                     if (kind := message.WhichOneof("message")) in self.responses:
@@ -153,6 +157,67 @@ class Streams(Case):
         [renewal] = [message for message in self.service.all("renew") if message.renew.lease_id == 7]
         order = [message for _, message in self.service.received]
         self.assertLess(order.index(renewal), order.index(check))
+
+
+class Batches(Case):
+    async def asyncTearDown(self) -> None:
+        self.posted.clear()
+        for request in self.service.all("acquire")[-1:]:  # An open request would start a task while the loop closes.
+            self.service.respond(request, acquired={"held": {}})
+            await self.until(lambda: any("LOCKED" in message.get("error", ()) for message in self.posted))
+        await super().asyncTearDown()
+
+    async def test_commands_that_arrive_together_share_a_batch_in_their_order(self) -> None:
+        await self.grant(await self.request("a"), 1)
+        commands: list[dict[str, Any]] = [
+            {"type": "watch", "number": 1, "request": {"lock": "a"}},
+            {"type": "proclaim", "number": 2, "grant": 0, "metadata": ""},
+            {"type": "end", "number": 0, "is_seen": True},
+            {"type": "acquire", "number": 3, "request": request_in("a", {}, "task"), "wait": 60},
+            {"type": "check", "number": 4, "lock": "a"},
+        ]
+        for command in commands:
+            self.requests.receive({**command, "traceparent": None})
+        await self.until_more("check")
+        [batch] = [batch for batch in self.service.batches if "check" in batch]
+        self.assertEqual(batch[-5:], ["watch", "proclaim", "release", "acquire", "check"])
+
+    async def test_a_request_does_not_pass_the_cancellation_of_an_earlier_one(self) -> None:
+        await self.grant(await self.request("a"), 1)
+        acquire = {"type": "acquire", "request": request_in("a", {}, "task"), "wait": None, "traceparent": None}
+        commands = asyncio.Queue[dict[str, Any]]()
+        for number in (0, 1):
+            commands.put_nowait({"type": "end", "number": number, "is_seen": False, "traceparent": None})
+            commands.put_nowait({**acquire, "number": number + 1})
+        self.addCleanup(asyncio.create_task(self.requests.serve(commands.get)).cancel)
+        await self.until_more("acquire", 2)
+        kinds = [kind for batch in self.service.batches for kind in batch if kind in ("acquire", "cancel")]
+        self.assertEqual(kinds, ["acquire", "cancel", "acquire", "cancel", "acquire"])
+
+    async def test_a_request_that_is_too_large_or_cannot_be_encoded_fails_alone(self) -> None:
+        for number, metadata in ((8, "x" * 2048), (9, "\ud800")):
+            request = {**request_in("a", {}, "task"), "metadata": metadata}
+            self.requests.receive(
+                {"type": "acquire", "number": number, "request": request, "wait": 0, "traceparent": None}
+            )
+        self.assertEqual((await self.request("b")).acquire.demands[0].lock, "b")
+        large, _ = [LockError(*message["error"]) for message in self.posted]
+        self.assertRegex(str(large), r"^INVALID: .* 2\d{3} bytes.* 2048 \(REQUEST_BYTES_MAX\)")
+        self.assertEqual([len(self.service.all(kind)) for kind in ("hello", "acquire")], [1, 1])
+
+    async def test_batches_end_exactly_at_the_limit(self) -> None:
+        overhead = len(encode({"traceparent": "x" * 500})) - 500
+        for limit, sizes, expected in (
+            (2000, [1000, 1000, 1000, 1001, 2000], [2000, 1000, 1001, 2000]),
+            (0, [512, 512, 512, 513, 5000, 200], [1024, 512, 513, 5000, 200]),
+        ):
+            outbox, batches = Outbox(), []
+            outbox.bytes_max = limit
+            for size in sizes:
+                outbox.put(traceparent="x" * (size - overhead))
+            while outbox:
+                batches.append(len(await outbox.take()))
+            self.assertEqual(batches, expected)
 
 
 def held(name: str, token: int) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""Exchanges lines of JSON with a keeper process.
+"""Exchanges lines of JSON with a keeper process: a line to it is one command, and a line from it lists messages.
 
 Only the two threads of a link use its socket. So a KeyboardInterrupt cannot cut a message in half, a signal handler may
 call the client, and sending never blocks an event loop. They are native threads, also under gevent and eventlet.
@@ -12,11 +12,11 @@ import logging
 import math
 import os
 import sys
-from _queue import Empty, SimpleQueue
+from _queue import SimpleQueue
 from _thread import get_native_id
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn, Self, TypeVar
@@ -26,8 +26,9 @@ from ._deadlines import Cause
 from ._errors import Ending, LockError
 from ._exit import Exit
 from ._green import Hub, current_hub, is_patched, start_native_thread
-from ._options import DAY, Settings
+from ._options import Settings
 from ._process import KeeperProcess
+from ._stage import Stage, Wakeups
 from ._trace import traceparent
 
 Result = TypeVar("Result")
@@ -37,60 +38,13 @@ _links: set["Link"] = set()
 _enclosing: ContextVar[tuple["Call", ...]] = ContextVar("lockmgr-blocks", default=())
 """The blocks around the running code. Tasks and callbacks inherit them, because their block may wait for them."""
 _numbers = itertools.count()
+_STAGES = {"granted": 1, "asked": 2, "ended": 3, "sent": 4, "done": 5}
+"""How many stages of its call a message reaches."""
+_NO_SIGNAL = getattr(_socket, "MSG_NOSIGNAL", 0)
 _CLOSE_MAX = 10
 """Without progress, the keeper gives up much earlier, unless it hangs."""
 _WARNINGS_MAX = 100
 """If `close` leaves more locks behind, a warning names several."""
-
-
-class Stage:
-    """A message to wait for. A KeyboardInterrupt can leave the mutex of a Future or an Event locked; this has none."""
-
-    def __init__(self) -> None:
-        self.message: dict[str, Any] = {}
-        self._wakers: list[Callable[[], object]] = []
-
-    def reach(self, message: dict[str, Any]) -> None:
-        self.message = self.message or message
-        for wake in self._wakers.copy():
-            with suppress(RuntimeError):  # The event loop of the waiting task is closed.
-                wake()
-
-    def wait(self, timeout: float | None = None) -> dict[str, Any]:
-        """Returns the message, or an empty one after the timeout. Other greenlets run meanwhile."""
-        if self.message or (hub := current_hub()) is None:
-            return self.wait_natively(timeout)
-        woken = hub.new_queue()
-        with self._waking(lambda: hub.spawn(lambda: woken.put(None))):
-            while not self.message:
-                with suppress(Empty):  # Without a timer, gevent takes the wait for a deadlock.
-                    woken.get(timeout=DAY if timeout is None else timeout)
-                if timeout is not None:
-                    break
-        return self.message
-
-    def wait_natively(self, timeout: float | None = None) -> dict[str, Any]:
-        woken: SimpleQueue[None] = SimpleQueue()
-        with self._waking(lambda: woken.put(None)), suppress(Empty):
-            woken.get(timeout=timeout)
-        return self.message
-
-    async def wait_async(self, timeout: float | None = None) -> dict[str, Any]:
-        loop, woken = asyncio.get_running_loop(), asyncio.Event()
-        with self._waking(lambda: loop.call_soon_threadsafe(woken.set)), suppress(TimeoutError):
-            async with asyncio.timeout(timeout):
-                await woken.wait()
-        return self.message
-
-    @contextmanager
-    def _waking(self, wake: Callable[[], object]) -> Iterator[None]:
-        self._wakers.append(wake)
-        try:
-            if self.message:
-                wake()
-            yield
-        finally:
-            self._wakers.remove(wake)
 
 
 class Call:
@@ -165,17 +119,8 @@ class Call:
             self.yield_request = message["request"]
         if self.is_detached and "ending" in message and self.endings[:1] == ["released"]:
             self.endings[0] = message["ending"]
-        stages = {
-            "granted": self.granted,
-            "asked": self.asked,
-            "ended": self.ended,
-            "sent": self.sent,
-            "done": self.done,
-        }
-        for name, stage in stages.items():
-            stage.reach(message)
-            if name == message["type"]:
-                return
+        for stage in (self.granted, self.asked, self.ended, self.sent, self.done)[: _STAGES[message["type"]]]:
+            stage.reach(message, self.link.wakeups)
 
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
@@ -184,6 +129,8 @@ class Call:
         self.link.send(
             type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
         )
+        self.asked.reach({"type": "ended"})
+        self.ended.reach({"type": "ended"})
 
 
 class Link:
@@ -202,6 +149,8 @@ class Link:
         self.closers: dict[object, Stage] = {}
         """For each asyncio task that is inside `close`, the end of that call."""
         self._reader = 0
+        self.wakeups = Wakeups()
+        """Only for the reader."""
         _exit.watch_worker()
         self._process = KeeperProcess()
         self._socket, self.deadlines = self._process.socket, self._process.deadlines
@@ -313,7 +262,12 @@ class Link:
     def _write(self) -> None:
         with suppress(OSError):  # The reader reports the end of the keeper.
             while line := _despite_full_memory(self._outbox.get):
-                self._socket.sendall(line, getattr(_socket, "MSG_NOSIGNAL", 0))
+                lines = _despite_full_memory(bytearray, line)
+                while not self._outbox.empty() and (line := self._outbox.get()):
+                    _despite_full_memory(lines.extend, line)
+                self._socket.sendall(lines, _NO_SIGNAL)
+                if not line:
+                    break
         self._written.reach({"type": "done"})
 
     def _read(self) -> None:
@@ -321,8 +275,10 @@ class Link:
         with suppress(OSError):
             while chunk := _despite_full_memory(self._socket.recv, 65_536):
                 _despite_full_memory(unread.extend, chunk)
-                while message := _despite_full_memory(_take_message, unread):
-                    _despite_full_memory(self._receive, message)
+                while messages := _despite_full_memory(_take_messages, unread):
+                    for message in messages:
+                        _despite_full_memory(self._receive, message)
+                _despite_full_memory(self.wakeups.deliver)
         ending = self._process.wait()
         if not self._error:
             self._error = LockError("INTERNAL", f"the keeper process ({self._process.interpreter}) {ending}")
@@ -331,6 +287,7 @@ class Link:
             self._warn_of_open_grants()
         for number in list(self._calls):
             self._receive({"type": "done", "number": number, "error": self._error.args})
+        self.wakeups.deliver()
         self._outbox.put(None)
         self._written.wait_natively()
         _links.remove(self)
@@ -376,9 +333,10 @@ class Link:
     def _receive(self, message: dict[str, Any]) -> None:
         """May be repeated."""
         if message["type"] == "log":
+            self.wakeups.deliver()  # A log handler may be slow.
             self._log(message["level"], message["text"])
         elif message["type"] == "others-closed":
-            self._others_closed.reach(message)
+            self._others_closed.reach(message, self.wakeups)
         elif call := self._calls.get(message["number"]):
             call.receive(message)
             if message["type"] == "done":
@@ -397,12 +355,12 @@ def _despite_full_memory(step: Callable[..., Result], *arguments: object) -> Res
                 Stage().wait_natively(0.05)
 
 
-def _take_message(unread: bytearray) -> Any:
+def _take_messages(unread: bytearray) -> Any:
     """Removes the first line if it is complete."""
     end = unread.find(b"\n") + 1
-    message = json.loads(unread[:end]) if end else None
+    messages = json.loads(unread[:end]) if end else None
     del unread[:end]
-    return message
+    return messages
 
 
 def _close_all() -> None:

@@ -2,8 +2,8 @@
 
 import asyncio
 import math
-from collections.abc import AsyncIterator, Iterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from collections.abc import Iterator
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Literal, Self
 
@@ -49,6 +49,8 @@ class BaseLock:
     @property
     def remaining(self) -> float:
         """The seconds until the lock is lost unless it is renewed; 0 if it has ended."""
+        if self._endings:
+            return 0
         deadline, reason = self._call.deadline()
         while (remaining := deadline - now()) <= 0:
             # Another thread may have kept the GIL between the two readings.
@@ -88,12 +90,13 @@ class BaseLock:
 
     def raise_if_lost(self) -> None:
         """Raises LOST if the lock was lost, and NOT_HELD if it was released."""
+        if self.remaining:
+            return
         if reason := self.loss_reason:
             overdue = f"hold_at_most ({self._call.granted.message['hold_at_most']:g}s) is over"
             message = f"{self.name!r} was lost: {overdue if self._call.is_overdue else _EXPLANATIONS[reason]}"
             raise LockError("LOST", message, {"lock": self.name, "reason": reason})
-        if self.state == "released":
-            raise LockError("NOT_HELD", f"{self.name!r} has already been released", {"lock": self.name})
+        raise LockError("NOT_HELD", f"{self.name!r} has already been released", {"lock": self.name})
 
     def _until_risk(self) -> float:
         """Only the lease puts a lock at risk, and not its longest hold."""
@@ -185,7 +188,7 @@ class AsyncLock(BaseLock):
 
     def __init__(self, call: Call, waits_for_release: bool = True) -> None:
         super().__init__(call, waits_for_release)
-        self._blocks: dict[object, list[AbstractAsyncContextManager[None]]] = {}
+        self._blocks: dict[object, list[_Interruption]] = {}
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
@@ -219,9 +222,14 @@ class AsyncLock(BaseLock):
         return self._endings[0]
 
     async def __aenter__(self) -> Self:
-        block = self._block()
-        await block.__aenter__()
-        self._blocks.setdefault(asyncio.current_task(), []).append(block)
+        try:
+            self._call.enter_block()
+            self.raise_if_lost()  # The block must not run without the lock.
+            block = _Interruption(self, self._call)
+        except BaseException:
+            await self._leave()
+            raise
+        self._blocks.setdefault(block.task, []).append(block)
         return self
 
     async def __aexit__(
@@ -229,38 +237,59 @@ class AsyncLock(BaseLock):
     ) -> None:
         # Frameworks leave a block in another task than they entered it.
         blocks = self._blocks.get(asyncio.current_task()) or next(filter(None, self._blocks.values()))
-        await blocks.pop().__aexit__(kind, error, trace)
+        is_interrupted = blocks.pop().end() and kind in (asyncio.CancelledError, TimeoutError)
+        await self._leave()
+        if kind is None or is_interrupted:
+            self._raise_after_block()
 
-    @asynccontextmanager
-    async def _block(self) -> AsyncIterator[None]:
-        scope = asyncio.timeout(None)
-        watcher = asyncio.create_task(self._expire_when_lost(scope, asyncio.current_task()))
-        try:
-            self._call.enter_block()
-            self.raise_if_lost()  # The block must not run without the lock.
-            async with scope:
-                yield
-        except TimeoutError:
-            if not scope.expired():
-                raise
-        finally:
-            watcher.cancel()
-            if self._waits_for_release:
-                await self.release()
-            elif seconds := self._begin_release(is_detached=True):
-                await self._call.sent.wait_async(seconds)
-            if self._finishes_closing():
-                await self._call.link.join_async()
-        self._raise_after_block()
+    async def _leave(self) -> None:
+        if self._waits_for_release:
+            await self.release()
+        elif seconds := self._begin_release(is_detached=True):
+            await self._call.sent.wait_async(seconds)
+        if self._finishes_closing():
+            await self._call.link.join_async()
 
-    async def _expire_when_lost(self, scope: asyncio.Timeout, task: object) -> None:
+
+class _Interruption:
+    """Cancels the current task when the lock is lost. A short block needs no task that watches the lock."""
+
+    def __init__(self, lock: AsyncLock, call: Call) -> None:
+        if (task := asyncio.current_task()) is None:
+            raise RuntimeError("`async with` a lock needs an asyncio task")
+        self.task, self._lock, self._call = task, lock, call
+        self._loop, self._earlier_cancellations = task.get_loop(), task.cancelling()
+        self._state: Literal["new", "watching", "cancelled", "ended"] = "new"
+        self._pending: asyncio.Handle | asyncio.Task[None]
+        self._pending = self._loop.call_later(min(lock.remaining, RESUME_CHECK), self._begin_watch)
+        call.ended.add_waker(self._wake)
+
+    def end(self) -> bool:
+        """Returns whether the loss has cancelled the task, and nothing else has."""
+        state, self._state = self._state, "ended"
+        self._pending.cancel()
+        self._call.ended.remove_waker(self._wake)
+        return state == "cancelled" and self.task.uncancel() <= self._earlier_cancellations
+
+    def _wake(self) -> None:
+        self._loop.call_soon_threadsafe(self._begin_watch)
+
+    def _begin_watch(self) -> None:
+        if self._state == "new":
+            try:
+                self._pending, self._state = self._loop.create_task(self._watch()), "watching"
+            except MemoryError:
+                self._loop.call_later(RESUME_CHECK, self._begin_watch)
+
+    async def _watch(self) -> None:
         while True:
             with suppress(Exception):  # Such as a lack of memory. The block must still learn of a loss.
-                await self.wait_lost()
-                if closed := self._call.link.closers.get(task):  # The block's own `close` must not cancel itself.
+                await self._lock.wait_lost()
+                if closed := self._call.link.closers.get(self.task):  # The block's own `close` must not cancel itself.
                     await closed.wait_async()
-                if self.lost:
-                    scope.reschedule(0)
+                if self._lock.lost:
+                    self.task.cancel()
+                    self._state = "cancelled"
                 return
             await asyncio.sleep(RESUME_CHECK)
 

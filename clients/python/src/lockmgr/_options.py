@@ -113,23 +113,27 @@ def require(condition: object, message: str) -> None:
 
 
 def text_in(what: str, text: str, least: int, most: int) -> str:
-    require(isinstance(text, str), f"{what} must be a string, not {type(text).__name__}")
-    require(not re.search("[\ud800-\udfff]", text), f"{what} must be well-formed Unicode")
-    size = len(text.encode())
-    require(least <= size <= most, f"{what} must have {least} to {most} bytes of UTF-8, not {size}")
-    return text
+    if not isinstance(text, str):
+        raise LockError("INVALID", f"{what} must be a string, not {type(text).__name__}")
+    try:
+        size = len(text.encode())
+    except UnicodeEncodeError:
+        raise LockError("INVALID", f"{what} must be well-formed Unicode") from None
+    if least <= size <= most:
+        return text
+    raise LockError("INVALID", f"{what} must have {least} to {most} bytes of UTF-8, not {size}")
 
 
 def whole_in(what: str, value: int, least: int, most: int) -> int:
-    is_valid = isinstance(value, int) and not isinstance(value, bool) and least <= value <= most
-    require(is_valid, f"{what} must be a whole number from {least} to {most}, not {value!r}")
-    return value
+    if isinstance(value, int) and not isinstance(value, bool) and least <= value <= most:
+        return value
+    raise LockError("INVALID", f"{what} must be a whole number from {least} to {most}, not {value!r}")
 
 
 def seconds_in(what: str, value: float, least: float = 0, most: float = DAY) -> float:
-    is_valid = isinstance(value, int | float) and not isinstance(value, bool) and least <= value <= most
-    require(is_valid, f"{what} must be a number of seconds from {least} to {most}, not {value!r}")
-    return value
+    if isinstance(value, (int, float)) and not isinstance(value, bool) and least <= value <= most:
+        return value
+    raise LockError("INVALID", f"{what} must be a number of seconds from {least} to {most}, not {value!r}")
 
 
 def bool_in(what: str, value: bool) -> bool:

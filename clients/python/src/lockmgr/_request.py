@@ -1,6 +1,7 @@
 """A request for locks in the program: waits for the keeper, and knows which task the request belongs to."""
 
 import asyncio
+import itertools
 import os
 import threading
 from collections.abc import Callable
@@ -24,6 +25,7 @@ class Block(NamedTuple):
 
 
 _blocks: ContextVar[tuple[Block, ...]] = ContextVar("lockmgr", default=())
+_contexts = itertools.count(int.from_bytes(os.urandom(8)))
 
 
 class Request:
@@ -41,7 +43,7 @@ class Request:
         self._task = current_task()
         # A new asyncio task inherits the variable, but runs in parallel to its creator and its siblings.
         self._outer = [block for block in _blocks.get() if block.task is self._task and block.lock.remaining]
-        self._fields = request_in(names, options, self._outer[-1].context if self._outer else f"#{os.urandom(8).hex()}")
+        self._fields = request_in(names, options, self._outer[-1].context if self._outer else _new_context())
         self._hold_at_most = longest_hold_in(options)
         if is_election:
             self._fields["election"] = True
@@ -100,6 +102,11 @@ class Request:
         if self._wait:
             self._wait = max(self._wait_end - now(), 0.001)
         return False
+
+
+def _new_context() -> str:
+    """Unique within a lease, which a fork does not share. `urandom` for each would hand the GIL to another thread."""
+    return f"#{next(_contexts):016x}"
 
 
 def current_task() -> object:

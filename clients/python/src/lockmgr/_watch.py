@@ -9,7 +9,8 @@ from typing import Any, Generic, Self, TypeVar
 
 from ._clock import now
 from ._errors import LockError
-from ._link import Call, Link, Stage
+from ._link import Call, Link
+from ._stage import Stage
 
 Item = TypeVar("Item")
 

@@ -5,6 +5,7 @@ without releasing anything: writes of the program may still be on their way, so 
 """
 
 import asyncio
+import gc
 import json
 import logging
 import os
@@ -14,6 +15,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Any
 
 import psutil
 
@@ -25,6 +27,8 @@ from .session import Session
 from .tasks import logger
 
 _DESCRIPTORS = "/proc/self/fd" if sys.platform == "linux" else "/dev/fd"
+_LINE_MESSAGES_MAX = 16
+"""The program works on one line while the keeper fills the next. With longer lines, they would take turns."""
 
 
 class LogForwarder(logging.Handler):
@@ -49,29 +53,41 @@ def follow(program: psutil.Process) -> None:
 
 async def main(program: psutil.Process, deadlines: Deadlines) -> None:
     reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=0), limit=1 << 20)
+    unsent, posted = list[object](), asyncio.Event()
 
     def post(**message: object) -> None:
-        writer.write(json.dumps(message).encode() + b"\n")
+        unsent.append(message)
+        posted.set()
+        if len(unsent) >= _LINE_MESSAGES_MAX:
+            flush()
 
-    async def read_line() -> bytes:
+    def flush() -> None:
+        if unsent:
+            writer.write(json.dumps(unsent).encode() + b"\n")
+        unsent.clear()
+        posted.clear()
+
+    async def write_messages() -> None:
+        while await posted.wait():
+            flush()
+
+    async def read() -> Any:
         with suppress(asyncio.IncompleteReadError, ConnectionError):
-            return await reader.readuntil()
+            return json.loads(await reader.readuntil())
         os._exit(0)
-
-    async def read_commands(requests: Requests) -> None:
-        while True:
-            requests.receive(json.loads(await read_line()))
 
     logger.addHandler(LogForwarder(post))
     logger.setLevel(logging.DEBUG)
-    settings = Settings(**json.loads(await read_line()))
+    settings = Settings(**await read())
     # If a message to or from the program fails, the process ends, and the program treats its locks as lost.
     async with asyncio.TaskGroup() as tasks:
         session = Session(settings, program.pid, deadlines, tasks, lambda: follow(program))
         requests = Requests(session, tasks, post)
         session.dialer.begin_search()
-        tasks.create_task(read_commands(requests))
+        tasks.create_task(requests.serve(read))
+        tasks.create_task(write_messages())
         await requests.until_closed()
+        flush()
         writer.transport.set_write_buffer_limits(0)
         with suppress(ConnectionError):
             await writer.drain()
@@ -90,5 +106,8 @@ for descriptor in {*map(int, os.listdir(_DESCRIPTORS))} - {0, 1, 2, int(sys.argv
 # The settings say which endpoints use a proxy. gRPC would overrule them with these variables.
 for variable in ("no_grpc_proxy", "no_proxy", "GRPC_ADDRESS_HTTP_PROXY"):
     os.environ.pop(variable, None)
+# Reference counts free a request. By default, the collector would search the open ones again and again.
+gc.freeze()
+gc.set_threshold(20_000)
 with suppress(psutil.NoSuchProcess), asyncio.Runner(loop_factory=EventLoop) as runner:
     runner.run(main(psutil.Process(int(sys.argv[1])), Deadlines(int(sys.argv[2]))))

@@ -1,7 +1,7 @@
 """What a gRPC connection needs, and what its errors mean. Files are read again for every connection."""
 
+import os
 import re
-import uuid
 from urllib.parse import quote
 
 import grpc
@@ -60,7 +60,7 @@ def _in_uri(address: str, port: int) -> str:
 
 
 def new_request_id() -> str:
-    return uuid.uuid4().hex
+    return os.urandom(16).hex()
 
 
 def service_error(status: int, message: str, reason: str) -> LockError:

@@ -11,7 +11,7 @@ from ..v1 import lock_pb2 as wire
 from .connection import new_request_id
 from .lease import Grant, Lease
 from .session import Caller, Session
-from .tasks import every, race
+from .tasks import every
 
 
 async def check(session: Session, command: dict[str, Any]) -> dict[str, Any]:
@@ -53,7 +53,7 @@ async def _ask(session: Session, cluster: int | None, caller: Caller, **payload:
     try:
         async with asyncio.timeout(timeout):
             await every(session.detached_releases)
-            return await race(session.call(cluster, caller, **payload), session.until_rejected())
+            return await session.unless_rejected(session.call(cluster, caller, **payload))
     except TimeoutError:
         cause = session.outage.cause() or caller.error
         raise cause or LockError("NO_QUORUM", f"no response within {timeout:g}s") from None

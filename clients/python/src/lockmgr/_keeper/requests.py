@@ -7,7 +7,7 @@ import asyncio
 import functools
 import json
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, NoReturn
 
@@ -21,12 +21,14 @@ from . import queries
 from .connection import is_grant_gone, is_lease_gone, new_request_id
 from .lease import Claim, EndedRequest, Grant, Lease
 from .session import RETRIED_BY_KEEPER, Caller, Session
-from .tasks import as_lock_error, every, first, logger, race
+from .tasks import Result, Until, as_lock_error, every, first, logger
 from .timers import CLOSING, NOTICE, WAIT_MARGIN
 from .watch import Watch
 
 _WAITING_MAX = 9_000
 """Leaves room for renewals and releases within the limit of calls per session."""
+_CANCEL_TURNS = 3
+"""The turns of the event loop before a cancellation starts: its request begins, is interrupted, and cleans up."""
 _OWN_LOCK_ERRORS = ("LOCKED", "LOCK_DELAYED", "WAIT_TIMEOUT", "DEADLOCK", "QUOTA_EXCEEDED", "INVALID")
 """A request can fail in these ways because it has overtaken a release."""
 _LOSSES: dict[int, LossReason] = {
@@ -52,7 +54,7 @@ class Request:
     fields: dict[str, Any]
     wait: float
     traceparent: str | None
-    earlier_releases: list[asyncio.Task[bool]]
+    earlier_releases: list[asyncio.Future[None]]
     """The detached releases that were open when it began. It is sent behind them, but a retry can change that order."""
     hold_at_most: float
     started: float = field(default_factory=now)
@@ -98,6 +100,19 @@ class Requests:
         self._unconfirmed: dict[int, str] = {}
         """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
 
+    async def serve(self, read: Callable[[], Awaitable[dict[str, Any]]]) -> NoReturn:
+        """A command must not pass the cancellation of an earlier request, which may block its lock (B1)."""
+        turns = 0
+        while True:
+            command = await read()
+            if command["type"] == "end" and command["number"] not in self._grants:
+                turns = _CANCEL_TURNS
+            else:
+                while turns:
+                    turns -= 1
+                    await asyncio.sleep(0)
+            self.receive(command)
+
     def receive(self, command: dict[str, Any]) -> None:
         if command["type"] == "close":
             return self._close(command)
@@ -123,9 +138,10 @@ class Requests:
         self._closing.set()
         self._progress_at, seen, blocks = now(), set(command["seen"]), set(command["blocks"])
         for number, (_, ended) in self._open.items():
+            if number in self._grants:
+                self._post(type="ended", number=number)
             if number in blocks and not ended.done():
                 self._blocks.add(number)
-                self._post(type="ended", number=number)
             else:
                 self._end(number, End(number in seen, None))
 
@@ -207,16 +223,16 @@ class Requests:
                 lease, grant = await self._acquire(request, ended)
                 return {"ending": await self._hold(command["number"], request, lease, grant, ended)}
             case "check":
-                return await race(queries.check(self._session, command), _until(ended))
+                return await _unless(ended, queries.check(self._session, command))
             case "verify":
-                return await race(queries.verify(self._session, command), _until(ended))
+                return await _unless(ended, queries.verify(self._session, command))
             case "proclaim":
                 if command["grant"] not in self._grants:
                     raise LockError("NOT_HELD", "the lock has already been released")
                 lease, grant = self._grants[command["grant"]]
-                return await race(queries.proclaim(self._session, command, lease, grant), _until(ended))
+                return await _unless(ended, queries.proclaim(self._session, command, lease, grant))
             case _:
-                return await race(self._watches[command["number"]].run(), _until(ended))
+                return await _unless(ended, self._watches[command["number"]].run())
 
     async def _connect(self, timeout: float | None, ended: Ended) -> None:
         limit = now() + (timeout or 10)
@@ -228,16 +244,18 @@ class Requests:
                 raise error
 
     async def _acquire(self, request: Request, ended: Ended) -> tuple[Lease, Grant]:
-        attempts, overdue = asyncio.create_task(self._in_order(request)), asyncio.create_task(self._overdue(request))
-        await first(attempts, overdue, ended)
-        overdue.cancel()
-        if not attempts.cancel():
-            return attempts.result()
-        await first(attempts)
+        timer = None if request.wait == math.inf else asyncio.create_task(self._overdue(request))
+        overdue = timer or self._session.outage.rejection
+        try:
+            with Until(overdue, ended):
+                return await self._in_order(request)
+        finally:
+            if timer:
+                timer.cancel()
         # The program only reads the result of a request that it has not ended itself.
         if ended.done():
             raise LockError("CLOSED", "the client is closed")
-        outage = overdue.result() or await race(self._outage_before(request.is_cancelled, request), _until(ended))
+        outage = overdue.result() or await _unless(ended, self._outage_before(request.is_cancelled, request))
         raise outage or request.timeout_error()
 
     async def _overdue(self, request: Request) -> LockError | None:
@@ -296,19 +314,17 @@ class Requests:
         identity = {"lease_id": lease.id, "request_id": request_id}
         fields = {**request.fields, **identity, "wait_ms": max(1, math.ceil(left * 1000)) if request.wait else 0}
         request.progress = response = None
-        call = asyncio.create_task(
-            self._session.call(lease.cluster, Caller(request.traceparent, request.report), acquire=fields)
-        )
+        outcome: wire.ServerMessage | LockError | None = None
         try:
-            await first(call, lease.lost)
+            with Until(lease.lost):
+                outcome = await self._call(lease, Caller(request.traceparent, request.report), acquire=fields)
             await every(request.earlier_releases)
-            if lease.is_alive():
-                response = call.result().acquired
-        except LockError as error:
-            if not is_lease_gone(error):
-                raise
+            if lease.is_alive() and outcome:
+                if not isinstance(outcome, LockError):
+                    response = outcome.acquired
+                elif not is_lease_gone(outcome):
+                    raise outcome
         finally:
-            call.cancel()
             if response is None or response.WhichOneof("result") not in ("granted", "held"):
                 lease.remember(EndedRequest(request_id, request.fields["context"], request.names[0]))
             if response is None:  # Even after an error, an earlier attempt may have taken effect.
@@ -326,21 +342,29 @@ class Requests:
         terms |= {"hold_at_most": request.hold_at_most, "hold_limit": grant.hold_limit}
         delay, hold = request.fields["lock_delay_ms"] / 1000, request.fields["hold_at_least_ms"] / 1000
         self._post(type="granted", number=number, slot=grant.slot, lock_delay=delay, hold_end=now() + hold, **terms)
-        grant.on_asked = lambda name: self._post(type="asked", number=number, request=[name, *grant.asked[name]])
+        asked = grant.asked  # A callback that refers to its grant would leave work for the garbage collector.
+        grant.on_asked = lambda name: self._post(type="asked", number=number, request=[name, *asked[name]])
         for name in grant.asked:
             grant.on_asked(name)
         if grant.hold_limit < math.inf:
             self._tasks.create_task(self._limit_hold(number, lease, grant, NOTICE + delay, ended))
-        await first(grant.lost, ended)
-        self._post(type="ended", number=number, cause=grant.cause)
-        if grant.cause == "hold_at_most":
-            logger.warning("%r was lost (expired): hold_at_most (%gs) is over", names[0], request.hold_at_most)
-        elif grant.cause:
-            logger.warning("%r was lost (%s)", names[0], grant.cause)
-        (is_seen, traceparent, is_detached), grant.is_ended = await ended, True
+
+        def report_loss(_: object) -> None:
+            self._post(type="ended", number=number, cause=grant.cause)
+            if grant.cause == "hold_at_most":
+                logger.warning("%r was lost (expired): hold_at_most (%gs) is over", names[0], request.hold_at_most)
+            else:
+                logger.warning("%r was lost (%s)", names[0], grant.cause)
+
+        grant.lost.add_done_callback(report_loss)
+        try:
+            (is_seen, traceparent, is_detached), grant.is_ended = await ended, True
+        finally:
+            grant.lost.remove_done_callback(report_loss)
         del self._grants[number]
         if not is_seen:  # A release or a revocation alone would leave the minimum hold in force.
-            await self._start_call(lease, cancel={"lease_id": lease.id, "request_id": grant.request_id})
+            identity = {"lease_id": lease.id, "request_id": grant.request_id}
+            await self._call(lease, Caller(None, retried=RETRIED_BY_KEEPER), cancel=identity)
         self._free_slots.append(grant.slot)
         if lease.grants.get(token) is not grant:  # A release would end a later grant with the same token.
             return grant.lost.result()
@@ -352,27 +376,35 @@ class Requests:
                 self._revoke(lease)
             return lease.lost.result()
         # A lost grant is released, too: the service may still have one that could not be verified.
-        fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
         is_detached = is_detached and not grant.lost.done()
         on_sent = functools.partial(self._post, type="sent", number=number) if is_detached else None
-        release = self._start_call(lease, traceparent, on_sent, release=fields)
-        lease.releasing.add(token)
-        release.add_done_callback(lambda _: lease.releasing.remove(token))
-        if is_detached:
-            settled = self._tasks.create_task(first(release, lease.lost))
-            self._session.detached_releases.add(settled)
-            settled.add_done_callback(self._session.detached_releases.remove)
-        await first(release, lease.lost)
-        ending = _ending_of(grant, lease, release, is_detached)
+        outcome = await self._release(lease, token, Caller(traceparent, retried=RETRIED_BY_KEEPER, on_sent=on_sent))
+        ending = _ending_of(grant, lease, outcome, is_detached)
         if is_detached and ending != "released":
             logger.warning("%r was lost (%s)", names[0], ending)
-        outcome = release.result() if release.done() else None
         is_confirmed = is_grant_gone(outcome) if isinstance(outcome, LockError) else outcome or ending == "revoked"
         if is_confirmed:
             self._progress_at = now()
         elif self._closing.is_set():
             self._unconfirmed[number] = ending
         return ending
+
+    async def _release(self, lease: Lease, token: int, caller: Caller) -> wire.ServerMessage | LockError | None:
+        """Returns None if the lease is lost first. The release then continues, since the service may have the lease."""
+        fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
+        if settled := asyncio.Future[None]() if caller.on_sent else None:
+            self._session.detached_releases.add(settled)
+        lease.releasing.add(token)
+        try:
+            with Until(lease.lost):
+                return await self._call(lease, caller, release=fields)
+        finally:
+            lease.releasing.discard(token)
+            if settled:
+                self._session.detached_releases.remove(settled)
+                settled.set_result(None)
+        self._start_call(lease, caller.traceparent, release=fields)
+        return None
 
     async def _limit_hold(self, number: int, lease: Lease, grant: Grant, notice: float, ended: Ended) -> None:
         """Signals the loss, and releases the grant in place of the program after the notice (G5)."""
@@ -389,40 +421,36 @@ class Requests:
         return self._start_call(lease, revoke_lease={"lease_id": lease.id, "request_id": new_request_id()})
 
     def _start_call(
-        self, lease: Lease, traceparent: str | None = None, on_sent: Callable[[], None] | None = None, **payload: Any
+        self, lease: Lease, traceparent: str | None = None, **payload: Any
     ) -> asyncio.Task[wire.ServerMessage | LockError]:
         """Starts a call that continues until the service responds, even if its request has ended."""
-
-        async def call() -> wire.ServerMessage | LockError:
-            try:
-                return await self._session.call(
-                    lease.cluster, Caller(traceparent, retried=RETRIED_BY_KEEPER, on_sent=on_sent), **payload
-                )
-            except Exception as error:
-                logger.debug("%s failed: %s", *payload, error)
-                return as_lock_error(error)
-
-        task = self._tasks.create_task(call())
+        task = self._tasks.create_task(self._call(lease, Caller(traceparent, retried=RETRIED_BY_KEEPER), **payload))
         self._calls.add(task)
         task.add_done_callback(self._calls.remove)
         return task
 
+    async def _call(self, lease: Lease, caller: Caller, **payload: Any) -> wire.ServerMessage | LockError:
+        try:
+            return await self._session.call(lease.cluster, caller, **payload)
+        except Exception as error:
+            logger.debug("%s failed: %s", *payload, error)
+            return as_lock_error(error)
 
-async def _until(ended: Ended) -> NoReturn:
+
+async def _unless(ended: Ended, work: Awaitable[Result]) -> Result:
     """The program only reads the error of a command that it has not ended itself."""
-    await first(ended)
+    with Until(ended):
+        return await work
     raise LockError("CLOSED", "the client is closed")
 
 
-def _ending_of(
-    grant: Grant, lease: Lease, release: asyncio.Task[wire.ServerMessage | LockError], is_detached: bool
-) -> str:
+def _ending_of(grant: Grant, lease: Lease, response: wire.ServerMessage | LockError | None, is_detached: bool) -> str:
     if grant.lost.done():
         return grant.lost.result()
-    if not release.done():
+    if response is None:
         # An expiry after the work does no harm, unless the program has gone on as if the lock were released.
         return lease.lost.result() if is_detached or lease.lost.result() == "revoked" else "released"
-    if isinstance(response := release.result(), LockError):
+    if isinstance(response, LockError):
         return "forced" if response.code == "STALE_TOKEN" else "expired"
     return "forced" if response.released.already_released else _LOSSES.get(response.released.how, "released")
 

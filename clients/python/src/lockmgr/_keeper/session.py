@@ -7,10 +7,10 @@ import asyncio
 import functools
 import itertools
 import socket
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from .._clock import now
 from .._deadlines import Deadlines
@@ -25,7 +25,7 @@ from .move import Mover
 from .origins import Origins
 from .routes import Route
 from .stream import Stream
-from .tasks import as_lock_error, first, logger, race
+from .tasks import Result, Until, as_lock_error, first, logger, race
 from .timers import Timers
 
 RETRIED_BY_KEEPER: tuple[ErrorCode, ...] = ("OVERLOADED", "QUOTA_EXCEEDED", "UNAUTHENTICATED")
@@ -70,7 +70,7 @@ class Session:
         self.dialer = Dialer(settings, self.timers, self._use, lambda: self.lease)
         self.outage = self.dialer.outage
         self.mover = Mover(self.timers, self.dialer.routes, self._scout)
-        self.detached_releases: set[asyncio.Task[bool]] = set()
+        self.detached_releases: set[asyncio.Future[None]] = set()
         """The releases that the program does not wait for. Each ends with its response, or with its lease."""
         self._deadlines, self._tasks, self._follow = deadlines, tasks, follow
         host = socket.gethostname()
@@ -96,8 +96,9 @@ class Session:
             await self._begun.wait()
         return self.lease
 
-    async def until_rejected(self) -> NoReturn:
-        await first(rejection := self.outage.rejection)
+    async def unless_rejected(self, work: Awaitable[Result]) -> Result:
+        with Until(rejection := self.outage.rejection):
+            return await work
         raise LockError(*rejection.result().args)
 
     async def reach(self, cluster: int | None) -> Stream | None:

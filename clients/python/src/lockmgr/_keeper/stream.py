@@ -4,9 +4,9 @@ import asyncio
 import gc
 import itertools
 from collections import deque
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from typing import Any, ClassVar, NoReturn
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, ClassVar, NoReturn, Self
 
 import grpc
 
@@ -15,14 +15,38 @@ from .._errors import LockError
 from .._options import Settings
 from ..v1 import lock_pb2 as wire
 from . import connection
+from .outbox import Outbox, encode
 from .routes import Route
 from .tasks import race
 
-Inbox = asyncio.Queue[wire.ServerMessage | None]
-"""The responses to one message, and None when its stream has ended."""
-
 _HELLO_ID = 1
 _METHOD = "/lockmgr.v1.LockService/Session"
+
+
+class Inbox:
+    """The responses to one message, and None when its stream has ended. One task reads it, inside `with`."""
+
+    def __init__(self, number: int, forget: Callable[[int], None]) -> None:
+        self._number, self._forget = number, forget
+        self._messages: deque[wire.ServerMessage | None] = deque()
+        self._filled: asyncio.Future[None] | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._forget(self._number)
+
+    def put(self, message: wire.ServerMessage | None) -> None:
+        self._messages.append(message)
+        if self._filled and not self._filled.done():
+            self._filled.set_result(None)
+
+    async def get(self) -> wire.ServerMessage | None:
+        if not self._messages:
+            self._filled = asyncio.Future()
+            await self._filled
+        return self._messages.popleft()
 
 
 class Stream:
@@ -37,7 +61,7 @@ class Stream:
         self._channel: grpc.aio.Channel | None = None
         self._ids = itertools.count(_HELLO_ID + 1)
         self._inboxes: dict[int, Inbox] = {}
-        self._outbox: asyncio.PriorityQueue[tuple[bool, int, wire.ClientMessage]] = asyncio.PriorityQueue()
+        self._outbox = Outbox()
         self._unread: deque[wire.ServerMessage] = deque()
 
     async def connect(self, limit: float) -> None:
@@ -55,37 +79,32 @@ class Stream:
     async def greet(self, hello: wire.Hello) -> wire.Welcome:
         """May be repeated after an error. Needs a task of its own, because gRPC can hide a cancellation."""
         assert self._channel
-        self._call = self._channel.stream_stream(
-            _METHOD,
-            wire.SessionRequest.SerializeToString,
-            wire.SessionResponse.FromString,
-        )(metadata=self._metadata)
-        await self._write(wire.ClientMessage(id=_HELLO_ID, hello=hello))
+        self._call = self._channel.stream_stream(_METHOD, None, wire.SessionResponse.FromString)(
+            metadata=self._metadata
+        )
+        await self._write(encode({"id": _HELLO_ID, "hello": hello}))
         if self._call.done() and await self._call.code() == grpc.StatusCode.INTERNAL:
             await self._raise_if_unserved()
         while not (message := await self._read()).HasField("welcome"):
             if message.HasField("ping"):
-                await self._write(wire.ClientMessage(pong=wire.Pong()))
+                await self._write(encode({"pong": wire.Pong()}))
+        self._outbox.bytes_max = message.welcome.request_bytes_max
         return message.welcome
 
     async def run(self, on_events: Callable[[wire.WatchResponse], None]) -> None:
         """Carries the calls and the events of the lease after the welcome, until it raises the error of the stream."""
         await race(self._read_all(on_events), self._write_all())
 
-    @contextmanager
-    def send(self, traceparent: str | None, **payload: Any) -> Iterator[Inbox]:
-        """At the end of the block, the node forgets a call that is still open."""
-        number = self._enqueue(traceparent=traceparent, **payload)
-        inbox = self._inboxes[number] = Inbox()
-        try:
-            yield inbox
-        finally:
-            if self._inboxes.pop(number, None):
-                self._enqueue(forget=number)
+    def send(self, traceparent: str | None, **payload: Any) -> Inbox:
+        """At the end of the block of the inbox, the node forgets a call that is still open."""
+        number = next(self._ids)
+        self._outbox.put(id=number, traceparent=traceparent, **payload)
+        inbox = self._inboxes[number] = Inbox(number, self._forget)
+        return inbox
 
     def end_calls(self) -> None:
         for inbox in self._inboxes.values():
-            inbox.put_nowait(None)
+            inbox.put(None)
         self._inboxes.clear()
 
     async def close(self) -> None:
@@ -113,15 +132,13 @@ class Stream:
             if error.code() == grpc.StatusCode.UNIMPLEMENTED:
                 raise connection.stream_error(self.route, error) from None
 
-    def _enqueue(self, **fields: Any) -> int:
-        number = next(self._ids)
-        message = wire.ClientMessage(id=0 if "pong" in fields else number, **fields)
-        self._outbox.put_nowait(("renew" not in fields, number, message))  # L3: a renewal goes first.
-        return number
+    def _forget(self, number: int) -> None:
+        if self._inboxes.pop(number, None):
+            self._outbox.put(id=next(self._ids), forget=number)
 
     async def _write_all(self) -> NoReturn:
         while True:
-            await self._write((await self._outbox.get())[-1])
+            await self._write(await self._outbox.take())
 
     async def _read_all(self, on_events: Callable[[wire.WatchResponse], None]) -> NoReturn:
         while True:
@@ -130,15 +147,16 @@ class Stream:
             if kind == "events" and message.id == _HELLO_ID:
                 on_events(message.events)
             elif kind == "ping":
-                self._enqueue(pong=wire.Pong())
+                self._outbox.put(pong=wire.Pong())
             elif inbox := self._inboxes.get(message.id):
-                inbox.put_nowait(message)
+                inbox.put(message)
                 if kind not in ("queued", "events"):
                     del self._inboxes[message.id]
 
-    async def _write(self, message: wire.ClientMessage) -> None:
+    async def _write(self, request: bytes) -> None:
+        """Waits for flow control, so a backlog stays in the outbox, where a renewal can pass it."""
         with suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The reader reports the end of the stream.
-            await self._call.write(wire.SessionRequest(messages=[message]))
+            await self._call.write(request)
 
     async def _read(self) -> wire.ServerMessage:
         while not self._unread:

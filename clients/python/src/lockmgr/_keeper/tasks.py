@@ -3,12 +3,41 @@
 import asyncio
 import logging
 from collections.abc import Collection, Coroutine
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 from .._errors import LockError
 
 logger = logging.getLogger("lockmgr")
 Result = TypeVar("Result")
+
+
+class Until:
+    """Leaves its `with` block, by a cancellation, when one of the futures is done.
+
+    Unlike `race`, it starts no task. So commands reach the stream in their first step, in the order of the program.
+    """
+
+    def __init__(self, *futures: asyncio.Future[Any]) -> None:
+        self._futures = futures
+        self._state: Literal["running", "cancelled", "left"] = "running"
+
+    def __enter__(self) -> None:
+        task = asyncio.current_task()
+        assert task
+        self._task = task
+        for future in self._futures:
+            future.add_done_callback(self._cancel)
+
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> bool:
+        state, self._state = self._state, "left"
+        for future in self._futures:
+            future.remove_done_callback(self._cancel)
+        return state == "cancelled" and self._task.uncancel() == 0 and error_type is asyncio.CancelledError
+
+    def _cancel(self, _: object) -> None:
+        if self._state == "running":
+            self._state = "cancelled"
+            self._task.cancel()
 
 
 async def first(*futures: asyncio.Future[Any], timeout: float | None = None) -> bool:

@@ -18,7 +18,7 @@ from .leaders import Leaders
 from .origins import Kind
 from .session import Session
 from .stream import Inbox
-from .tasks import every, race
+from .tasks import every
 
 BUFFERED_MAX = 10_000
 _PAGE_MAX = 256
@@ -54,7 +54,7 @@ class Watch:
     async def run(self) -> NoReturn:
         """Raises the error that ends the watch, after the program has got all items before it."""
         try:
-            await race(self._follow(), self._session.until_rejected())
+            await self._session.unless_rejected(self._follow())
         except LockError:
             await self._until_drained()
             raise
