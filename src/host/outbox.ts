@@ -31,6 +31,8 @@ interface Batch {
 /** How long a batch waits at most for an urgent message, and the size at which it stops waiting. */
 const lingerMs = 5;
 const lingerBytesMax = 16 * 1024;
+/** Copying a small batch to the other thread costs less than transferring its buffer. */
+const copiedBytesMax = 16 * 1024;
 
 /** `atEndOfTurn` runs a function at the end of the current event-loop turn. */
 export function openOutbox(atEndOfTurn: (flush: () => void) => void = setImmediate): Outbox {
@@ -45,7 +47,7 @@ export function openOutbox(atEndOfTurn: (flush: () => void) => void = setImmedia
       batch.lingering = undefined;
       batch.isDue = false;
       const bytes = batch.writer.take();
-      batch.port.postMessage(bytes, [bytes.buffer]);
+      batch.port.postMessage(bytes, bytes.length > copiedBytesMax ? [bytes.buffer] : undefined);
     }
   };
 
