@@ -5,7 +5,6 @@ without releasing anything: writes of the program may still be on their way, so 
 """
 
 import asyncio
-import gc
 import json
 import logging
 import os
@@ -27,7 +26,7 @@ from .session import Session
 from .tasks import logger
 
 _DESCRIPTORS = "/proc/self/fd" if sys.platform == "linux" else "/dev/fd"
-_LINE_MESSAGES_MAX = 16
+_LINE_MESSAGES_MAX = 32
 """The program works on one line while the keeper fills the next. With longer lines, they would take turns."""
 
 
@@ -106,8 +105,5 @@ for descriptor in {*map(int, os.listdir(_DESCRIPTORS))} - {0, 1, 2, int(sys.argv
 # The settings say which endpoints use a proxy. gRPC would overrule them with these variables.
 for variable in ("no_grpc_proxy", "no_proxy", "GRPC_ADDRESS_HTTP_PROXY"):
     os.environ.pop(variable, None)
-# Reference counts free a request. By default, the collector would search the open ones again and again.
-gc.freeze()
-gc.set_threshold(20_000)
 with suppress(psutil.NoSuchProcess), asyncio.Runner(loop_factory=EventLoop) as runner:
     runner.run(main(psutil.Process(int(sys.argv[1])), Deadlines(int(sys.argv[2]))))
