@@ -560,6 +560,20 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
                 await asyncio.sleep(PATIENCE)
                 self.fail("the block was not cancelled")
 
+    async def test_a_loss_raises_lost_if_tasks_start_eagerly(self) -> None:
+        def run_at_once(coroutine: Any) -> asyncio.Future[None]:
+            """Python 3.11 has no `asyncio.eager_task_factory`."""
+            self.assertRaises(StopIteration, coroutine.send, None)
+            return asyncio.Future()
+
+        with self.raises("LOST"):
+            async with self.connect().lock_async(self.name) as lock:
+                self.http(":forceRelease", b'{"reason": "stuck"}')
+                until(lambda: lock.lost)
+                with patch.object(asyncio.get_running_loop(), "create_task", run_at_once):
+                    await asyncio.sleep(PATIENCE)
+                self.fail("the block was not cancelled")
+
     async def test_a_loss_does_not_hide_another_cancellation_of_the_block(self) -> None:
         async def work() -> None:
             async with self.connect().lock_async(self.name):

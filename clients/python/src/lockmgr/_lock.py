@@ -276,9 +276,11 @@ class _Interruption:
 
     def _begin_watch(self) -> None:
         if self._state == "new":
+            self._state = "watching"  # With an eager task factory, the task can end inside `create_task`.
             try:
-                self._pending, self._state = self._loop.create_task(self._watch()), "watching"
+                self._pending = self._loop.create_task(self._watch())
             except MemoryError:
+                self._state = "new"
                 self._loop.call_later(RESUME_CHECK, self._begin_watch)
 
     async def _watch(self) -> None:
