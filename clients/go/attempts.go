@@ -99,7 +99,10 @@ func (k *keeper) greet(a *attempt) {
 			Owner: config.Owner, TtlMs: milliseconds(config.TTL), Metadata: config.Metadata.(string), RequestId: k.opening.id,
 		}
 	}
-	a.session.urgent <- &pb.ClientMessage{Id: helloID, Message: &pb.ClientMessage_Hello{Hello: a.hello}}
+	hello := &pb.ClientMessage{Id: helloID, Message: &pb.ClientMessage_Hello{Hello: a.hello}}
+	if err := a.session.send(k.ctx, hello); err != nil {
+		a.session.end(err)
+	}
 	// Another attempt may have chosen another way meanwhile.
 	if d := k.directory; !a.isScout && slices.Contains(d.ways(), a.to.entry) {
 		if cause := d.settle(k.ctx, a.to); cause != "" && a.to.proxy == nil {

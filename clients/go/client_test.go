@@ -129,8 +129,8 @@ func TestQueriesOutlastOverload(t *testing.T) {
 	go func() {
 		overloaded := &pb.CallError{Code: uint32(codes.ResourceExhausted), Reason: "overloaded"}
 		for range 3 {
-			s.dispatch(&pb.ServerMessage{Id: (<-s.outbox).Id, Message: &pb.ServerMessage_Error{Error: overloaded}})
-			s.dispatch(&pb.ServerMessage{Id: (<-s.outbox).Id})
+			s.dispatch(&pb.ServerMessage{Id: takeIDs(t, s)[0], Message: &pb.ServerMessage_Error{Error: overloaded}})
+			s.dispatch(&pb.ServerMessage{Id: takeIDs(t, s)[0]})
 		}
 	}()
 	_, err := c.Check(ctx, "a")

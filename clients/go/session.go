@@ -38,9 +38,8 @@ var unknownHost = regexp.MustCompile(`^$|HTTP status code.* 404\b`)
 type session struct {
 	ctx        context.Context // Ends with the stream. Its cause is an *Error.
 	end        context.CancelCauseFunc
-	outbox     chan *pb.ClientMessage
-	urgent     chan *pb.ClientMessage // The hello, renewals and pongs go before the outbox.
-	calls      sync.Map               // Each *openCall by its id.
+	outbox     *outbox
+	calls      sync.Map // Each *openCall by its id.
 	lastID     atomic.Uint64
 	acquires   atomic.Int64 // How many requests for locks were first sent here.
 	goroutines *goroutines
@@ -52,7 +51,7 @@ type openCall struct {
 }
 
 func (c *Client) newSession() *session {
-	s := &session{outbox: make(chan *pb.ClientMessage), urgent: make(chan *pb.ClientMessage, 8), goroutines: &c.goroutines}
+	s := &session{outbox: newOutbox(), goroutines: &c.goroutines}
 	s.ctx, s.end = context.WithCancelCause(c.ctx)
 	s.lastID.Store(helloID)
 	return s
@@ -110,6 +109,9 @@ func (s *session) run(config *Config, to *target, onAccepted func(), observe fun
 			return serviceError(ending.Code(), reason, ending.Message())
 		}
 		for _, message := range response.Messages {
+			if welcome := message.GetWelcome(); welcome != nil {
+				s.outbox.bytesMax.Store(int64(welcome.GetRequestBytesMax()))
+			}
 			observe(message)
 			s.dispatch(message)
 		}
@@ -123,8 +125,9 @@ func (s *session) dispatch(message *pb.ServerMessage) {
 			call.(*openCall).answer.Store(message)
 		}
 	case *pb.ServerMessage_Ping:
+		pong, _ := s.outbox.encode(&pb.ClientMessage{Id: message.Id, Message: &pb.ClientMessage_Pong{Pong: &pb.Pong{}}})
 		select {
-		case s.urgent <- &pb.ClientMessage{Id: message.Id, Message: &pb.ClientMessage_Pong{Pong: &pb.Pong{}}}:
+		case s.outbox.urgent <- pong: // It has only an id, so encode cannot fail.
 		default: // The node has not read the earlier pongs.
 		}
 	case *pb.ServerMessage_Events:
@@ -147,16 +150,11 @@ func (s *session) respond(message *pb.ServerMessage) {
 	}
 }
 
-// watch sends the request, unless ctx or the session ends first. Call forget with the id in either case.
-func (s *session) watch(ctx context.Context, request *pb.WatchRequest) (uint64, <-chan *pb.ServerMessage) {
+// watch sends the request. Call forget with the id, also after an error.
+func (s *session) watch(ctx context.Context, request *pb.WatchRequest) (uint64, <-chan *pb.ServerMessage, *Error) {
 	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, pagesMax)}
 	s.calls.Store(id, call)
-	select {
-	case s.outbox <- &pb.ClientMessage{Id: id, Message: &pb.ClientMessage_Watch{Watch: request}}:
-	case <-s.ctx.Done():
-	case <-ctx.Done():
-	}
-	return id, call.response
+	return id, call.response, s.send(ctx, &pb.ClientMessage{Id: id, Message: &pb.ClientMessage_Watch{Watch: request}})
 }
 
 // forget ends a watch, also on the node.
@@ -165,28 +163,35 @@ func (s *session) forget(id uint64) {
 		return
 	}
 	s.goroutines.start(func() {
-		select {
-		case s.outbox <- &pb.ClientMessage{Id: s.lastID.Add(1), Message: &pb.ClientMessage_Forget{Forget: id}}:
-		case <-s.ctx.Done():
-		}
+		s.send(s.ctx, &pb.ClientMessage{Id: s.lastID.Add(1), Message: &pb.ClientMessage_Forget{Forget: id}})
 	})
+}
+
+// send puts the message into the outbox, unless ctx or the session ends first. Its only error is ErrInvalid.
+func (s *session) send(ctx context.Context, message *pb.ClientMessage) *Error {
+	content, err := s.outbox.encode(message)
+	if err != nil {
+		return err
+	}
+	queue := s.outbox.ordinary
+	if message.GetRenew() != nil || message.GetHello() != nil {
+		queue = s.outbox.urgent
+	}
+	select {
+	case queue <- content:
+		if onSent, ok := ctx.Value(onSentKey{}).(context.CancelFunc); ok {
+			onSent()
+		}
+	case <-s.ctx.Done():
+	case <-ctx.Done():
+	}
+	return nil
 }
 
 // write has its own goroutine, because Send blocks while the node does not read.
 func (s *session) write(stream pb.LockService_SessionClient) {
 	for {
-		outbox := s.outbox
-		if len(s.urgent) > 0 {
-			outbox = nil
-		}
-		var message *pb.ClientMessage
-		select {
-		case message = <-s.urgent:
-		case message = <-outbox:
-		case <-s.ctx.Done():
-			return
-		}
-		if stream.Send(&pb.SessionRequest{Messages: []*pb.ClientMessage{message}}) != nil {
+		if batch := s.outbox.take(s.ctx); batch == nil || stream.Send(batch) != nil {
 			return // Recv reports the error.
 		}
 	}
@@ -204,16 +209,12 @@ func (s *session) call(ctx context.Context, message *pb.ClientMessage) (*pb.Serv
 	call.answer, _ = ctx.Value(answerKey{}).(*atomic.Pointer[pb.ServerMessage])
 	s.calls.Store(id, call)
 	defer s.calls.Delete(id)
-	outbox := s.outbox
-	if message.GetRenew() != nil {
-		outbox = s.urgent
+	message = &pb.ClientMessage{Id: id, Message: message.Message, Traceparent: message.Traceparent}
+	if err := s.send(ctx, message); err != nil {
+		return nil, err
 	}
-	for ; ; outbox = nil {
+	for {
 		select {
-		case outbox <- &pb.ClientMessage{Id: id, Message: message.Message, Traceparent: message.Traceparent}:
-			if onSent, ok := ctx.Value(onSentKey{}).(context.CancelFunc); ok {
-				onSent()
-			}
 		case response := <-call.response:
 			if err := failureOf(response); err != nil {
 				if call.answer != nil {

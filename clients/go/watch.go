@@ -135,8 +135,11 @@ func (w *watch) run(ctx context.Context, consume func([]Event) bool) *Error {
 // attempt reads from one session. It is final if consume has returned false, or with an error.
 func (w *watch) attempt(ctx context.Context, s *session, consume func([]Event) bool) (isFinal bool, err *Error) {
 	w.pending = nil
-	id, pages := s.watch(ctx, &pb.WatchRequest{What: w.filter.request.What, AfterRevision: w.after})
+	id, pages, err := s.watch(ctx, &pb.WatchRequest{What: w.filter.request.What, AfterRevision: w.after})
 	defer s.forget(id)
+	if err != nil {
+		return true, err
+	}
 	for {
 		message := w.receive(ctx, s, pages)
 		if message == nil {
