@@ -6,7 +6,7 @@ package lockmgr
 import (
 	"context"
 	"maps"
-	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -19,12 +19,39 @@ type blocks struct {
 	changed chan struct{}  // Wakes the goroutine of the closing.
 }
 
-// goroutineID reads the first line of a stack trace, "goroutine 7 [running]:". Close has no context, and Go has no
-// other way to tell where a call comes from. The id only decides when Close returns, never when a lock is released.
-func goroutineID() string {
-	var trace [32]byte
-	id, _, _ := strings.Cut(strings.TrimPrefix(string(trace[:runtime.Stack(trace[:], false)]), "goroutine "), " ")
-	return id
+// A witness tells which goroutine has created it. Close has no context, so only a stack trace shows where a call comes
+// from. A trace for each block would take a fifth of the client's CPU time. So a witness is an idle goroutine, which
+// reads its own trace only if Close asks. The id only decides when Close returns, never when a lock is released.
+type witness struct {
+	line chan string // Carries one question and its answer. Nil when the goroutine ends.
+	id   string
+}
+
+func newWitness() *witness {
+	line := make(chan string)
+	go func() {
+		if _, isAsked := <-line; isAsked {
+			_, rest, _ := strings.Cut(string(debug.Stack()), " in goroutine ") // "created by f in goroutine 7"
+			id, _, _ := strings.Cut(rest, "\n")
+			line <- id
+		}
+	}()
+	return &witness{line: line}
+}
+
+func (w *witness) creator() string {
+	if w.line != nil {
+		w.line <- ""
+		w.id, w.line = <-w.line, nil
+	}
+	return w.id
+}
+
+func (w *witness) dismiss() {
+	if w != nil && w.line != nil {
+		close(w.line)
+		w.line = nil
+	}
 }
 
 func (b *blocks) change(apply func()) {
@@ -39,8 +66,7 @@ func (b *blocks) change(apply func()) {
 
 // add must be called in the goroutine of the block.
 func (b *blocks) add(lock *Lock) {
-	lock.goroutine = goroutineID()
-	b.change(func() { b.running[lock] = false })
+	b.change(func() { b.running[lock], lock.witness = false, newWitness() })
 }
 
 func (b *blocks) remove(lock *Lock) (wasLastCaller bool) {
@@ -50,6 +76,7 @@ func (b *blocks) remove(lock *Lock) (wasLastCaller bool) {
 			wasLastCaller = len(b.running) == 1
 		}
 		delete(b.running, lock)
+		lock.witness.dismiss()
 	})
 	return wasLastCaller
 }
@@ -72,11 +99,11 @@ func (b *blocks) markCallers(ctx context.Context) (isInside bool) {
 			}
 		}
 	}
-	id := goroutineID()
+	id := newWitness().creator()
 	b.change(func() {
 		mark(ctx)
 		for lock := range b.running {
-			if lock.goroutine == id {
+			if lock.witness.creator() == id {
 				mark(lock.ctx)
 			}
 		}

@@ -293,6 +293,7 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 	// Goroutines inherit the label.
 	pprof.Do(t.Context(), pprof.Labels("client", "closed"), func(context.Context) {
 		c := connect(t)
+		want(t, c.WithLock(t.Context(), t.Name(), nothing), nil)
 		hold(t, c)
 		begun := make(chan struct{})
 		go firstError(c.Watch(context.WithoutCancel(t.Context()), Name("idle"), OnBegun(func(uint64) { close(begun) })))

@@ -25,7 +25,7 @@ type Lock struct {
 	cancel       context.CancelCauseFunc
 	unwatch      func() bool
 	stopLimit    context.CancelFunc // Nil without HoldAtMost.
-	goroutine    string             // That of its block, if it has one.
+	witness      *witness           // That of its block, if it has one. The mutex of the blocks guards it.
 	state        atomic.Pointer[lockState]
 	releaseOnce  func() error
 	endOnce      sync.Once
