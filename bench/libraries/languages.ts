@@ -31,7 +31,7 @@ function check(problem: string | null): void {
 export const go: Language = {
   tools: ["go"],
   peer: { library: "etcd's concurrency", server: "etcd" },
-  warmUpSeconds: 5,
+  warmUpSeconds: 10,
   build: async (release) => {
     const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
     cpSync(join(folder, "go"), cwd, { recursive: true });
@@ -50,7 +50,7 @@ export const go: Language = {
 export const python: Language = {
   tools: ["python3"],
   peer: { library: "aetcd", server: "etcd" },
-  warmUpSeconds: 5,
+  warmUpSeconds: 10,
   build: async (release) => {
     const found = await pythonEnvironment("bench-python", requirementsIn(join(folder, "python", "requirements.txt")));
     if (found.folder === null) throw new Error(found.reason);
@@ -103,7 +103,7 @@ export const java: Language = {
 export const typescript: Language = {
   tools: ["npm"],
   peer: { library: "redis-semaphore", server: "redis" },
-  warmUpSeconds: 5,
+  warmUpSeconds: 10,
   build: async (release) => {
     const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0"];
     const peer = cachedFolder("bench-typescript", ...packages);

@@ -68,11 +68,20 @@ async function measureRow({ name: row, language, tasks }: Row, sides: readonly S
     sides.map(async ({ name, system, command }) => {
       const server = await system.start(1);
       const { address, pid } = at(server.nodes, 0);
-      const program = await startPairs(`${row}, ${name}`, [...command, address, `${tasks}`], pid);
-      return { name, server, program, rounds: [] as Figures[] };
+      const start = (count: number) => startPairs(`${row}, ${name}`, [...command, address, `${count}`], pid);
+      const program = await start(tasks);
+      return { name, server, program, start, rounds: [] as Figures[] };
     }),
   );
-  for (const { program } of subjects) await program.measure(options.warmUpSeconds ?? language.warmUpSeconds);
+  const warmUpSeconds = options.warmUpSeconds ?? language.warmUpSeconds;
+  for (const { program, start } of subjects) {
+    // V8 optimizes a function after many calls, for which a single task needs minutes.
+    if (tasks === 1) {
+      const crowd = await start(64);
+      await crowd.measure(warmUpSeconds).then(crowd.stop);
+    }
+    await program.measure(warmUpSeconds);
+  }
   for (let round = 0; round < options.rounds; round += 1) {
     for (const { program, rounds } of subjects) {
       // The previous server finishes its work.
