@@ -19,6 +19,8 @@ export interface Admission {
   readonly responses: Transfers;
   /** The bytes of `requests`. */
   readonly unfinished: Shares;
+  /** The messages of sessions that wait for their turn. The same as `unfinished`, unless that is too small. */
+  readonly inboxes: Shares;
   /** The bytes of `responses`, and of reads that run. */
   readonly unsent: Shares;
   /** Pages of locks, waiters and leases, and the wait-for graph. */
@@ -50,6 +52,8 @@ const beginsPerTurn = 64;
 const pagesPerTurn = 8;
 /** How many watches there may be. */
 export const watchesMax = 20_000;
+/** A session's half has room for a batch with all calls that it may open. A client would repeat a rejected one forever. */
+const inboxBytesMin = 4 * 1024 * 1024;
 
 export function newAdmission(settings: Settings, now: () => Instant): Admission {
   const { config, ioThreads, requestBytesMax, responseBytesMax } = settings;
@@ -71,7 +75,8 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     history.startNext();
   };
   // A connection may use half of it, which must be enough for the largest request.
-  const unfinished = newShares(Math.max(partOf(config.node.inflightBytesMax), 2 * requestBytesMax), principalOf);
+  const unfinishedBytesMax = Math.max(partOf(config.node.inflightBytesMax), 2 * requestBytesMax);
+  const unfinished = newShares(unfinishedBytesMax, principalOf);
   const requests = newTransfers({ shares: unfinished, msMax: receiveMsMax, now });
   const responses = newTransfers({ shares: unsent, msMax: sendMsMax, now, ended });
   return {
@@ -81,6 +86,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     requests,
     responses,
     unfinished,
+    inboxes: unfinishedBytesMax < inboxBytesMin ? newShares(inboxBytesMin, principalOf) : unfinished,
     unsent,
     reads,
     checks,

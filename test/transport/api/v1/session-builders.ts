@@ -27,10 +27,13 @@ const never = 2 ** 30;
 export function newTestSession({
   keepaliveMs = never,
   caller = anyone(),
+  inflightBytesMax = 1 << 24,
   ...parts
-}: { keepaliveMs?: number; caller?: Caller } & Partial<Pick<RequestContext, "cluster" | "clusterStatus">> = {}) {
+}: { keepaliveMs?: number; caller?: Caller; inflightBytesMax?: number } & Partial<
+  Pick<RequestContext, "cluster" | "clusterStatus">
+> = {}) {
   const { config } = settings();
-  const node = { ...config.node, inflightBytesMax: 1 << 24 };
+  const node = { ...config.node, inflightBytesMax };
   const { context, messages, advance } = openContext({ config: { ...config, node } });
   const frames: ServerMessage[][] = [];
   const pending: (() => void)[] = [];

@@ -66,6 +66,17 @@ test("a session ends if the messages that wait exceed the share of its connectio
   assert.is(harness.context.admission.unfinished.used(), 0);
 });
 
+test("with little memory for requests, a batch of as many calls as may be open waits, and a flood ends the session", () => {
+  const harness = newOpenSession({ inflightBytesMax: 128 * 1024 });
+  const batch = Array.from({ length: 10_000 }, () => ({ $case: "ping", value: {} }) as const);
+  harness.send(...batch);
+  assert.is(harness.pipe.ended, undefined);
+  harness.session.cancel();
+  const flooded = newOpenSession({ inflightBytesMax: 128 * 1024 });
+  flooded.send(...batch, ...batch);
+  assert.match(flooded.pipe.ended?.message ?? "", /INFLIGHT_BYTES_MAX/);
+});
+
 test("a large frame is split", () => {
   const harness = newOpenSession();
   const locks = Array.from({ length: 5 }, (_, n) => ({

@@ -173,11 +173,11 @@ export class Session {
   #countInbox(): void {
     const bytes = this.#inbox.size * messageBytes;
     if (bytes === this.#inbox.countedBytes) return;
-    const { unfinished } = this.#shared.context.admission;
+    const { inboxes } = this.#shared.context.admission;
     const { socket } = this.#stream.wire.caller;
-    unfinished.count(socket, bytes - this.#inbox.countedBytes);
+    inboxes.count(socket, bytes - this.#inbox.countedBytes);
     this.#inbox.countedBytes = bytes;
-    if (bytes > 0 && !unfinished.allows(socket, 0)) this.#stream.fail(tooMuchStored);
+    if (bytes > 0 && !inboxes.allows(socket, 0)) this.#stream.fail(tooMuchStored);
   }
 
   #handle(message: ClientMessage, size: number): void {
