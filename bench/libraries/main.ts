@@ -13,7 +13,7 @@ import { findPeers } from "../systems/peers.ts";
 import { grouped, textOf } from "../table.ts";
 import type { Language } from "./languages.ts";
 import { help, type Row, readOptions } from "./options.ts";
-import { type Figures, startPairs } from "./program.ts";
+import { type Figures, type Program, startPairs } from "./program.ts";
 import { type Result, resultTable } from "./results.ts";
 
 /** A library and its server. */
@@ -74,14 +74,14 @@ async function measureRow({ name: row, language, tasks }: Row, sides: readonly S
     }),
   );
   const warmUpSeconds = options.warmUpSeconds ?? language.warmUpSeconds;
-  for (const { program, start } of subjects) {
-    // V8 optimizes a function after many calls, for which a single task needs minutes.
-    if (tasks === 1) {
-      const crowd = await start(64);
-      await crowd.measure(warmUpSeconds).then(crowd.stop);
-    }
-    await program.measure(warmUpSeconds);
+  // V8 optimizes a function after many calls, for which a single task needs minutes.
+  if (tasks === 1) {
+    const crowds = await Promise.all(subjects.map(({ start }) => start(64)));
+    await warmUp(crowds, warmUpSeconds);
+    await Promise.all(crowds.map(({ stop }) => stop()));
   }
+  const programs = subjects.map(({ program }) => program);
+  await warmUp(programs, warmUpSeconds);
   for (let round = 0; round < options.rounds; round += 1) {
     for (const { program, rounds } of subjects) {
       // The previous server finishes its work.
@@ -93,4 +93,11 @@ async function measureRow({ name: row, language, tasks }: Row, sides: readonly S
   }
   await Promise.all(subjects.map(({ program, server }) => program.stop().then(server.stop)));
   return subjects;
+}
+
+/** In short turns: a server that waited for the whole warm-up of the others would shrink its heaps, and be cold again. */
+async function warmUp(programs: readonly Program[], seconds: number): Promise<void> {
+  for (let left = seconds; left > 0; left -= 1) {
+    for (const { measure } of programs) await measure(Math.min(left, 1));
+  }
 }
