@@ -134,7 +134,8 @@ function lockMethods(parts: Parts): LockMethods {
       const options = optionsIn(given);
       const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
       const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
-      const spec = { ...specFor(parts, names, options), block: tasks.newBlock() };
+      // A spread with a further property is slow in V8.
+      const spec = Object.assign(specFor(parts, names, options), { block: tasks.newBlock() });
       const lock = await acquireLock(parts, spec, options);
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {

@@ -16,6 +16,7 @@ const { setting, port } = workerData as { readonly setting: Setting; readonly po
 const { security, endpoints, ...config } = setting;
 const incarnation = randomBytes(12).toString("base64url");
 const keeper = startKeeper({ ...config, endpoints, incarnation });
+/** Its batches are never split, so a grant that is already lost arrives together with its loss. */
 const toProgram = newOutbox<FromKeeper>((messages) => port.postMessage(messages));
 const timers = new Map<string, { readonly timer: Timer; readonly dueAt: number; readonly handle: NodeJS.Timeout }>();
 const streams = new Map<number, { readonly stream: Stream; readonly attempt: Attempt }>();

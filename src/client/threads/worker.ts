@@ -62,6 +62,8 @@ export const abortedError = (signal: AbortSignal): LockError =>
 
 export const closedError = (): LockError => toError(closed);
 
+const batchMax = 32;
+
 interface Thread {
   readonly worker: Worker;
   readonly port: MessagePort;
@@ -99,7 +101,7 @@ export function newLink(
   let lastCall = 0;
   /** Why no further call can begin. */
   let end: ErrorData | null = null;
-  const send = newOutbox<ToKeeper>((messages) => thread?.port.postMessage(messages));
+  const send = newOutbox<ToKeeper>((messages) => thread?.port.postMessage(messages), batchMax);
   const origins = new Origins();
   const post = (given: ToKeeper): void => {
     const message =
