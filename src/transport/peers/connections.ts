@@ -86,9 +86,9 @@ export function openConnections(options: ConnectionsOptions): Connections {
     const others = (ways.get(nodeId) ?? []).filter((other) => other !== way);
     ways.set(nodeId, isOwn ? [way, ...others] : [...others, way]);
     if (others.length > 0) return;
-    // An accepted stream comes from an IP address, but a browser needs the name in the certificate.
+    // An accepted stream comes from an IP address, but browsers and clients need the name in the certificate.
     const named = isOwn ? host : routes.find(({ node, target }) => (node ?? target.nodeId) === nodeId)?.target.host;
-    onUp(nodeId, addressText({ host, port: clientPort }), httpUrlOf(theirs, named ?? host));
+    onUp(nodeId, addressText({ host: named ?? host, port: clientPort }), httpUrlOf(theirs, named ?? host));
   }
 
   function removeWay(node: NodeId, way: Way): void {

@@ -60,6 +60,15 @@ test("two nodes connect, and learn each other's client address", async () => {
   await stop();
 });
 
+test("the client address has the configured host, also if the other node has opened the connection", async () => {
+  const peer = { regionId: regionId("default"), nodeId: nodeId("b"), host: "localhost", port: await freePort() };
+  const a = await start(settings("a", { other: peer.port, peers: [peer] }));
+  const b = await start(settings("b", { other: a.port }));
+  const address = await up(a);
+  await Promise.all([a.peers.stop(), b.peers.stop()]);
+  assert.is(address, "localhost:9090");
+});
+
 test("a node knows where it calls the other, and learns from the other where it is called", async () => {
   const { a, b, stop } = await startPair();
   await Promise.all([up(a), up(b)]);
