@@ -97,12 +97,17 @@ export const moveScenarios: readonly Scenario[] = [
       await untilOnlyAt(leader, context, node);
       leader.cut(true);
       const lock = await context.hold();
+      const disconnections = async () => (await context.send({ op: "disconnections" })).disconnections;
+      const before = await disconnections();
       leader.cut(false);
       await becomeBusy(context);
       await sleep(1_200);
       await expect(lock.unlock());
       if ((await leaderOf(context.cluster)) !== node) throw new Stall("another node leads");
-      assert.equal(leader.connections().open, 0);
+      const { open } = leader.connections();
+      // After a late renewal, a client tries every node (C4).
+      if (open > 0 && (await disconnections()) !== before) throw new Stall("the client has given up the follower");
+      assert.equal(open, 0);
     },
   },
   {
