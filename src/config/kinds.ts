@@ -110,7 +110,7 @@ export const bytes = (min: number, max: number): PlainKind<number> =>
 export function bytesOfHeap(min: number, max: number): Kind<number> {
   const plain = bytes(min, max);
   return {
-    accepts: `${plain.accepts}, or a percentage of the heap from 1% to 90%`,
+    accepts: `${plain.accepts}, or 1% to 90% of the heap`,
     parse: (text, heapBytes) => {
       const share = /^(\d+(?:\.\d+)?) ?%$/.exec(text)?.[1];
       if (share === undefined) return plain.parse(text);
