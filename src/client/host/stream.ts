@@ -1,4 +1,4 @@
-// One gRPC stream to one node. Sends the messages of an event-loop turn together.
+// One gRPC stream to one node. Sends the messages of one callback together, and those that wait for a write.
 
 import { connectivityState, type ServiceError } from "@grpc/grpc-js";
 import type { HttpProxy } from "../../system/proxy.ts";
@@ -90,7 +90,7 @@ function connect({ client, metadata, authority }: NodeClient, deliver: Deliver):
           report({ type: "received", message: { id: message.id, message: { $case: "error", value } } }),
         );
       }
-      if (!isFlushing) setImmediate(flush);
+      if (!isFlushing) queueMicrotask(flush);
       isFlushing = true;
     },
     close: () => {
