@@ -5,6 +5,7 @@ without releasing anything: writes of the program may still be on their way, so 
 """
 
 import asyncio
+import gc
 import json
 import logging
 import os
@@ -105,5 +106,8 @@ for descriptor in {*map(int, os.listdir(_DESCRIPTORS))} - {0, 1, 2, int(sys.argv
 # The settings say which endpoints use a proxy. gRPC would overrule them with these variables.
 for variable in ("no_grpc_proxy", "no_proxy", "GRPC_ADDRESS_HTTP_PROXY"):
     os.environ.pop(variable, None)
+# By default, the objects of a single batch start a collection, although reference counts free them soon after.
+gc.freeze()
+gc.set_threshold(10_000)
 with suppress(psutil.NoSuchProcess), asyncio.Runner(loop_factory=EventLoop) as runner:
     runner.run(main(psutil.Process(int(sys.argv[1])), Deadlines(int(sys.argv[2]))))
