@@ -20,7 +20,7 @@ import { acquireToWire } from "./keeper/requests.ts";
 import { acquire } from "./locks/acquire.ts";
 import { gettersFor } from "./locks/getters.ts";
 import type { Listeners } from "./locks/listeners.ts";
-import { type LockParts, lostError, releaseUnawaited } from "./locks/lock.ts";
+import { type LockParts, lostError, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { finishWork } from "./locks/returned-work.ts";
 import type { Tasks } from "./locks/tasks.ts";
@@ -81,9 +81,9 @@ export function newClient(parts: Parts): Client {
 
 async function close({ link, heldLocks, closed, tasks, closeTimeoutMs }: Parts): Promise<void> {
   if (!closed.signal.aborted) {
-    // In this order, a grant that arrives in between is not handed to the program.
-    link.drain();
+    // In this order, a grant that the program has not read yet is cancelled instead of handed to it.
     closed.abort(closedError());
+    link.drain();
     heldLocks.close();
   }
   await link.close({ timeoutMs: closeTimeoutMs, inside: tasks.enterClose() });
@@ -188,11 +188,13 @@ type Use<Result> = (held: Held) => Promise<Result> | Result;
 async function hold<Result>(lock: Lock, waits: boolean, use: Use<Result>): Promise<Result> {
   const release = () => (waits ? lock.release() : releaseUnawaited(lock));
   let result: Result;
+  let hasBegun = false;
   try {
     lock.throwIfLost();
+    hasBegun = true;
     result = await use(withSignal({ token: lock.token, lock }, { signal: () => lock.signal }));
   } catch (error) {
-    await release();
+    await (hasBegun ? release() : releaseUnused(lock));
     throw error;
   }
   const wasHeld = lock.state !== "lost";

@@ -60,13 +60,14 @@ test("closing releases a plain lock at once, and that of each block at its end (
     await fake.until(() => fake.holders.size === 0);
   }, waiting));
 
-test("closing does not wait for a block whose grant it overtakes (E3)", async () => {
+test("closing cancels the grant of a block that it overtakes, and does not wait for it (E3)", async () => {
   let close: (() => unknown) | undefined;
   const logger = { debug: () => queueMicrotask(() => close?.()) };
   await withClient(
-    async (client) => {
+    async (client, fake) => {
       close = client.close;
       assert.is(codeOf(await rejection(client.withLock("a", () => assert.unreachable()))), "LOST");
+      assert.equal([fake.requestsOf("cancel").length, fake.requestsOf("release")], [1, []]);
     },
     { ...waiting, logger },
   );

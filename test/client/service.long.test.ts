@@ -204,6 +204,17 @@ test("if two clients wait for each other, one of them fails with DEADLOCK and th
     assert.is(results.filter(({ status }) => status === "fulfilled").length, 1);
   }));
 
+test("closing cancels the grants that the busy program has not read, so they leave no minimum hold", () =>
+  withSharedNode(async (cluster) => {
+    await using other = await connect(endpointsOf(cluster), patient);
+    const client = await connect(endpointsOf(cluster), patient);
+    const pending = client.acquire("unread", { holdAtLeastMs: 300_000 }).catch(codeOf);
+    await Promise.resolve();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+    await client.close();
+    assert.equal([await pending, (await other.tryAcquire("unread")).acquired], ["CLOSED", true]);
+  }));
+
 test("the DEADLOCK of a call for an enclosing lock names the option context, which prevents it", () =>
   withSharedNode(async (cluster) => {
     await using client = await connect(endpointsOf(cluster), patient);

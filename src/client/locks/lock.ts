@@ -22,12 +22,16 @@ export interface LockParts {
   readonly warn: (message: string) => void;
 }
 
-/** An argument of `release` that no program can pass. */
+/** Arguments of `release` that no program can pass. */
 const unawaited = Symbol();
+const unused = Symbol();
 
 /** Resolves at once if the lock is held. A loss that the release reveals is then reported by the lock. */
 export const releaseUnawaited = (lock: Lock): Promise<Ended> =>
   (lock.release as (how: symbol) => Promise<Ended>)(unawaited);
+
+/** For a block that never runs. If closing has overtaken it, its grant is cancelled, which ends a minimum hold (E3). */
+export const releaseUnused = (lock: Lock): Promise<Ended> => (lock.release as (how: symbol) => Promise<Ended>)(unused);
 
 type Computed = Pick<Lock, "state" | "lossReason" | "remainingMs" | "signal">;
 const withGetters = gettersFor<Computed>({
@@ -144,6 +148,7 @@ export function newLock(
     const returnsAtOnce = how === unawaited && isHeld();
     isUnawaited ||= returnsAtOnce;
     if (isHeld()) setState("released");
+    if (how === unused && reason === "closed") link.post({ type: "abandon", call });
     link.post({ type: "release", call, isUnawaited: returnsAtOnce });
     return returnsAtOnce ? Promise.resolve("released") : ended;
   };

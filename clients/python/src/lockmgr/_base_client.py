@@ -51,7 +51,7 @@ class BaseClient:
     ) -> AsyncIterator[AnyLock]:
         waits = self._waits_for_release(wait_for_release)
         with self._request(names, wait, options) as request:
-            call = await request.wait_async()
+            call = await request.wait_async(is_block=True)
             async with AsyncLock(call, waits) as lock:
                 request.enter_block(lock)
                 yield view(call)

@@ -199,6 +199,7 @@ class Link:
         """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
+        seen = [number for number, call in self._calls.copy().items() if call.is_seen]
         blocks, enclosing = self.blocks(), []
         for call in blocks:
             deadline, cause = call.deadline()
@@ -206,7 +207,6 @@ class Link:
             if call in _enclosing.get() or (blocks_thread and get_native_id() in call.threads):
                 call.has_closed = True
                 enclosing.append(call.number)
-        seen = [number for number, call in self._calls.copy().items() if call.is_seen]
         self.send(type="close", seen=seen, blocks=[call.number for call in blocks], enclosing=enclosing)
         return self._others_closed if enclosing else self._finished
 

@@ -103,6 +103,15 @@ class BaseLock:
         needed = now() + self._risk_margin
         return self._call.link.deadlines.read(self._slot)[0] - needed
 
+    def _enter_block(self) -> bool:
+        """Returns whether the block may run. If closing has overtaken it, an unseen grant stays unseen (E3)."""
+        self._call.enter_block()
+        was_seen, self._call.is_seen = self._call.is_seen, True
+        if self.remaining:
+            return True
+        self._call.is_seen = was_seen or self.loss_reason != "closed"
+        return False
+
     def _finishes_closing(self) -> bool:
         """A `close` inside a block has returned early, so the end of the last block waits in its place."""
         return self._call.has_closed and not self._call.link.blocks()
@@ -166,8 +175,7 @@ class Lock(BaseLock):
         return self._endings[0]
 
     def __enter__(self) -> Self:
-        self._call.enter_block()
-        if not self.remaining:  # The block must not run without the lock.
+        if not self._enter_block():
             self.release()
             self.raise_if_lost()
         return self
@@ -223,8 +231,8 @@ class AsyncLock(BaseLock):
 
     async def __aenter__(self) -> Self:
         try:
-            self._call.enter_block()
-            self.raise_if_lost()  # The block must not run without the lock.
+            if not self._enter_block():
+                self.raise_if_lost()
             block = _Interruption(self, self._call)
         except BaseException:
             await self._leave()

@@ -60,7 +60,7 @@ class Request:
         if error_type:
             self._call.end()
 
-    def wait(self) -> Call:
+    def wait(self, *, is_block: bool = False) -> Call:
         """Returns the call that has the grant."""
         while True:
             self._send()
@@ -68,15 +68,15 @@ class Request:
                 if self._cancel.is_set():
                     raise LockError("ABORTED", f"the request for {self._fields['demands'][0]['lock']!r} was cancelled")
                 self._call.granted.wait(0.05)  # An Event has no callbacks.
-            if self._accept():
+            if self._accept(is_block):
                 return self._call
 
-    async def wait_async(self) -> Call:
+    async def wait_async(self, *, is_block: bool = False) -> Call:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
         while True:
             self._send()
             await self._call.granted.wait_async()
-            if self._accept():
+            if self._accept(is_block):
                 return self._call
 
     def enter_block(self, lock: BaseLock) -> None:
@@ -88,10 +88,11 @@ class Request:
             self._call, type="acquire", request=self._fields, wait=self._wait, hold_at_most=self._hold_at_most
         )
 
-    def _accept(self) -> bool:
+    def _accept(self, is_block: bool) -> bool:
         """Prepares a retry if the lease was lost before the program saw the grant, for example while it was stopped."""
         lock = BaseLock(self._call)
-        self._call.is_seen = True  # Before the check, because another thread may close the client directly after it.
+        # Before the check, because another thread may close the client directly after it. A block has its own check.
+        self._call.is_seen = not is_block
         if (reason := lock.loss_reason) is None or self._call.is_overdue:
             return True
         self._call.is_seen = False

@@ -151,6 +151,26 @@ export const closingScripts: readonly Script[] = [
     },
   },
   {
+    rule: "E3 a grant that races with closing is cancelled exactly if its block never runs",
+    connect: null,
+    run: async ({ node, connect, request, send }) => {
+      node.withhold("acquire");
+      for (const headStartMs of [0, 0, 0, 1, 2, 50]) {
+        await expect(connect(unhurried));
+        const lock = request("a", { holdAtLeastMs: 60_000 });
+        const acquire = await node.next("acquire");
+        acquire.respond();
+        if (headStartMs > 0) await linger(headStartMs);
+        const closed = send({ op: "close" });
+        const hasRun = (await lock.response).token !== undefined;
+        if (hasRun) await lock.unlock();
+        await expect(closed);
+        const isCancelled = node.all("cancel").some(({ value }) => value.requestId === acquire.value.requestId);
+        assert.equal(isCancelled, !hasRun);
+      }
+    },
+  },
+  {
     rule: "E3 the option to close at once releases the lock of a running block",
     connect: { ...unhurried, closeAtOnce: true },
     run: async ({ node, hold, send }) => {

@@ -191,6 +191,7 @@ final class Acquisition implements Keeper.Waiter {
         grant = new Grant(keeper, lease, request, sent, enclosing, token, traceparent);
       }
       grant.outerBlocks = outerBlocks;
+      grant.undo = request.isBlock ? this::undo : null;
       grant.register(lease.gaps != gaps);
       end();
       result.complete(grant);

@@ -125,7 +125,7 @@ final class Client implements LockClient, RawCalls {
     Scope scope = null;
     try (var entered = Scope.enter(grant)) {
       scope = entered;
-      grant.throwIfLost();
+      grant.enterBlock();
       grant.interruptOnLoss(scope);
       result = call.call(grant);
     } catch (Throwable failure) {
@@ -405,7 +405,7 @@ final class Client implements LockClient, RawCalls {
   private static <T> CompletionStage<T> apply(
       Function<? super HeldLock, ? extends CompletionStage<T>> function, Grant grant) {
     try (var scope = Scope.enter(grant)) {
-      grant.throwIfLost();
+      grant.enterBlock();
       return Checks.present("the stage of the function", function.apply(grant));
     } catch (Throwable failure) {
       return CompletableFuture.failedFuture(failure);

@@ -63,6 +63,9 @@ final class Grant implements Leadership {
   /** It is the last lock of a closing that goes on in the background (E5). */
   volatile boolean endsClosing;
 
+  /** Cancels its request, on the loop. Null unless it has a block that has not begun. */
+  volatile Runnable undo;
+
   final long grantedAt = Clock.now();
   final long holdDeadline;
 
@@ -302,6 +305,12 @@ final class Grant implements Leadership {
     return request.isBlock && (state == State.HELD || state == State.LOST);
   }
 
+  /** Throws unless the block may begin. */
+  void enterBlock() {
+    throwIfLost();
+    undo = null;
+  }
+
   boolean awaitsItsBlock() {
     return isRunningBlock() && releaseCall == null;
   }
@@ -531,6 +540,11 @@ final class Grant implements Leadership {
     // A release would skip the lock-delay, or end a later grant with the same token.
     if (!lease.isValid() || lease.grants.get(token) != this) {
       finish(null, false);
+      return;
+    }
+    // The program has left a block that closing has overtaken (E3).
+    if (state != State.LOST && undo != null && loss.orElse(null) == LossReason.CLOSED) {
+      undo.run();
       return;
     }
     var timer =

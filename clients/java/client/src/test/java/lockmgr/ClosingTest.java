@@ -2,6 +2,7 @@ package lockmgr;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
@@ -109,6 +110,17 @@ class ClosingTest extends NodeTestBase {
     assertTrue(isGranted());
     lock.release();
     assertTrue(lock.keeper.closed.isDone());
+  }
+
+  @Test
+  void grantWhoseBlockTheCloseOvertakesLeavesNoMinimumHold() throws Exception {
+    var grant = (Grant) client.acquire(LockRequest.of(name).holdAtLeast(LONG).asBlock());
+    var closing = startClosing();
+    assertTrue(grant.awaitEnd(LONG));
+    assertThrows(LockException.class, grant::enterBlock);
+    assertEquals(Optional.of(LossReason.CLOSED), grant.leave(true).get());
+    closing.get();
+    assertTrue(other.tryAcquire(name).isPresent());
   }
 
   @Test
