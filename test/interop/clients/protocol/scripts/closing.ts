@@ -153,7 +153,7 @@ export const closingScripts: readonly Script[] = [
   {
     rule: "E3 a grant that races with closing is cancelled exactly if its block never runs",
     connect: null,
-    run: async ({ node, connect, request, send }) => {
+    run: async ({ node, connect, request, send, stderr }) => {
       node.withhold("acquire");
       for (const headStartMs of [0, 0, 0, 1, 2, 50]) {
         await expect(connect(unhurried));
@@ -168,6 +168,7 @@ export const closingScripts: readonly Script[] = [
         const isCancelled = node.all("cancel").some(({ value }) => value.requestId === acquire.value.requestId);
         assert.equal(isCancelled, !hasRun);
       }
+      assert.doesNotMatch(stderr(), /may stay held/);
     },
   },
   {

@@ -497,6 +497,10 @@ final class Grant implements Leadership {
     }
     endLatch.countDown();
     onLeaving();
+    if (keeper.closing != null) {
+      // Closing warns about the cancellation instead, if that is not confirmed.
+      keeper.closing.onReleased(this);
+    }
     finish(null, false);
   }
 
