@@ -63,8 +63,11 @@ final class Grant implements Leadership {
   /** It is the last lock of a closing that goes on in the background (E5). */
   volatile boolean endsClosing;
 
-  /** Cancels its request, on the loop. Null unless it has a block that has not begun. */
-  volatile Runnable undo;
+  /** Cancels its request, on the loop. Only a block has it, until the grant ends. */
+  Runnable undo;
+
+  /** Closing has prevented its block from running (E3). */
+  private volatile boolean isOvertaken;
 
   final long grantedAt = Clock.now();
   final long holdDeadline;
@@ -307,8 +310,10 @@ final class Grant implements Leadership {
 
   /** Throws unless the block may begin. */
   void enterBlock() {
-    throwIfLost();
-    undo = null;
+    if (!isHeld()) {
+      isOvertaken = loss.orElse(null) == LossReason.CLOSED;
+      throwIfLost();
+    }
   }
 
   boolean awaitsItsBlock() {
@@ -546,8 +551,7 @@ final class Grant implements Leadership {
       finish(null, false);
       return;
     }
-    // The program has left a block that closing has overtaken (E3).
-    if (state != State.LOST && undo != null && loss.orElse(null) == LossReason.CLOSED) {
+    if (isOvertaken && undo != null) {
       undo.run();
       return;
     }
@@ -617,6 +621,7 @@ final class Grant implements Leadership {
   }
 
   private void finish(LossReason taken, boolean isConfirmed) {
+    undo = null;
     settle(taken, isConfirmed);
     if (lease.grants.remove(token, this)) {
       lease.noteEnded(sent, token);

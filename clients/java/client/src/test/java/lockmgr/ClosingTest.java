@@ -124,6 +124,16 @@ class ClosingTest extends NodeTestBase {
   }
 
   @Test
+  void blockOfAnAdapterKeepsItsMinimumHoldAtTheClose() throws Exception {
+    var lock = client.acquire(LockRequest.of(name).holdAtLeast(LONG).asBlock());
+    var closing = startClosing();
+    assertTrue(lock.awaitEnd(LONG));
+    lock.release();
+    closing.get();
+    assertFalse(other.tryAcquire(name).isPresent());
+  }
+
+  @Test
   void grantThatRacesWithTheCloseIsNotLeftBehind() throws Exception {
     work.complete(null);
     for (int round = 0; round < 10; round++) {
