@@ -6,11 +6,11 @@ updates:
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: pip
-    directories: [/clients/python, /test/interop/guards, /test/interop/python]
+    directories: [/clients/python, /test/interop/guards, /test/interop/foreign/python]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: gomod
-    directories: [/clients/go, /examples/fenced-write, /test/interop/go]
+    directories: [/clients/go, /examples/fenced-write, /test/interop/foreign/go]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: maven

@@ -2,7 +2,7 @@
 // because its clients need much less CPU time than the servers. If it is the limit nevertheless, the results say so.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { patienceMs } from "../test/patience.ts";
+import { patienceMs } from "../test/support/patience.ts";
 import { type Usage, watchUsage } from "./machine.ts";
 import type { Client, System } from "./system.ts";
 

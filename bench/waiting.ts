@@ -2,7 +2,7 @@
 // release of a lock to its next grant. Every lock has one holder and one waiting request.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { at, startCluster } from "../test/cluster/nodes/cluster.ts";
+import { at, startCluster } from "../test/support/nodes/cluster.ts";
 import { memoryBytes } from "./machine.ts";
 import { acquireMessage, openSession, releaseMessage, type ServerPayload, type Session, tokenOf } from "./session.ts";
 import { percentile } from "./statistics.ts";

@@ -24,13 +24,13 @@ const programs = new Map([
   ["bench", { path: benchmarks.get(args[0]) ?? "bench/main.js" }],
   ["charts", { path: "test/deploy/charts.js", startsOthers: true }],
   ["containers", { path: "test/deploy/containers.js", startsOthers: true }],
-  ["explore", { path: "test/explorer/main.js" }],
+  ["explore", { path: "test/model/explorer/main.js" }],
   ["history", { path: "test/cluster/history/history-main.js" }],
   ["interop", { path: "test/interop/main.js", startsOthers: true }],
   ["migrate", { path: "tools/migrate/main.js", startsOthers: true }],
-  ["mutants", { path: "test/sim/mutants/main.js", startsOthers: true }],
+  ["mutants", { path: "test/model/sim/mutants/main.js", startsOthers: true }],
   ["screenshots", { path: "test/interop/console/screenshots.js", startsOthers: true }],
-  ["sim", { path: "test/sim/command/run.js" }],
+  ["sim", { path: "test/model/sim/command/run.js" }],
 ]);
 
 if (!programs.has(name)) {

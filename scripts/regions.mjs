@@ -57,7 +57,7 @@ const sites = regionNames.flatMap((region, r) =>
 
 /** The port through which other regions connect to a node. */
 const portsBetweenRegions = new Map();
-const { startProxy } = await import("../dist/test/cluster/nodes/tcp-proxy.js");
+const { startProxy } = await import("../dist/test/support/nodes/tcp-proxy.js");
 for (const site of sites) {
   if (latencyMs > 0) {
     const cable = await startProxy(site.regionPort);

@@ -33,7 +33,7 @@ export function newSharedProcess() {
     /** @param {string} file */
     run: (file) => {
       if (child === null || hasEnded(child)) {
-        child = start([compiled("test/shared-process.ts"), endMark], "pipe");
+        child = start([compiled("test/support/shared-process.ts"), endMark], "pipe");
         // The end of the process is reported as the result.
         child.stdin?.on("error", () => undefined);
       }

@@ -22,17 +22,16 @@ const slowestShown = 5;
 const tiers = ["quick", "medium", "long", "nightly"];
 const tierOf = (path) => /\.(medium|long|nightly)\.test\.ts$/.exec(path)?.[1] ?? "quick";
 /** Tests without sockets, threads or child processes. */
-const isPure = (path) =>
-  /^test\/(actors|console|explorer|paper|sim(?!\/contracts)|traces|config|host\/codec)\//.test(path);
+const isPure = (path) => /^test\/(server\/(actors|console|config|host\/codec)|model(?!\/sim\/contracts))\//.test(path);
 /** Tests of one module with sockets or files. Those that replace parts of Node.js or end processes are left out. */
 const mayShare = (path) =>
   isPure(path) ||
-  (/^test\/(client|sim|storage|transport)\//.test(path) &&
-    !/\/(host\/|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
-/** `test/work.ts` turns on the coverage counters of V8, which slow down every later file of a process. */
+  (/^test\/(sdk|model|server\/(storage|transport))\//.test(path) &&
+    !/\/(kit|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
+/** `test/support/work.ts` turns on the coverage counters of V8, which slow down every later file of a process. */
 const countsWork = (path) => readFileSync(join(root, path), "utf8").includes('/work.ts"');
 /** These start first, because a slow file that starts last runs alone at the end. */
-const isSlow = (path) => /^test\/(cluster|docs|explorer|packages|released|sim)\//.test(path);
+const isSlow = (path) => /^test\/(cluster|docs|model|packages|released)\//.test(path);
 
 const { values: flags, positionals: parts } = parseArguments();
 await setUp();

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { at } from "../../test/cluster/nodes/cluster.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
 import { connectClients, runLoad } from "../load.ts";
 import { childrenOf, machine, memoryBytes } from "../machine.ts";
 import { duration, named, parsed, wholeNumber } from "../options.ts";

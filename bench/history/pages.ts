@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fencingToken, logIndex, term, wallTime } from "../../src/actors/core/scalars.ts";
 import type { HistoryBatch, HistoryQuery, HoldRecord } from "../../src/actors/formats/history.ts";
 import { type HistoryStore, openHistoryStore } from "../../src/storage/history/store.ts";
-import { removeDirectory, temporaryDirectory } from "../../test/cluster/nodes/node-process.ts";
+import { removeDirectory, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
 import { median } from "../statistics.ts";
 import { grouped, type Sample } from "../table.ts";
 

@@ -3,11 +3,11 @@
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/interop/cache.ts";
 import { classpathGoal, dependenciesOf, javac, maven } from "../../test/interop/clients/java-build.ts";
-import { fetchStep } from "../../test/interop/fetching.ts";
-import { type RunResult, root, run } from "../../test/interop/run.ts";
-import { pythonEnvironment, requirementsIn } from "../../test/interop/toolchains.ts";
+import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/support/cache.ts";
+import { fetchStep } from "../../test/support/fetching.ts";
+import { type RunResult, root, run } from "../../test/support/run.ts";
+import { pythonEnvironment, requirementsIn } from "../../test/support/toolchains.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
 
 export interface Language {

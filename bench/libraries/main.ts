@@ -2,8 +2,8 @@
 // has new servers and programs, which take turns. It knows no targets.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { at } from "../../test/cluster/nodes/cluster.ts";
-import { isInstalled } from "../../test/interop/run.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
+import { isInstalled } from "../../test/support/run.ts";
 import { compatibleReleases } from "../../tools/releases.ts";
 import { machine } from "../machine.ts";
 import { parsed } from "../options.ts";

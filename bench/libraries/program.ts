@@ -5,8 +5,8 @@
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { children } from "../../test/interop/run.ts";
-import { patienceMs } from "../../test/patience.ts";
+import { patienceMs } from "../../test/support/patience.ts";
+import { children } from "../../test/support/run.ts";
 import { childrenOf, watchUsage } from "../machine.ts";
 
 /** CPU times are in microseconds per pair, and NaN if the system has no /proc. */

@@ -1,7 +1,7 @@
 // The resident memory and the CPU time of nodes that have nothing to do: new ones, and ones that have served a load.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { at } from "../../test/cluster/nodes/cluster.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
 import { connectClients, runLoad } from "../load.ts";
 import { memoryBytes, threadsCpuMs } from "../machine.ts";
 import type { Running, System } from "../system.ts";

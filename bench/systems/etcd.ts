@@ -3,8 +3,8 @@
 // by hand, because they never change.
 
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
-import { at, until } from "../../test/cluster/nodes/cluster.ts";
-import { freePort } from "../../test/cluster/nodes/ports.ts";
+import { at, until } from "../../test/support/nodes/cluster.ts";
+import { freePort } from "../../test/support/nodes/ports.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { type Connection, connectGrpc } from "./grpc.ts";
 import { ask, startProgram } from "./programs.ts";

@@ -1,7 +1,7 @@
 // The limit of unary calls: grpc-js alone, which gives the same responses to all clients of lockmgr.
 
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../test/cluster/nodes/ports.ts";
+import { freePort } from "../../test/support/nodes/ports.ts";
 import type { Running, System } from "../system.ts";
 import { openUnaryClient } from "./lockmgr.ts";
 import { startProgram } from "./programs.ts";

@@ -10,8 +10,8 @@ import {
   ReleaseRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
-import { at, leaderOf, startCluster } from "../../test/cluster/nodes/cluster.ts";
-import { startLinked } from "../../test/cluster/nodes/links.ts";
+import { at, leaderOf, startCluster } from "../../test/support/nodes/cluster.ts";
+import { startLinked } from "../../test/support/nodes/links.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";

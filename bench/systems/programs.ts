@@ -5,8 +5,8 @@ import { accessSync, constants } from "node:fs";
 import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/cluster/nodes/node-process.ts";
-import { patienceMs } from "../../test/patience.ts";
+import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
+import { patienceMs } from "../../test/support/patience.ts";
 import type { Running } from "../system.ts";
 
 const host = "127.0.0.1";

@@ -2,7 +2,7 @@
 // token of the client. Every write is flushed to disk before the response.
 
 import { createHash } from "node:crypto";
-import { freePort } from "../../test/cluster/nodes/ports.ts";
+import { freePort } from "../../test/support/nodes/ports.ts";
 import { lockOf, type System } from "../system.ts";
 import { startProgram } from "./programs.ts";
 import { openSocket, shareConnections } from "./socket.ts";

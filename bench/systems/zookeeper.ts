@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../test/cluster/nodes/ports.ts";
+import { freePort } from "../../test/support/nodes/ports.ts";
 import { lockOf, type System } from "../system.ts";
 import { startProgram } from "./programs.ts";
 import { openSocket, shareConnections, splitPackets } from "./socket.ts";

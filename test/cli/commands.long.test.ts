@@ -1,9 +1,9 @@
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { suite } from "../suite.ts";
+import { type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { suite } from "../support/suite.ts";
 import { command, endCommands, startCommand } from "./commands.ts";
 
 let cluster: Cluster;

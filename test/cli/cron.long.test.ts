@@ -2,8 +2,8 @@
 
 import { hostname, userInfo } from "node:os";
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { suite } from "../suite.ts";
+import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { suite } from "../support/suite.ts";
 import { endCommands, startCommand } from "./commands.ts";
 
 const test = suite("cli/cron");

@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, startSites, until } from "../cluster/nodes/cluster.ts";
-import { mountSmallDisks } from "../cluster/nodes/full-disk.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { at, startSites, until } from "../support/nodes/cluster.ts";
+import { mountSmallDisks } from "../support/nodes/full-disk.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/full-disk");

@@ -9,10 +9,10 @@ import * as assert from "uvu/assert";
 import { nowNs } from "../../src/cli/run/deadline.ts";
 import { type Guard, type Outcome, startGuard } from "../../src/cli/run/guard.ts";
 import { type Setup, type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
-import { until } from "../cluster/nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { needing } from "../needs.ts";
-import { patienceMs } from "../patience.ts";
+import { needing } from "../support/needs.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
 import { type CommandLog, newCommandLog, parentOf, runs } from "./command-log.ts";
 
 const directory = temporaryDirectory();

@@ -1,8 +1,8 @@
 // `history` and `top --since` against a real cluster, as an operator uses them after an incident.
 
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { suite } from "../suite.ts";
+import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/history");

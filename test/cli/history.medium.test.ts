@@ -11,7 +11,7 @@ import {
   type ListHistoryResponse,
 } from "../../src/transport/generated/lockmgr/v1/history.ts";
 import { Ending, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
-import { suite } from "../suite.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/history-pages");

@@ -6,8 +6,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeText, parseNode, placeNodes } from "../../src/cli/init/nodes.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/init");

@@ -1,8 +1,8 @@
 // `lockmgr leader transfer` on three real nodes.
 
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../cluster/nodes/cluster.ts";
-import { suite } from "../suite.ts";
+import { at, leaderOf, others, until, withCluster } from "../support/nodes/cluster.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/leader");

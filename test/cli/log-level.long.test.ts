@@ -2,8 +2,8 @@
 
 import * as assert from "uvu/assert";
 import { authorizationOf, startWithAccess } from "../cluster/access/access-clients.ts";
-import { at, until } from "../cluster/nodes/cluster.ts";
-import { suite } from "../suite.ts";
+import { at, until } from "../support/nodes/cluster.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli log-level");

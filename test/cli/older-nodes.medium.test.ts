@@ -6,9 +6,9 @@ import type { AddressInfo } from "node:net";
 import * as assert from "uvu/assert";
 import { failureOf } from "../../src/cli/exit.ts";
 import { LockError } from "../../src/client/index.ts";
-import { at } from "../cluster/nodes/cluster.ts";
 import { unknownHost, withGateway } from "../interop/clients/protocol/gateway.ts";
-import { suite } from "../suite.ts";
+import { at } from "../support/nodes/cluster.ts";
+import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/older-nodes");

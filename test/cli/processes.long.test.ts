@@ -8,9 +8,9 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nowNs, toNs } from "../../src/cli/run/deadline.ts";
 import { type Guard, startGuard } from "../../src/cli/run/guard.ts";
-import { until } from "../cluster/nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { patienceMs } from "../patience.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
 import { runs } from "./command-log.ts";
 
 const directory = temporaryDirectory();

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect, type LockError } from "../../src/client/index.ts";
 import { accessFileOf } from "../cluster/access/access-clients.ts";
-import { at, type Cluster, startCluster, until, withCluster } from "../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { patienceMs } from "../patience.ts";
-import { suite } from "../suite.ts";
+import { at, type Cluster, startCluster, until, withCluster } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { suite } from "../support/suite.ts";
 import { command, endCommands, startCommand } from "./commands.ts";
 
 const test = suite("cli/repair");

@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { needing } from "../needs.ts";
-import { patienceMs } from "../patience.ts";
-import { suite } from "../suite.ts";
+import { needing } from "../support/needs.ts";
+import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { suite } from "../support/suite.ts";
 import { newCommandLog, runs } from "./command-log.ts";
 import { endCommands, startCommand } from "./commands.ts";
 

@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { newCommandLog, runs } from "./command-log.ts";
 import { endCommands, lockmgr, type Running, startCommand } from "./commands.ts";
 

@@ -3,9 +3,9 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
-import { at, type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { startProxy, type TcpProxy } from "../cluster/nodes/tcp-proxy.ts";
-import { suite } from "../suite.ts";
+import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { startProxy, type TcpProxy } from "../support/nodes/tcp-proxy.ts";
+import { suite } from "../support/suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 
 const test = suite("cli/run in outages");

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { type Cluster, startCluster, until } from "../cluster/nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { needing } from "../needs.ts";
-import { suite } from "../suite.ts";
+import { needing } from "../support/needs.ts";
+import { type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { suite } from "../support/suite.ts";
 import { type CommandLog, newCommandLog, parentOf, runs } from "./command-log.ts";
 import { command, endCommands, lockmgr, type Running, startCommand } from "./commands.ts";
 

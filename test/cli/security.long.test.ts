@@ -11,10 +11,10 @@ import * as assert from "uvu/assert";
 import { ClusterServiceService } from "../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as StatusService } from "../../src/transport/generated/lowkey/v1/lock.ts";
-import { withFake } from "../client/fake-service.ts";
-import { until } from "../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { newAuthority, writeCertificates } from "../transport/security/certificates.ts";
+import { withFake } from "../sdk/fake-service.ts";
+import { newAuthority, writeCertificates } from "../support/certificates.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { command, startCommand } from "./commands.ts";
 
 const test = suite("cli/security");

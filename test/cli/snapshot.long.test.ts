@@ -4,9 +4,9 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { summaryOf } from "../../src/storage/backup/summary.ts";
-import { type Cluster, startCluster } from "../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { type Cluster, startCluster } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { type Ended, endCommands, startCommand } from "./commands.ts";
 
 const test = suite("cli/snapshot");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/snapshot");

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, until } from "../cluster/nodes/cluster.ts";
-import { isReady, planSites, type Site, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { at, until } from "../support/nodes/cluster.ts";
+import { isReady, planSites, type Site, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 
 const test = suite("cli/surroundings");

@@ -3,10 +3,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { suite } from "../suite.ts";
+import { at } from "../support/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { eventTimes, grantTime } from "./clients/times.ts";
-import { at } from "./nodes/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "./nodes/node-process.ts";
 
 const test = suite("cluster/logged-times");
 

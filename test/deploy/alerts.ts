@@ -4,8 +4,8 @@ import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Report } from "../interop/report.ts";
-import { type RunResult, root, run } from "../interop/run.ts";
+import type { Report } from "../support/report.ts";
+import { type RunResult, root, run } from "../support/run.ts";
 import { type AlertCase, alertCases } from "./alert-cases.ts";
 import { usePromtool } from "./tools.ts";
 

@@ -6,8 +6,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { root, run } from "../interop/run.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { root, run } from "../support/run.ts";
 import type { Bench } from "./chart-rules.ts";
 import { type Container, eventually, type Release, releaseIn } from "./live.ts";
 import { configValue, objectsIn } from "./objects.ts";

@@ -2,7 +2,7 @@
 // mesh, and the fields that an upgrade may change.
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import type { Report } from "../interop/report.ts";
+import type { Report } from "../support/report.ts";
 import type { Kubernetes } from "./kubernetes.ts";
 import { configValue, nodesOf, objectsIn, type Rendered, type Route, routeOf, submit } from "./objects.ts";
 

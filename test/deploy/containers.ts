@@ -3,7 +3,7 @@
 
 import { deepEqual } from "node:assert/strict";
 import { parseYaml } from "@redocly/openapi-core";
-import { newReport } from "../interop/report.ts";
+import { newReport } from "../support/report.ts";
 import { compose, docker } from "./docker.ts";
 import { checkDockerfile } from "./dockerfile.ts";
 import { checkOnEngine } from "./on-engine.ts";

@@ -1,7 +1,7 @@
 // Runs Docker and compose, and waits for their effects.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { type RunResult, root, run } from "../interop/run.ts";
+import { type RunResult, root, run } from "../support/run.ts";
 
 /** Long enough for nine nodes that share half a processor. */
 export const patienceMs = 300_000;

@@ -3,8 +3,8 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Report } from "../interop/report.ts";
-import { root } from "../interop/run.ts";
+import type { Report } from "../support/report.ts";
+import { root } from "../support/run.ts";
 
 interface Instruction {
   readonly name: string;

@@ -5,8 +5,8 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cacheDirectory } from "../../tools/releases.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { fetchStep } from "../interop/fetching.ts";
+import { fetchStep } from "../support/fetching.ts";
+import { freePort } from "../support/nodes/ports.ts";
 import { eventually } from "./live.ts";
 
 const version = "1.40.2";

@@ -1,7 +1,7 @@
 // Which pods may create a cluster: only those of a first installation, and only until the cluster exists.
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { freePort } from "../cluster/nodes/ports.ts";
+import { freePort } from "../support/nodes/ports.ts";
 import type { Bench } from "./chart-rules.ts";
 import { eventually, type Release, releaseIn } from "./live.ts";
 import { runAsPod } from "./pods.ts";

@@ -12,10 +12,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { type RunResult, root, run } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
-import { newAuthority } from "../transport/security/certificates.ts";
+import { newAuthority } from "../support/certificates.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { patienceMs } from "../support/patience.ts";
+import { type RunResult, root, run } from "../support/run.ts";
 import { definitionsFolder, usePrograms } from "./tools.ts";
 
 export interface Kubernetes {

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseEnv } from "node:util";
-import { until } from "../cluster/nodes/cluster.ts";
+import { until } from "../support/nodes/cluster.ts";
 import { type Kubernetes, unvalidated } from "./kubernetes.ts";
 
 interface Metadata {

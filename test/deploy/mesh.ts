@@ -7,11 +7,11 @@ import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node
 import { setTimeout as pause } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { at, type Cluster, withCluster } from "../cluster/nodes/cluster.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import type { Report } from "../interop/report.ts";
-import { isInstalled, root, run } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
+import { at, type Cluster, withCluster } from "../support/nodes/cluster.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { patienceMs } from "../support/patience.ts";
+import type { Report } from "../support/report.ts";
+import { isInstalled, root, run } from "../support/run.ts";
 import { installEnvoy, type Statistic, withEnvoy } from "./envoy.ts";
 import { headless, translate } from "./istio.ts";
 import { eventually } from "./live.ts";

@@ -4,8 +4,8 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { root } from "../interop/run.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { root } from "../support/run.ts";
 
 /** Writes the files that the config map provides in /etc/lockmgr. */
 async function configFiles(rendered: string, folder: string): Promise<void> {

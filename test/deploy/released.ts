@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseYaml } from "@redocly/openapi-core";
 import { releases } from "../../tools/releases.ts";
-import { root, run } from "../interop/run.ts";
+import { root, run } from "../support/run.ts";
 import type { Bench } from "./chart-rules.ts";
 import { unvalidated } from "./kubernetes.ts";
 import { releaseIn } from "./live.ts";

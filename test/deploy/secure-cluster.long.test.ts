@@ -4,9 +4,9 @@ import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/stri
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/client/index.ts";
-import { root, run } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
-import { suite } from "../suite.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root, run } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { eventually } from "./live.ts";
 import { type SecureCluster, secureCluster } from "./secure-cluster.ts";
 

@@ -6,9 +6,9 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseEnv } from "node:util";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { children, root, run } from "../interop/run.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { children, root, run } from "../support/run.ts";
 import { eventually } from "./live.ts";
 
 export const program: string = join(root, "dist", "src", "cli", "main.js");

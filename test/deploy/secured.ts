@@ -4,11 +4,11 @@ import { equal, match, ok } from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../cluster/nodes/cluster.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import type { Report } from "../interop/report.ts";
-import { root, run } from "../interop/run.ts";
-import { newAuthority } from "../transport/security/certificates.ts";
+import { newAuthority } from "../support/certificates.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import type { Report } from "../support/report.ts";
+import { root, run } from "../support/run.ts";
 import { runAsPod } from "./pods.ts";
 import { accessFile } from "./security.ts";
 

@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAccessFile } from "../../src/transport/security/access-file.ts";
-import type { Report } from "../interop/report.ts";
-import { root, run } from "../interop/run.ts";
+import type { Report } from "../support/report.ts";
+import { root, run } from "../support/run.ts";
 import { runAsPod } from "./pods.ts";
 import { managerToken } from "./renders.ts";
 

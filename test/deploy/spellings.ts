@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { unquoted } from "../../src/config/kinds.ts";
 import { table, type Variable, variables } from "../../src/config/table.ts";
-import { root } from "../interop/run.ts";
+import { root } from "../support/run.ts";
 import type { Bench } from "./chart-rules.ts";
 import { objectsIn, submit } from "./objects.ts";
 

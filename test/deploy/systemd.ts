@@ -5,10 +5,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
-import { freePort } from "../cluster/nodes/ports.ts";
-import type { Report } from "../interop/report.ts";
-import { isInstalled, root, run } from "../interop/run.ts";
-import { newAuthority } from "../transport/security/certificates.ts";
+import { newAuthority } from "../support/certificates.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import type { Report } from "../support/report.ts";
+import { isInstalled, root, run } from "../support/run.ts";
 import { runAsPod } from "./pods.ts";
 import { program } from "./secure-cluster.ts";
 

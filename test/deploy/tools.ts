@@ -6,9 +6,9 @@ import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, delimiter, dirname, join } from "node:path";
 import { cacheDirectory } from "../../tools/releases.ts";
-import { aptOptions, runFetching } from "../interop/fetching.ts";
-import type { Report } from "../interop/report.ts";
-import { isInstalled, run } from "../interop/run.ts";
+import { aptOptions, runFetching } from "../support/fetching.ts";
+import type { Report } from "../support/report.ts";
+import { isInstalled, run } from "../support/run.ts";
 
 /** The package of each program in conda-forge. */
 const packages = {

@@ -3,9 +3,9 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../cluster/nodes/node-process.ts";
-import { root, run } from "../interop/run.ts";
-import { suite } from "../suite.ts";
+import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../support/nodes/node-process.ts";
+import { root, run } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { blocksOf, isShown } from "./page.ts";
 import { tracked } from "./references.ts";
 

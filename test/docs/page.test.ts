@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import { suite } from "../suite.ts";
+import { suite } from "../support/suite.ts";
 import { blocksOf, isShown, printsOf, stepsOf } from "./page.ts";
 
 const test = suite("docs/page");

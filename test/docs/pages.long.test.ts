@@ -2,7 +2,7 @@
 // `PAGES=HTTP npm test -- test/docs` runs only the pages whose path contains the word.
 
 import * as assert from "uvu/assert";
-import { suite } from "../suite.ts";
+import { suite } from "../support/suite.ts";
 import { tracked } from "./references.ts";
 import { runPage } from "./run-page.ts";
 

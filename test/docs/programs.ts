@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "../interop/run.ts";
+import { root } from "../support/run.ts";
 import { type Block, printsOf, type Step } from "./page.ts";
 
 /** What the programs of readers would do under a lock. */

@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { needing } from "../needs.ts";
+import { needing } from "../support/needs.ts";
 import { brokenReferences, tracked } from "./references.ts";
 
 const test = suite("docs/references");

@@ -4,8 +4,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { root } from "../interop/run.ts";
-import { has } from "../needs.ts";
+import { has } from "../support/needs.ts";
+import { root } from "../support/run.ts";
 import { blocksOf } from "./page.ts";
 
 const read = (path: string): string => readFileSync(join(root, path), "utf8");

@@ -2,8 +2,8 @@
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeDirectory, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { isInstalled, root } from "../interop/run.ts";
+import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { isInstalled, root } from "../support/run.ts";
 import { type Block, blocksOf, isShown, type Step, stepsOf } from "./page.ts";
 import { compilePrograms } from "./programs.ts";
 import { freeDistance, movePorts, type Server, serverCommand, startServer } from "./servers.ts";

@@ -5,10 +5,10 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { isReady } from "../cluster/nodes/node-process.ts";
-import { isFree } from "../cluster/nodes/ports.ts";
-import { root } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
+import { isReady } from "../support/nodes/node-process.ts";
+import { isFree } from "../support/nodes/ports.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root } from "../support/run.ts";
 
 /** Starts a server and leaves it running, as a reader does in a terminal of its own. */
 export const serverCommand = /^(?:\w+=\S* )*npm (start|run cluster|run regions)\b(.*)$/m;

@@ -4,7 +4,7 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { patienceMs } from "../patience.ts";
+import { patienceMs } from "../support/patience.ts";
 import { isShown, type Step } from "./page.ts";
 
 export interface Shell {

@@ -9,22 +9,22 @@
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- released LANGUAGE the programs and clients of the releases in one language
 
-import { at, withCluster } from "../cluster/nodes/cluster.ts";
-import type { Site } from "../cluster/nodes/node-process.ts";
 import { runPage } from "../docs/run-page.ts";
 import { runReleased } from "../released/programs/languages.ts";
+import { at, withCluster } from "../support/nodes/cluster.ts";
+import type { Site } from "../support/nodes/node-process.ts";
+import { newReport } from "../support/report.ts";
+import { installGrpcurl, installSchemathesis, pathWithTools } from "../support/toolchains.ts";
 import { runAllLanguages, runClient, runNetworks } from "./clients/languages.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runConsole } from "./console/rules.ts";
-import { runGuards } from "./guards.ts";
-import { runNodeVersions } from "./node-versions.ts";
+import { runSchemathesis } from "./foreign/schemathesis.ts";
+import { runStubs } from "./foreign/stubs.ts";
+import { runGuards } from "./guards/main.ts";
+import { runNodeVersions } from "./node/versions.ts";
 import { runProxies } from "./proxies/rules.ts";
-import { newReport } from "./report.ts";
-import { runSchemathesis } from "./schemathesis.ts";
-import { runSpring } from "./spring.ts";
-import { runStubs } from "./stubs.ts";
-import { installGrpcurl, installSchemathesis, pathWithTools } from "./toolchains.ts";
+import { runSpring } from "./spring/main.ts";
 
 /** The parts wait for leases about as long as they compute. With more at a time, short leases expire too early. */
 const partsAtOnce = 2;

@@ -5,8 +5,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
 import { must } from "./projects.ts";
 
 interface Deployment {

@@ -11,10 +11,10 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../cluster/nodes/node-process.ts";
-import { root } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
-import { suite } from "../suite.ts";
+} from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { checkTestingPage, loaders } from "./loaders.ts";
 import { bytesUnder, checkTypes, must, projectWith } from "./projects.ts";
 

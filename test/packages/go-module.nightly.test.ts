@@ -1,7 +1,7 @@
 // The Go module of a release before version 2, whose path has no major version. release.nightly.test.ts has a later one.
 
 import * as assert from "uvu/assert";
-import { suite } from "../suite.ts";
+import { suite } from "../support/suite.ts";
 import { printedAfterGoGet, repository } from "./go-programs.ts";
 import { freshClone, must } from "./projects.ts";
 

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { must } from "./projects.ts";
 
 /** git is told to find this address in the clone. */

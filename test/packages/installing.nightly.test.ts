@@ -5,11 +5,11 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { until } from "../cluster/nodes/cluster.ts";
-import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { root } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
-import { suite } from "../suite.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { linkedProject, loaders } from "./loaders.ts";
 import { bytesUnder, checkTypes, freshClone, must, projectWith } from "./projects.ts";
 

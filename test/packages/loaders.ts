@@ -5,12 +5,12 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync,
 import { join } from "node:path";
 import { build, type Format } from "esbuild";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
 import { blocksOf } from "../docs/page.ts";
-import { cachedFolder, installOnce } from "../interop/cache.ts";
-import { fetchStep } from "../interop/fetching.ts";
-import { root } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
+import { cachedFolder, installOnce } from "../support/cache.ts";
+import { fetchStep } from "../support/fetching.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root } from "../support/run.ts";
 import { must } from "./projects.ts";
 
 /** Defines `use(sdk, other, name)`, which connects with `sdk` and expects the errors of `other`. */

@@ -3,9 +3,9 @@
 import { cpSync, existsSync, lstatSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { root, run } from "../interop/run.ts";
-import { patienceMs } from "../patience.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { patienceMs } from "../support/patience.ts";
+import { root, run } from "../support/run.ts";
 
 // `npm test` passes on the settings of this repository, which the shell of a user does not have.
 for (const setting of ["ignore_scripts", "pack_destination"]) delete process.env[`npm_config_${setting}`];

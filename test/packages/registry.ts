@@ -5,8 +5,8 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
 
 interface Published {
   readonly _attachments: Readonly<Record<string, { readonly data: string }>>;

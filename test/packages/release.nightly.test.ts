@@ -5,8 +5,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { suite } from "../suite.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
 import { startCentral } from "./central.ts";
 import { printedAfterGoGet, printedAfterReplace, repository } from "./go-programs.ts";
 import { attempt, freshClone, must } from "./projects.ts";

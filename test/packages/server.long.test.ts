@@ -8,11 +8,11 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { until } from "../cluster/nodes/cluster.ts";
-import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { freePort } from "../cluster/nodes/ports.ts";
-import { root } from "../interop/run.ts";
-import { suite } from "../suite.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { root } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { attempt, must, projectWith } from "./projects.ts";
 
 const test = suite("packages/server");

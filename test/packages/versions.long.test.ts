@@ -4,9 +4,9 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, withCluster } from "../cluster/nodes/cluster.ts";
-import { root } from "../interop/run.ts";
-import { suite } from "../suite.ts";
+import { at, withCluster } from "../support/nodes/cluster.ts";
+import { root } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { attempt, freshClone, must } from "./projects.ts";
 
 const test = suite("packages/versions");

@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../cluster/nodes/node-process.ts";
-import { root } from "../interop/run.ts";
-import { suite } from "../suite.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { root } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
 import { must } from "./projects.ts";
 
 const test = suite("packages/wheel");

@@ -16,8 +16,8 @@ import { HistoryServiceService } from "../../../src/transport/generated/lockmgr/
 import { LeaseServiceService } from "../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as LeasedService } from "../../../src/transport/generated/lowkey/v1/lock.ts";
-import type { ClientPayload, SessionClient } from "../../transport/api/v1/session-client.ts";
-import type { Site } from "../nodes/node-process.ts";
+import type { ClientPayload, SessionClient } from "../../server/transport/api/v1/session-client.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
 
 /**
  * "proof": any client that has proved its identity. "some": `see` for some lock. "all": `manage` for all locks. The

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { credentials, InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import type { Settings } from "../../../src/config/settings.ts";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { openSession, type SessionClient } from "../../transport/api/v1/session-client.ts";
+import { openSession, type SessionClient } from "../../server/transport/api/v1/session-client.ts";
+import { type Cluster, startCluster } from "../../support/nodes/cluster.ts";
+import { removeDirectory, type Site, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { channelOptions } from "../clients/clients.ts";
-import { type Cluster, startCluster } from "../nodes/cluster.ts";
-import { removeDirectory, type Site, temporaryDirectory } from "../nodes/node-process.ts";
 
 /** A connection of a principal to a node. */
 export interface Client {

@@ -4,7 +4,8 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { LockStatus, type ReleaseLockResponse } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, until } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import {
   acquire,
   acquireRequest,
@@ -15,7 +16,6 @@ import {
   openLease,
   under,
 } from "../clients/native-calls.ts";
-import { at, type Cluster, until } from "../nodes/cluster.ts";
 import { reasonIn, send } from "./access-calls.ts";
 import { authorizationOf, type Client, clientOf, openSessionOf, startWithAccess } from "./access-clients.ts";
 

@@ -4,10 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
-import { patient } from "../../client/time.ts";
-import { suite } from "../../suite.ts";
-import { at, until, withCluster } from "../nodes/cluster.ts";
-import { type Site, temporaryDirectory } from "../nodes/node-process.ts";
+import { patient } from "../../sdk/time.ts";
+import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import { type Site, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { authorizationOf, hashOf } from "./access-clients.ts";
 
 const test = suite("cluster/access-rollout");

@@ -3,7 +3,8 @@
 import * as assert from "uvu/assert";
 import type { WatchResponse } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../../src/transport/generated/lockmgr/v1/types.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, until } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import {
   acquire,
   acquireRequest,
@@ -14,7 +15,6 @@ import {
   openLease,
   under,
 } from "../clients/native-calls.ts";
-import { at, type Cluster, until } from "../nodes/cluster.ts";
 import { authorizationOf, type Client, clientOf, openSessionOf, startWithAccess } from "./access-clients.ts";
 
 const principals = {

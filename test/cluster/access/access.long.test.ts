@@ -3,10 +3,10 @@
 
 import { credentials, Client as GrpcClient, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { suite } from "../../suite.ts";
-import type { SessionClient } from "../../transport/api/v1/session-client.ts";
+import type { SessionClient } from "../../server/transport/api/v1/session-client.ts";
+import { type Cluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import { channelOptions, codeOf, health } from "../clients/clients.ts";
-import { type Cluster, withLogsOnFailure } from "../nodes/cluster.ts";
 import {
   type Decision,
   inSession,

@@ -4,13 +4,20 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
-import { patient } from "../../client/time.ts";
-import { suite } from "../../suite.ts";
-import { newAuthority, writeCertificates } from "../../transport/security/certificates.ts";
-import { type SigningKey, signingKeys, startIssuer, tokenOf } from "../../transport/security/tokens.ts";
-import { at, startSites, until, withCluster, withLogsOnFailure } from "../nodes/cluster.ts";
-import { joining } from "../nodes/members.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady, withPeers } from "../nodes/node-process.ts";
+import { patient } from "../../sdk/time.ts";
+import { type SigningKey, signingKeys, startIssuer, tokenOf } from "../../server/transport/security/tokens.ts";
+import { newAuthority, writeCertificates } from "../../support/certificates.ts";
+import { at, startSites, until, withCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { joining } from "../../support/nodes/members.ts";
+import {
+  kill,
+  launch,
+  planSites,
+  temporaryDirectory,
+  untilReady,
+  withPeers,
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/rotation");
 

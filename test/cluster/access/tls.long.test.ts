@@ -6,11 +6,18 @@ import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { newAuthority, writeCertificates } from "../../transport/security/certificates.ts";
+import { newAuthority, writeCertificates } from "../../support/certificates.ts";
+import { at, until } from "../../support/nodes/cluster.ts";
+import { joining } from "../../support/nodes/members.ts";
+import {
+  kill,
+  launch,
+  planSites,
+  removeDirectory,
+  type Site,
+  temporaryDirectory,
+} from "../../support/nodes/node-process.ts";
 import { serverName, statelessClient } from "../clients/clients.ts";
-import { at, until } from "../nodes/cluster.ts";
-import { joining } from "../nodes/members.ts";
-import { kill, launch, planSites, removeDirectory, type Site, temporaryDirectory } from "../nodes/node-process.ts";
 
 const test = suite("cluster/tls");
 

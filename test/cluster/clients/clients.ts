@@ -10,7 +10,7 @@ import {
 } from "@grpc/grpc-js";
 import { LockServiceClient as StatelessStub } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { LockServiceClient as LeaseStub } from "../../../src/transport/generated/lowkey/v1/lock.ts";
-import { patienceMs } from "../../patience.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** The values of `LockStatus`, by number, without their common prefix. */
 export const lockStatuses = [

@@ -2,11 +2,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
-import { patienceMs } from "../../patience.ts";
-import { createRandom } from "../../sim/plans/random.ts";
+import { createRandom } from "../../model/sim/plans/random.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
 import type { History } from "../history/history.ts";
-import { at } from "../nodes/cluster.ts";
-import type { Site } from "../nodes/node-process.ts";
 import { codeOf, type LeaseClient, leaseClient } from "./clients.ts";
 import type { Resource } from "./resource.ts";
 import { newProc, type Outcome, perform } from "./workload.ts";

@@ -12,9 +12,15 @@ import {
   type WatchFilter,
 } from "../../../src/client/index.ts";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { patienceMs } from "../../patience.ts";
-import { suite } from "../../suite.ts";
-import { type Cluster, type ClusterOptions, startCluster, until, withLogsOnFailure } from "../nodes/cluster.ts";
+import {
+  type Cluster,
+  type ClusterOptions,
+  startCluster,
+  until,
+  withLogsOnFailure,
+} from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
 import { channelOptions } from "./clients.ts";
 import { acquire, acquireRequest, granted } from "./native-calls.ts";
 

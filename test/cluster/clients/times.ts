@@ -1,6 +1,6 @@
 // Reads the times that a node reports for a lock, in milliseconds since 1970.
 
-import type { Site } from "../nodes/node-process.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
 
 /** Waits for the first `count` changes of the lock. */
 export async function eventTimes({ http }: Site, lock: string, count: number): Promise<number[]> {

@@ -3,11 +3,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceError } from "@grpc/grpc-js";
-import { patienceMs } from "../../patience.ts";
-import { createRandom } from "../../sim/plans/random.ts";
+import { createRandom } from "../../model/sim/plans/random.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { type Action, clock, type History, type Result } from "../history/history.ts";
-import { at } from "../nodes/cluster.ts";
-import type { Site } from "../nodes/node-process.ts";
 import { type StatelessClient, statelessClient } from "./clients.ts";
 import type { Resource } from "./resource.ts";
 

@@ -4,11 +4,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
+import { at, leaderOf, others, statusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { startLinked } from "../../support/nodes/links.ts";
 import { endpointOf, type Holding, renew, waitFor } from "../clients/holders.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, leaderOf, others, statusOf, withLogsOnFailure } from "../nodes/cluster.ts";
-import { startLinked } from "../nodes/links.ts";
 
 const test = suite("cluster/deposed");
 /** The minimum: other clients must get the locks while the old leader still considers itself the leader. */

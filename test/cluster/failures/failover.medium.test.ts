@@ -3,11 +3,11 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { patienceMs } from "../../patience.ts";
+import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { checkAll, firstSuccessAfter, grantsIn, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, leaderOf, others, until, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/failover");
 const locks = Array.from({ length: 8 }, (_, n) => `lock-${n}`);

@@ -6,12 +6,6 @@ import { randomUUID } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { patienceMs } from "../../patience.ts";
-import { suite } from "../../suite.ts";
-import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
-import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
 import {
   at,
   type Cluster,
@@ -21,9 +15,15 @@ import {
   statusOf,
   until,
   withLogsOnFailure,
-} from "../nodes/cluster.ts";
-import { mountSmallDisks, type SmallDisk } from "../nodes/full-disk.ts";
-import { launch, type NodeProcess, type Site } from "../nodes/node-process.ts";
+} from "../../support/nodes/cluster.ts";
+import { mountSmallDisks, type SmallDisk } from "../../support/nodes/full-disk.ts";
+import { launch, type NodeProcess, type Site } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
+import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
+import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
+import { recordFault, recordPhase } from "../history/history.ts";
+import { checkHistory, startHistory } from "../history/history-check.ts";
 
 const test = suite("cluster/full-disk");
 const locksOf = (name: string): string[] => Array.from({ length: 8 }, (_, n) => `${name}-${n}`);

@@ -1,12 +1,12 @@
-// A real node whose history fails. test/storage/history-actor.medium.test.ts has each kind of failure.
+// A real node whose history fails. test/server/storage/history-actor.medium.test.ts has each kind of failure.
 
 import { readdirSync, readFileSync, truncateSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { historyPathIn } from "../../../src/storage/history-actor/path.ts";
-import { needing } from "../../needs.ts";
-import { until, withCluster } from "../nodes/cluster.ts";
+import { needing } from "../../support/needs.ts";
+import { until, withCluster } from "../../support/nodes/cluster.ts";
 
 const childrenOf = (pid: number): string[] =>
   readdirSync(`/proc/${pid}/task`).flatMap(

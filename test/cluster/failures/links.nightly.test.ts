@@ -4,12 +4,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { patienceMs } from "../../patience.ts";
-import { createRandom } from "../../sim/plans/random.ts";
-import { suite } from "../../suite.ts";
-import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
-import { type History, recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { createRandom } from "../../model/sim/plans/random.ts";
 import {
   at,
   type Cluster,
@@ -19,9 +14,14 @@ import {
   until,
   untilStatusOf,
   withLogsOnFailure,
-} from "../nodes/cluster.ts";
-import { type Linked, type Network, startLinked } from "../nodes/links.ts";
-import type { Treatment } from "../nodes/tcp-proxy.ts";
+} from "../../support/nodes/cluster.ts";
+import { type Linked, type Network, startLinked } from "../../support/nodes/links.ts";
+import type { Treatment } from "../../support/nodes/tcp-proxy.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
+import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
+import { type History, recordFault, recordPhase } from "../history/history.ts";
+import { checkHistory, startHistory } from "../history/history-check.ts";
 
 const test = suite("cluster/links");
 /** How many operations must succeed in each phase of a run. */

@@ -5,11 +5,18 @@ import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { command } from "../../cli/commands.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { joining, untilVoters } from "../../support/nodes/members.ts";
+import {
+  kill,
+  launch,
+  planSites,
+  type Site,
+  temporaryDirectory,
+  untilReady,
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { statelessClient } from "../clients/clients.ts";
-import { at, type Cluster, leaderOf, others, until, withCluster } from "../nodes/cluster.ts";
-import { joining, untilVoters } from "../nodes/members.ts";
-import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../nodes/node-process.ts";
 
 const test = suite("cluster/lost disks");
 

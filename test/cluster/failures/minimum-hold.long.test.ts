@@ -2,9 +2,9 @@
 
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
-import { patienceMs } from "../../patience.ts";
-import { suite } from "../../suite.ts";
-import { at, type Cluster, leaderOf, others, withCluster } from "../nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/minimum hold");
 

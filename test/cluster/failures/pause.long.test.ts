@@ -4,10 +4,10 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { at, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
 import { endpointOf, hold, renew, waitFor } from "../clients/holders.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, leaderOf, others, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/pause");
 /** Long enough that renewals arrive in time even if a process gets no processor time for a while. */

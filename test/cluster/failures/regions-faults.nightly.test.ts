@@ -2,14 +2,14 @@
 // clients send requests to all nodes. The history of all clients must satisfy all rules.
 
 import { suite } from "uvu";
+import { at, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { injectFaults } from "../../support/nodes/faults.ts";
+import { startLinked } from "../../support/nodes/links.ts";
 import { startHolders } from "../clients/holders.ts";
 import { newResource } from "../clients/resource.ts";
 import { checkAll, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, until, withLogsOnFailure } from "../nodes/cluster.ts";
-import { injectFaults } from "../nodes/faults.ts";
-import { startLinked } from "../nodes/links.ts";
 
 const test = suite("cluster/regions-faults");
 const locks = Array.from({ length: 24 }, (_, n) => `lock-${n}`);

@@ -5,14 +5,14 @@
 import { isDeepStrictEqual } from "node:util";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../../src/client/index.ts";
-import { patienceMs } from "../../patience.ts";
-import { suite } from "../../suite.ts";
+import { at, leaderOf, others, until, untilStatusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { faults } from "../../support/nodes/faults.ts";
+import { type Linked, startLinked } from "../../support/nodes/links.ts";
+import { startProxy } from "../../support/nodes/tcp-proxy.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
 import { leaseClient, statelessClient } from "../clients/clients.ts";
 import { collectEvents, waitFor } from "../clients/scenarios.ts";
-import { at, leaderOf, others, until, untilStatusOf, withLogsOnFailure } from "../nodes/cluster.ts";
-import { faults } from "../nodes/faults.ts";
-import { type Linked, startLinked } from "../nodes/links.ts";
-import { startProxy } from "../nodes/tcp-proxy.ts";
 
 const test = suite<Linked>("cluster/regions");
 test.before(async (context) => {

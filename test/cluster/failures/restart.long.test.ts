@@ -1,10 +1,10 @@
 // All nodes are killed at once while clients work. Acknowledged operations are on disk, so none of them is lost.
 
 import { suite } from "uvu";
+import { until, withCluster } from "../../support/nodes/cluster.ts";
 import { checkAll, firstSuccessAfter, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { until, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/restart under load");
 

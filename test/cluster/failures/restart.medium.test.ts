@@ -5,8 +5,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/core/scalars.ts";
 import { counterAt } from "../../../src/actors/rules/counters.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { leaseClient, statelessClient } from "../clients/clients.ts";
-import { at, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/restart");
 

@@ -3,6 +3,7 @@
 
 import * as assert from "uvu/assert";
 import type { Client } from "../../../src/client/index.ts";
+import { at, type Cluster, type ClusterOptions, leaderOf, others, until } from "../../support/nodes/cluster.ts";
 import { acquire, acquireRequest, granted, openLease, under } from "../clients/native-calls.ts";
 import {
   acquireWithoutRenewal,
@@ -17,7 +18,6 @@ import {
   type Waiting,
   waitFor,
 } from "../clients/scenarios.ts";
-import { at, type Cluster, type ClusterOptions, leaderOf, others, until } from "../nodes/cluster.ts";
 
 /** Kills the leader, and restarts it when another node leads. */
 async function restartLeader(cluster: Cluster): Promise<void> {

@@ -4,15 +4,15 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { endpointOf, renew, waitFor } from "../clients/holders.ts";
 import { startHistory } from "../history/history-check.ts";
-import { at, leaderOf, until, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/slow-disk");
 const electionMs = 1000;
 const options = {
   size: 3,
-  nodeArgs: ["--import", new URL("../nodes/slow-disk.js", import.meta.url).href],
+  nodeArgs: ["--import", new URL("../../support/nodes/slow-disk.js", import.meta.url).href],
   env: { RAFT_ELECTION_TIMEOUT_MS: String(electionMs), LOG_LEVEL: "info" },
 };
 

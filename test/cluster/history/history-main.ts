@@ -8,12 +8,12 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { type Cluster, statusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { type FaultName, faultNames, injectFaults } from "../../support/nodes/faults.ts";
+import { startLinked } from "../../support/nodes/links.ts";
 import { startHolders } from "../clients/holders.ts";
 import { newResource } from "../clients/resource.ts";
 import { checkAll, startWorkload } from "../clients/workload.ts";
-import { type Cluster, statusOf, withLogsOnFailure } from "../nodes/cluster.ts";
-import { type FaultName, faultNames, injectFaults } from "../nodes/faults.ts";
-import { startLinked } from "../nodes/links.ts";
 import { clock, type History, newHistory, operationsOf, recordPhase, writeHistory } from "./history.ts";
 import { violations } from "./history-rules.ts";
 

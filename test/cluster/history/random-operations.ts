@@ -2,7 +2,7 @@
 // responses are lost; the same runs with one wrong result; and small random histories. `hasValidOrder` checks small
 // histories by exhaustive search.
 
-import { createRandom } from "../../sim/plans/random.ts";
+import { createRandom } from "../../model/sim/plans/random.ts";
 import type { Action, Operation, Result } from "./history.ts";
 import type { Lock, LockModel } from "./lock-model.ts";
 

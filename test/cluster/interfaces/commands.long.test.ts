@@ -2,10 +2,10 @@
 
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
-import { at, type Cluster, startCluster, until } from "../nodes/cluster.ts";
-import type { Site } from "../nodes/node-process.ts";
 
 const test = suite("cluster/commands");
 

@@ -6,7 +6,15 @@ import type { Socket } from "node:net";
 import * as assert from "uvu/assert";
 import { needsGoawayGuard } from "../../../src/transport/api/grpc/goaway-guard.ts";
 import { CheckRequest } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { suite } from "../../suite.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import {
+  launch,
+  planSites,
+  removeDirectory,
+  temporaryDirectory,
+  untilReady,
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import {
   flags,
   frame,
@@ -16,8 +24,6 @@ import {
   receivedFrameTypes,
   requestHeaders,
 } from "../clients/raw-http2.ts";
-import { at } from "../nodes/cluster.ts";
-import { launch, planSites, removeDirectory, temporaryDirectory, untilReady } from "../nodes/node-process.ts";
 
 const test = suite("cluster/goaway");
 

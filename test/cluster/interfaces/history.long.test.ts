@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as assert from "uvu/assert";
 import type { ListHistoryResponse } from "../../../src/transport/generated/lockmgr/v1/history.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { send } from "../access/access-calls.ts";
 import { accessFileOf, authorizationOf, stubOf } from "../access/access-clients.ts";
-import { at, type Cluster, startCluster, until } from "../nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../nodes/node-process.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: responses of many routes
 type Json = any;

@@ -9,11 +9,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { AcquireLockRequest } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
 import { HeartbeatRequest } from "../../../src/transport/generated/lowkey/v1/lock.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { type NodeProcess, residentBytes } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
 import { callRaw, frame, openSession, openStream } from "../clients/raw-http2.ts";
-import { at, type Cluster, startCluster, until } from "../nodes/cluster.ts";
-import { type NodeProcess, residentBytes } from "../nodes/node-process.ts";
 
 const test = suite("cluster/interfaces");
 const full = process.env.LOCKMGR_DOORS === "full";

@@ -6,11 +6,11 @@ import { credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { canSharePort } from "../../../src/host/listen.ts";
 import { LockServiceClient, type WatchResponse } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { channelOptions, health } from "../clients/clients.ts";
 import { acquire, acquireRequest, call, check, granted, openLease, release, under } from "../clients/native-calls.ts";
-import { at, type Cluster, startCluster, until } from "../nodes/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../nodes/node-process.ts";
 
 const threads = canSharePort ? 3 : 1;
 /** The kernel chooses a thread for each connection. With so many, no thread is left out (one run in 10 million). */

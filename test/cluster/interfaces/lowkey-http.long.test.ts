@@ -2,9 +2,9 @@
 // bodies.
 
 import * as assert from "uvu/assert";
-import { suite } from "../../suite.ts";
-import { http } from "../../transport/api/scripted-gateway.ts";
-import { at, type Cluster, startCluster, until } from "../nodes/cluster.ts";
+import { http } from "../../server/transport/api/scripted-gateway.ts";
+import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/lowkey-http");
 

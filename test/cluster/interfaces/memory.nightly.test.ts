@@ -4,10 +4,19 @@
 import { credentials, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { suite } from "../../suite.ts";
+import {
+  at,
+  type Cluster,
+  leaderOf,
+  others,
+  statusOf,
+  until,
+  untilStatusOf,
+  withCluster,
+} from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import { channelOptions, codeOf } from "../clients/clients.ts";
 import { acquire, acquireRequest, call, granted, openLease, release, under } from "../clients/native-calls.ts";
-import { at, type Cluster, leaderOf, others, statusOf, until, untilStatusOf, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/memory");
 

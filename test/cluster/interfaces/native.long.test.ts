@@ -5,11 +5,11 @@ import * as assert from "uvu/assert";
 import { ElectionServiceClient, type ObserveResponse } from "../../../src/transport/generated/lockmgr/v1/election.ts";
 import { type AcquireResponse, LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Ending, type Event, EventKind } from "../../../src/transport/generated/lockmgr/v1/types.ts";
-import { suite } from "../../suite.ts";
-import { openSession, type SessionClient } from "../../transport/api/v1/session-client.ts";
+import { openSession, type SessionClient } from "../../server/transport/api/v1/session-client.ts";
+import { at, type Cluster, leaderOf, others, startCluster, until } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import { channelOptions, unary } from "../clients/clients.ts";
 import { acquire, acquireRequest, call, check, granted, openLease, release, under } from "../clients/native-calls.ts";
-import { at, type Cluster, leaderOf, others, startCluster, until } from "../nodes/cluster.ts";
 
 const test = suite<{ cluster: Cluster; stubs: LockServiceClient[]; elections: ElectionServiceClient[] }>(
   "cluster/native",

@@ -2,9 +2,9 @@
 
 import * as assert from "uvu/assert";
 import { command } from "../../cli/commands.ts";
-import { suite } from "../../suite.ts";
-import { at, type Cluster, leaderOf, others, startCluster, until } from "../nodes/cluster.ts";
-import type { Site } from "../nodes/node-process.ts";
+import { at, type Cluster, leaderOf, others, startCluster, until } from "../../support/nodes/cluster.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 
 interface Context {
   cluster: Cluster;

@@ -1,9 +1,10 @@
 // The SDK with a real node: the results that only both together can show. The rules of locks and queues are tested in
-// test/actors/lock and test/sim/queues, and those that all clients share in test/interop/clients.
+// test/server/actors/lock and test/model/sim/queues, and those that all clients share in test/interop/clients.
 
 import * as assert from "uvu/assert";
 import type { Client, Lock } from "../../../src/client/index.ts";
-import { aborted } from "../../client/fake-service.ts";
+import { aborted } from "../../sdk/fake-service.ts";
+import { at, until } from "../../support/nodes/cluster.ts";
 import {
   codeOf,
   collectEvents,
@@ -15,7 +16,6 @@ import {
   type Waiting,
   waitFor,
 } from "../clients/scenarios.ts";
-import { at, until } from "../nodes/cluster.ts";
 
 const test = scenarioSuite("scenarios: modes", { size: 1 });
 

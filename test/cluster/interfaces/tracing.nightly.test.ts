@@ -7,12 +7,12 @@ import { context, trace } from "@opentelemetry/api";
 import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
-import { suite } from "../../suite.ts";
+import { at, type Cluster, leaderOf, others, startCluster, until, withCluster } from "../../support/nodes/cluster.ts";
+import { type CollectedSpan, type Collector, openCollector } from "../../support/nodes/collector.ts";
+import type { NodeProcess, Site } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { send } from "../access/access-calls.ts";
 import { stubOf } from "../access/access-clients.ts";
-import { at, type Cluster, leaderOf, others, startCluster, until, withCluster } from "../nodes/cluster.ts";
-import { type CollectedSpan, type Collector, openCollector } from "../nodes/collector.ts";
-import type { NodeProcess, Site } from "../nodes/node-process.ts";
 
 const test = suite("cluster tracing");
 
@@ -29,7 +29,7 @@ test.before(async () => {
   collector = await openCollector();
   cluster = await startCluster({
     size: 3,
-    nodeArgs: ["--import", new URL("../nodes/slow-disk.js", import.meta.url).href],
+    nodeArgs: ["--import", new URL("../../support/nodes/slow-disk.js", import.meta.url).href],
     env: {
       ...quickly,
       OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,

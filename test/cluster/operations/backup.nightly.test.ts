@@ -4,11 +4,20 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { command, type Ended } from "../../cli/commands.ts";
+import {
+  at,
+  type Cluster,
+  leaderOf,
+  others,
+  statusOf,
+  until,
+  untilStatusOf,
+  withCluster,
+} from "../../support/nodes/cluster.ts";
 import { statelessClient } from "../clients/clients.ts";
 import { startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { startHistory } from "../history/history-check.ts";
-import { at, type Cluster, leaderOf, others, statusOf, until, untilStatusOf, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/backup");
 

@@ -5,8 +5,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { listenMs } from "../../../src/actors/founding/receive.ts";
-import { suite } from "../../suite.ts";
-import { until } from "../nodes/cluster.ts";
+import { until } from "../../support/nodes/cluster.ts";
 import {
   isReady,
   kill,
@@ -16,7 +15,8 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../nodes/node-process.ts";
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 
 const test = suite("CREATE_CLUSTER=once");
 const running = new Map<Site, NodeProcess>();

@@ -3,8 +3,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { suite } from "../../suite.ts";
-import { until, withCluster } from "../nodes/cluster.ts";
+import { until, withCluster } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 
 const test = suite("CREATED_FILE");
 

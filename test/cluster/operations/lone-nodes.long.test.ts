@@ -7,11 +7,9 @@ import { join } from "node:path";
 import { type ChannelCredentials, credentials, Metadata, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { ClusterServiceClient, type Member, MemberRole } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
-import { suite } from "../../suite.ts";
-import { newAuthority, writeCertificates } from "../../transport/security/certificates.ts";
-import { serverName, statelessClient } from "../clients/clients.ts";
-import { until } from "../nodes/cluster.ts";
-import { membersOf, untilVoters } from "../nodes/members.ts";
+import { newAuthority, writeCertificates } from "../../support/certificates.ts";
+import { until } from "../../support/nodes/cluster.ts";
+import { membersOf, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
   launch,
@@ -20,7 +18,9 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../nodes/node-process.ts";
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
+import { serverName, statelessClient } from "../clients/clients.ts";
 
 const test = suite("cluster/lone nodes");
 

@@ -1,11 +1,8 @@
 // Nodes join, leave and are replaced while clients work. Nothing that was acknowledged is lost.
 
 import { suite } from "uvu";
-import { checkAll, longestGap, startWorkload, successesAfter } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, until } from "../nodes/cluster.ts";
-import { joining, removeMember, untilVoters } from "../nodes/members.ts";
+import { at, until } from "../../support/nodes/cluster.ts";
+import { joining, removeMember, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
   launch,
@@ -15,7 +12,10 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../nodes/node-process.ts";
+} from "../../support/nodes/node-process.ts";
+import { checkAll, longestGap, startWorkload, successesAfter } from "../clients/workload.ts";
+import { recordFault, recordPhase } from "../history/history.ts";
+import { checkHistory, startHistory } from "../history/history-check.ts";
 
 const test = suite("cluster/membership");
 

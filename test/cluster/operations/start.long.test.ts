@@ -7,9 +7,7 @@ import { createServer } from "node:net";
 import { basename, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { patienceMs } from "../../patience.ts";
-import { statelessClient } from "../clients/clients.ts";
-import { at } from "../nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import {
   type Ended,
   kill,
@@ -20,7 +18,9 @@ import {
   type Site,
   temporaryDirectory,
   untilReady,
-} from "../nodes/node-process.ts";
+} from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { statelessClient } from "../clients/clients.ts";
 
 const test = suite("cluster/start");
 const usage = 64;

@@ -4,7 +4,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { patienceMs } from "../../patience.ts";
+import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 import {
   checkAll,
   firstSuccessAfter,
@@ -15,7 +16,6 @@ import {
 } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../history/history.ts";
 import { checkHistory, startHistory } from "../history/history-check.ts";
-import { at, leaderOf, others, until, withCluster } from "../nodes/cluster.ts";
 
 const test = suite("cluster/stop");
 const locks = Array.from({ length: 8 }, (_, n) => `lock-${n}`);

@@ -6,10 +6,8 @@ import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/core/scalars.ts";
 import { counterAt } from "../../../src/actors/rules/counters.ts";
 import { command } from "../../cli/commands.ts";
-import { suite } from "../../suite.ts";
-import { statelessClient } from "../clients/clients.ts";
-import { at, until } from "../nodes/cluster.ts";
-import { membersOf, untilVoters } from "../nodes/members.ts";
+import { at, until } from "../../support/nodes/cluster.ts";
+import { membersOf, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
   launch,
@@ -19,7 +17,9 @@ import {
   temporaryDirectory,
   untilReady,
   withPeers,
-} from "../nodes/node-process.ts";
+} from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
+import { statelessClient } from "../clients/clients.ts";
 
 const test = suite("cluster/strangers");
 

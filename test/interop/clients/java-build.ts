@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
-import { buildOnce, cachedFolder, installOnce } from "../cache.ts";
-import type { Found } from "../debian.ts";
-import { fetchStep, runFetching } from "../fetching.ts";
-import { isInstalled, type RunOptions, type RunResult, root, run } from "../run.ts";
+import { buildOnce, cachedFolder, installOnce } from "../../support/cache.ts";
+import type { Found } from "../../support/debian.ts";
+import { fetchStep, runFetching } from "../../support/fetching.ts";
+import { isInstalled, type RunOptions, type RunResult, root, run } from "../../support/run.ts";
 
 export const javaFolder: string = join(root, "clients", "java");
 

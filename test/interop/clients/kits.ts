@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { at } from "../../cluster/nodes/cluster.ts";
 import { blocksOf } from "../../docs/page.ts";
-import { root } from "../run.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { root } from "../../support/run.ts";
 import type { Service } from "./scenario.ts";
 
 /** The server of this checkout, and the URL of a node without `--dev`. */

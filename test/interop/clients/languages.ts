@@ -1,12 +1,12 @@
 // Runs one table of scenarios for the clients of all languages, which shows that they behave alike.
 
 import { fileURLToPath } from "node:url";
-import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
-import { openCollector } from "../../cluster/nodes/collector.ts";
-import { patienceMs } from "../../patience.ts";
-import { buildOnce } from "../cache.ts";
-import type { Report } from "../report.ts";
-import type { Toolchain } from "../toolchains.ts";
+import { buildOnce } from "../../support/cache.ts";
+import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
+import { openCollector } from "../../support/nodes/collector.ts";
+import { patienceMs } from "../../support/patience.ts";
+import type { Report } from "../../support/report.ts";
+import type { Toolchain } from "../../support/toolchains.ts";
 import { buildGoDriver, goChecks } from "./go.ts";
 import { buildJavaDriver, javaChecks } from "./java.ts";
 import { runInNamespace } from "./networks/namespace.ts";

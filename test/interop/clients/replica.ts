@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
-import { until } from "../../cluster/nodes/cluster.ts";
-import { root } from "../run.ts";
+import { until } from "../../support/nodes/cluster.ts";
+import { root } from "../../support/run.ts";
 import { patient } from "./scenario.ts";
 
 export const replicaFolder: string = join(root, "examples", "replica");

@@ -9,10 +9,10 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { type Client, connect, type Leader } from "../../../src/client/index.ts";
-import { at, type Cluster, until, untilStatusOf } from "../../cluster/nodes/cluster.ts";
-import type { CollectedSpan } from "../../cluster/nodes/collector.ts";
-import { startProxy, type TcpProxy } from "../../cluster/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../patience.ts";
+import { at, type Cluster, until, untilStatusOf } from "../../support/nodes/cluster.ts";
+import type { CollectedSpan } from "../../support/nodes/collector.ts";
+import { startProxy, type TcpProxy } from "../../support/nodes/tcp-proxy.ts";
+import { patienceMs } from "../../support/patience.ts";
 import {
   type CampaignFields,
   type Command,

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import type { Leader } from "../../../src/client/index.ts";
-import { at, type Cluster, leaderOf, others, withCluster } from "../../cluster/nodes/cluster.ts";
-import { patienceMs } from "../../patience.ts";
+import { at, type Cluster, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { type Driver, startDriver } from "./driver.ts";
 import { expect, patient, type Reader, startCampaign, startReader, startRequest } from "./scenario.ts";
 

@@ -5,9 +5,9 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
-import { until } from "../../cluster/nodes/cluster.ts";
-import { patienceMs } from "../../patience.ts";
-import { chromium as debianChromium, findOrInstall } from "../debian.ts";
+import { chromium as debianChromium, findOrInstall } from "../../support/debian.ts";
+import { until } from "../../support/nodes/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** Without these, Chromium contacts the servers of its makers. */
 const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update"];

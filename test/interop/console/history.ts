@@ -5,9 +5,9 @@ import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { at, leaderOf, until, withCluster } from "../../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import type { Report } from "../report.ts";
+import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import type { Report } from "../../support/report.ts";
 import { accessibilityProblems, button, panel, type Tab, untilRows, untilShown, withTab } from "./browser.ts";
 import { acquire, type Call, callsTo, openLease, pathOf } from "./tangle.ts";
 

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { command } from "../../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../../cluster/access/access-clients.ts";
-import { at, type Cluster, leaderOf, others, until, withCluster } from "../../cluster/nodes/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import type { Report } from "../report.ts";
+import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import type { Report } from "../../support/report.ts";
 import {
   accessibilityProblems,
   button,

@@ -4,8 +4,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, withCluster } from "../../cluster/nodes/cluster.ts";
-import { root } from "../run.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
+import { root } from "../../support/run.ts";
 import { launchBrowser, untilShown, withTab } from "./browser.ts";
 import { acquire, type Call, callsTo, entangle, openLease, pathOf } from "./tangle.ts";
 

@@ -2,7 +2,7 @@
 // longest queue is not the one of its lock.
 
 import { equal } from "node:assert/strict";
-import { until } from "../../cluster/nodes/cluster.ts";
+import { until } from "../../support/nodes/cluster.ts";
 
 export const culprit = "nightly-report";
 

@@ -6,9 +6,9 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import type { PostgresConnection } from "../../../src/client/guards/index.cts";
 import { connect } from "../../../src/client/index.ts";
-import { until } from "../../cluster/nodes/cluster.ts";
+import { until } from "../../support/nodes/cluster.ts";
+import { children, root } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
-import { children, root } from "../run.ts";
 
 export type Environment = Readonly<Record<string, string>>;
 

@@ -6,15 +6,15 @@ import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { credentials, Metadata } from "@grpc/grpc-js";
-import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
-import { removeDirectory, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import { freePort } from "../../cluster/nodes/ports.ts";
-import { patienceMs } from "../../patience.ts";
+import { findOrInstall, haproxy, nginx } from "../../support/debian.ts";
+import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
+import { removeDirectory, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { freePort } from "../../support/nodes/ports.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { protect } from "../../support/protection.ts";
+import { root } from "../../support/run.ts";
+import { type Server, startServer } from "../../support/servers.ts";
 import type { Proof } from "../clients/scenario.ts";
-import { findOrInstall, haproxy, nginx } from "../debian.ts";
-import { protect } from "../protection.ts";
-import { root } from "../run.ts";
-import { type Server, startServer } from "../servers.ts";
 
 /** All clients use this token, which is larger than the 8 KiB that many servers allow for headers. */
 const token = `lockmgr_${"0123456789".repeat(1_200)}`;

@@ -7,14 +7,14 @@ import { text } from "node:stream/consumers";
 import { connect } from "../../../src/client/index.ts";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { check } from "../../cluster/clients/native-calls.ts";
-import { patienceMs } from "../../patience.ts";
-import { openSession } from "../../transport/api/v1/session-client.ts";
+import { openSession } from "../../server/transport/api/v1/session-client.ts";
+import { patienceMs } from "../../support/patience.ts";
+import type { Report } from "../../support/report.ts";
+import { run } from "../../support/run.ts";
+import { installGrpcurl } from "../../support/toolchains.ts";
 import { runThroughProxy } from "../clients/languages.ts";
 import { optionsFor, patient } from "../clients/scenario.ts";
-import type { Report } from "../report.ts";
-import { run } from "../run.ts";
-import { runStubPrograms } from "../stubs.ts";
-import { installGrpcurl } from "../toolchains.ts";
+import { runStubPrograms } from "../foreign/stubs.ts";
 import {
   addressOf,
   channelTo,

@@ -16,9 +16,9 @@ import {
   release,
   under,
 } from "../../cluster/clients/native-calls.ts";
-import { at } from "../../cluster/nodes/cluster.ts";
-import { suite } from "../../suite.ts";
-import { openSession } from "../../transport/api/v1/session-client.ts";
+import { openSession } from "../../server/transport/api/v1/session-client.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { suite } from "../../support/suite.ts";
 import { channelTo, type Deployment, type ReverseProxy, sendHttp, untilEvent, withDeployment } from "./deployment.ts";
 
 const silenceMs = 70_000;

@@ -26,7 +26,7 @@ import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 
 /**
- * An application with a scheduled job. Each line of its input is a command of test/interop/spring.ts, which decides
+ * An application with a scheduled job. Each line of its input is a command of test/interop/spring/main.ts, which decides
  * when a tick happens and when the job ends. Lines of its output that begin with "> " say what has happened.
  */
 @SpringBootConfiguration(proxyBeanMethods = false)

@@ -17,9 +17,9 @@ import * as assert from "uvu/assert";
 import { readDirectory } from "../../../tools/migrate/directories.ts";
 import { readReplica } from "../../../tools/migrate/replica.ts";
 import { buildRelease, root } from "../../../tools/releases.ts";
-import { at } from "../../cluster/nodes/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/nodes/node-process.ts";
-import { suite } from "../../suite.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import {
   acquire,
   assertHas,

@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { compatibleReleases, isSince } from "../../../tools/releases.ts";
-import { suite } from "../../suite.ts";
+import { suite } from "../../support/suite.ts";
 import {
   acquire,
   assertHas,

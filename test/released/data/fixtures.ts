@@ -6,8 +6,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { root } from "../../../tools/releases.ts";
-import { at } from "../../cluster/nodes/cluster.ts";
-import { launch, planSites, temporaryDirectory, untilReady } from "../../cluster/nodes/node-process.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
 
 const fixtures = join(root, "test", "released", "data", "fixtures");
 

@@ -8,9 +8,9 @@ import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/history/history.ts";
 import { checkHistory, startHistory } from "../../cluster/history/history-check.ts";
-import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../cluster/nodes/cluster.ts";
-import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../cluster/nodes/node-process.ts";
-import { suite } from "../../suite.ts";
+import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");

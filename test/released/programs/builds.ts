@@ -14,8 +14,8 @@ import {
   spawnChild,
   temporaryDirectory,
   untilReady,
-} from "../../cluster/nodes/node-process.ts";
-import { patienceMs } from "../../patience.ts";
+} from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** The folders of the builds. Programs for `b606a57` may need the steps of UPGRADING.md, which the tests list. */
 export const today = root;

@@ -7,10 +7,10 @@ import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import * as assert from "uvu/assert";
-import { type NodeProcess, spawnChild, temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import { freePort } from "../../cluster/nodes/ports.ts";
-import { patienceMs } from "../../patience.ts";
-import { suite } from "../../suite.ts";
+import { type NodeProcess, spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { freePort } from "../../support/nodes/ports.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
 import {
   b606a57,
   commandLineOf,

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { quickStart } from "../../interop/clients/java-build.ts";
-import { run } from "../../interop/run.ts";
+import { run } from "../../support/run.ts";
 
 const filesIn = (folder: string): string[] => readdirSync(folder, { recursive: true, encoding: "utf8" });
 

@@ -3,8 +3,8 @@
 
 import * as assert from "uvu/assert";
 import { isSince, type Release } from "../../../tools/releases.ts";
-import type { NodeProcess } from "../../cluster/nodes/node-process.ts";
-import { suite } from "../../suite.ts";
+import type { NodeProcess } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { b606a57, differences, missing, parsed, released, today, withNode } from "./builds.ts";
 
 const test = suite("released/programs/http");

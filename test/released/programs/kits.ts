@@ -5,13 +5,13 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildRelease, isSince, type Release, root } from "../../../tools/releases.ts";
-import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { blocksOf } from "../../docs/page.ts";
 import { go } from "../../interop/clients/go.ts";
 import { buildReleasedJava, javac, javaFolder, quickStart } from "../../interop/clients/java-build.ts";
 import { develop } from "../../interop/clients/python.ts";
-import { run } from "../../interop/run.ts";
-import { springClasspath } from "../../interop/spring.ts";
+import { springClasspath } from "../../interop/spring/main.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { run } from "../../support/run.ts";
 
 export const hasKits = (release: string): boolean => isSince("cfb76f88", release);
 

@@ -6,8 +6,6 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildRelease, compatibleReleases, type Release, root } from "../../../tools/releases.ts";
-import { at, type Cluster, withCluster } from "../../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
 import { go } from "../../interop/clients/go.ts";
 import {
   buildReleasedJava,
@@ -20,9 +18,11 @@ import {
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
 import { type Context, expect, runScenario } from "../../interop/clients/scenario.ts";
-import type { Report } from "../../interop/report.ts";
-import { run } from "../../interop/run.ts";
-import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring.ts";
+import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring/main.ts";
+import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import type { Report } from "../../support/report.ts";
+import { run } from "../../support/run.ts";
 import { goDoubles, type JavaType, javaDoubles, javaTypes } from "./doubles.ts";
 import { hasKits, kitChecks } from "./kits.ts";
 

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { compatibleReleases, type Release, releasedFile, root } from "../../../tools/releases.ts";
-import { at, type Cluster, startCluster } from "../../cluster/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../../support/nodes/cluster.ts";
 
 interface Pages<Example> {
   readonly paths: readonly string[];

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import { suite } from "../../suite.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { b606a57, released, runNode, today } from "./builds.ts";
 
 const test = suite("released/programs/proto");

@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Sdk from "lockmgr";
-import { patienceMs } from "../../patience.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const [build = "", endpoint = ""] = process.argv.slice(2);
 const { connect, LockError }: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");

@@ -5,8 +5,8 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../../cluster/nodes/node-process.ts";
-import { suite } from "../../suite.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { suite } from "../../support/suite.ts";
 import { b606a57, differences, missing, released, runNode, today, withNode } from "./builds.ts";
 import { hasKits, kitTestOf, todaysServer } from "./kits.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import { compatibleReleases } from "../../../tools/releases.ts";
-import { suite } from "../../suite.ts";
+import { suite } from "../../support/suite.ts";
 import { b606a57, missing, released, runNode, serverOf, today, withNode } from "./builds.ts";
 
 const test = suite("released/programs/settings");

@@ -1,7 +1,7 @@
 // The program that `namespace.ts` starts. It runs every rule for every language, and prints one line for each.
 
 import { randomUUID } from "node:crypto";
-import { patienceMs } from "../../../patience.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { type Driver, startDriver } from "../driver.ts";
 import { nameRules } from "./names.ts";
 import type { Plan } from "./namespace.ts";

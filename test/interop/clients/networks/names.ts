@@ -1,8 +1,8 @@
 // How every client resolves names, and which certificates it accepts for them.
 
 import assert from "node:assert/strict";
-import { until } from "../../../cluster/nodes/cluster.ts";
-import { freePort } from "../../../cluster/nodes/ports.ts";
+import { until } from "../../../support/nodes/cluster.ts";
+import { freePort } from "../../../support/nodes/ports.ts";
 import { expect } from "../scenario.ts";
 import { type Rule, slowLookUpMs } from "./rule.ts";
 import { startTap } from "./tap.ts";

@@ -5,11 +5,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
-import { patienceMs } from "../../../patience.ts";
-import { findOrInstall, iproute, tinyproxy } from "../../debian.ts";
-import type { Report } from "../../report.ts";
-import { run } from "../../run.ts";
+import { findOrInstall, iproute, tinyproxy } from "../../../support/debian.ts";
+import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import type { Report } from "../../../support/report.ts";
+import { run } from "../../../support/run.ts";
 
 /** The argument of `main.ts`. */
 export interface Plan {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { patienceMs } from "../../../patience.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import type { ConnectFields, Driver, Response } from "../driver.ts";
 import { expect, patient } from "../scenario.ts";
 import type { World } from "./world.ts";

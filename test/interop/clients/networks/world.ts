@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { at, leaderOf, others, startCluster, until } from "../../../cluster/nodes/cluster.ts";
-import { startLinked } from "../../../cluster/nodes/links.ts";
-import { isReady, temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
-import { freePort } from "../../../cluster/nodes/ports.ts";
-import { newAuthority, writeCertificates } from "../../../transport/security/certificates.ts";
-import { protect } from "../../protection.ts";
-import { startServer } from "../../servers.ts";
+import { newAuthority, writeCertificates } from "../../../support/certificates.ts";
+import { at, leaderOf, others, startCluster, until } from "../../../support/nodes/cluster.ts";
+import { startLinked } from "../../../support/nodes/links.ts";
+import { isReady, temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { freePort } from "../../../support/nodes/ports.ts";
+import { protect } from "../../../support/protection.ts";
+import { startServer } from "../../../support/servers.ts";
 import { type NameServer, startNameServer } from "./name-server.ts";
 import type { Plan } from "./namespace.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
-import { root } from "../../run.ts";
+import { root } from "../../../support/run.ts";
 import { bugs, planted, scriptsFor } from "./planting.ts";
 import { scripts } from "./suite.ts";
 

@@ -12,7 +12,7 @@ import {
   type SessionResponse,
 } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { freePort } from "../../../cluster/nodes/ports.ts";
+import { freePort } from "../../../support/nodes/ports.ts";
 import { noLeader, page, Table } from "./table.ts";
 
 export type Kind = ClientPayload["$case"];

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { at } from "../../../cluster/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import type { Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
 import { expect, patient, type Reader, type Request, startReader, startRequest } from "../scenario.ts";
 import { type Call, ScriptedNode, type Stream } from "./node.ts";

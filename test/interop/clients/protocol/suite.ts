@@ -1,7 +1,7 @@
 // Plays the rules of docs/internals/PROTOCOL.md to the clients.
 
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import type { Report } from "../../report.ts";
+import type { Report } from "../../../support/report.ts";
 import { type Driver, startDriver } from "../driver.ts";
 import { languages } from "../languages.ts";
 import { play, type Script } from "./script.ts";

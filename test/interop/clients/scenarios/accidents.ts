@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { connect } from "../../../../src/client/index.ts";
-import { patient } from "../../../client/time.ts";
-import { at } from "../../../cluster/nodes/cluster.ts";
+import { patient } from "../../../sdk/time.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import { type Context, EarlyExpiry, expect, replaceNode, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 

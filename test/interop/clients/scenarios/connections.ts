@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectOther } from "../../../../src/client/index.ts";
-import { at, until, withCluster } from "../../../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
-import { freePort } from "../../../cluster/nodes/ports.ts";
 import { secureCluster } from "../../../deploy/secure-cluster.ts";
-import { newAuthority } from "../../../transport/security/certificates.ts";
-import { protect } from "../../protection.ts";
+import { newAuthority } from "../../../support/certificates.ts";
+import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { freePort } from "../../../support/nodes/ports.ts";
+import { protect } from "../../../support/protection.ts";
 import { brief, expect, optionsFor, patient, type Scenario } from "../scenario.ts";
 
 export const connectionScenarios: readonly Scenario[] = [

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { Client } from "../../../../src/client/index.ts";
-import { at, leaderOf } from "../../../cluster/nodes/cluster.ts";
+import { at, leaderOf } from "../../../support/nodes/cluster.ts";
 import { type Context, expect } from "../scenario.ts";
 
 type StopLeader = (signal: "SIGKILL" | "SIGSTOP") => Promise<void>;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Leader, Leadership } from "../../../../src/client/index.ts";
-import { until } from "../../../cluster/nodes/cluster.ts";
-import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
+import { until } from "../../../support/nodes/cluster.ts";
+import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { brief, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader } from "./disturbances.ts";
 

@@ -1,8 +1,8 @@
 // What every client does when a node, the network or its own process fails.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../cluster/nodes/cluster.ts";
-import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
+import { at, until } from "../../../support/nodes/cluster.ts";
+import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { brief, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents } from "./disturbances.ts";
 

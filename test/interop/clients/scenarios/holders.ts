@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectOther } from "../../../../src/client/index.ts";
-import { at, until, withCluster } from "../../../cluster/nodes/cluster.ts";
-import { temporaryDirectory } from "../../../cluster/nodes/node-process.ts";
-import { protect } from "../../protection.ts";
+import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { protect } from "../../../support/protection.ts";
 import { type Context, EarlyExpiry, expect, patient, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 

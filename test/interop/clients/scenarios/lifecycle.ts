@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, until } from "../../../cluster/nodes/cluster.ts";
-import { patienceMs } from "../../../patience.ts";
+import { at, until } from "../../../support/nodes/cluster.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { brief, type Context, expect, patient, type Scenario } from "../scenario.ts";
 import { connectToLeader } from "./disturbances.ts";
 

@@ -1,7 +1,7 @@
 // What every client does while the service and the network work.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../cluster/nodes/cluster.ts";
+import { at, until } from "../../../support/nodes/cluster.ts";
 import type { LockFields } from "../driver.ts";
 import { expect, type Scenario } from "../scenario.ts";
 

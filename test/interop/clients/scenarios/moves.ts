@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { at, leaderOf, until } from "../../../cluster/nodes/cluster.ts";
-import type { TcpProxy } from "../../../cluster/nodes/tcp-proxy.ts";
+import { at, leaderOf, until } from "../../../support/nodes/cluster.ts";
+import type { TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
 import type { ConnectFields } from "../driver.ts";
 import { type Context, expect, type Scenario, Stall } from "../scenario.ts";
 import { connectToLeader, post } from "./disturbances.ts";

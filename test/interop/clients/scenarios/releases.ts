@@ -1,7 +1,7 @@
 // Releases that the program does not wait for. The proxy holds each back, so a client that waited would hang.
 
 import assert from "node:assert/strict";
-import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
+import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { brief, expect, type Scenario } from "../scenario.ts";
 
 export const releaseScenarios: readonly Scenario[] = [

@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../../../src/client/index.ts";
-import { at, until } from "../../../cluster/nodes/cluster.ts";
-import { passes } from "../../../cluster/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../../patience.ts";
+import { at, until } from "../../../support/nodes/cluster.ts";
+import { passes } from "../../../support/nodes/tcp-proxy.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { brief, type Context, expect, patient, type Reader, replaceNode, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents, manyNames } from "./disturbances.ts";
 

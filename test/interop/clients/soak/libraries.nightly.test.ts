@@ -3,12 +3,12 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, type Cluster, others, until, withLogsOnFailure } from "../../../cluster/nodes/cluster.ts";
-import { faults } from "../../../cluster/nodes/faults.ts";
-import { type Linked, startLinked } from "../../../cluster/nodes/links.ts";
-import { passes, startProxy, type TcpProxy } from "../../../cluster/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../../patience.ts";
-import { suite } from "../../../suite.ts";
+import { at, type Cluster, others, until, withLogsOnFailure } from "../../../support/nodes/cluster.ts";
+import { faults } from "../../../support/nodes/faults.ts";
+import { type Linked, startLinked } from "../../../support/nodes/links.ts";
+import { passes, startProxy, type TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { suite } from "../../../support/suite.ts";
 import { startDriver } from "../driver.ts";
 import { languages } from "../languages.ts";
 import { expect } from "../scenario.ts";

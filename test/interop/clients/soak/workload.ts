@@ -3,7 +3,7 @@
 
 import { randomInt } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { at } from "../../../cluster/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import type { Command, Driver } from "../driver.ts";
 import type { Call, Hold, SoakRecord } from "./record.ts";
 

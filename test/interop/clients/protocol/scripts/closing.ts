@@ -1,7 +1,7 @@
 // The rules of closing: E1 to E5.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../../cluster/nodes/cluster.ts";
+import { at, until } from "../../../../support/nodes/cluster.ts";
 import { expect } from "../../scenario.ts";
 import { assertAtLeast, assertGranted, assertPending, linger, type Script } from "../script.ts";
 

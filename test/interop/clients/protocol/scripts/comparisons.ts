@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { Waiter } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { at } from "../../../../cluster/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
 import { expect } from "../../scenario.ts";
 import { assertKept, type Context, linger, type Script } from "../script.ts";
 import { error, filled, forbidden, unexpected } from "../table.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
-import { at } from "../../../../cluster/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
 import { expect } from "../../scenario.ts";
 import { unknownHost, unknownMethod, withGateway } from "../gateway.ts";
 import type { Stream } from "../node.ts";

@@ -5,7 +5,7 @@ import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { at } from "../../../../cluster/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
 import { expect } from "../../scenario.ts";
 import type { Call } from "../node.ts";
 import {

@@ -1,0 +1,152 @@
+// The nodes, the SDK and the command line under the later versions of Node.js, which come from conda-forge. All
+// connections use TLS to an IP address, which these versions treat differently. Also the SDK under Bun and Deno.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { exitCodes } from "../../../src/cli/exit.ts";
+import { cachedFolder, installOnce } from "../../support/cache.ts";
+import { fetchStep } from "../../support/fetching.ts";
+import { at, startCluster } from "../../support/nodes/cluster.ts";
+import { joining } from "../../support/nodes/members.ts";
+import {
+  kill,
+  launch,
+  type NodeProcess,
+  planSites,
+  removeDirectory,
+  temporaryDirectory,
+  untilReady,
+} from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { protect } from "../../support/protection.ts";
+import type { Report } from "../../support/report.ts";
+import { isInstalled, root, run } from "../../support/run.ts";
+
+const versions = ["22.22.3", "24.16.0", "26.10.0"];
+const token = "a-secret";
+
+/** Runs in the root of the repository, where `lockmgr` is the package itself. */
+const program = `
+  import { connect } from "lockmgr";
+  const { LOCKMGR_ENDPOINTS, LOCKMGR_CA, LOCKMGR_TOKEN } = process.env;
+  const options = { tls: { caFile: LOCKMGR_CA }, token: LOCKMGR_TOKEN, connectTimeoutMs: ${patienceMs} };
+  const client = await connect(LOCKMGR_ENDPOINTS, options);
+  await client.withLock("a", { ttlMs: 300_000 }, ({ token }) => console.log(token));
+  await client.close();
+`;
+
+/** The arguments that run a program. */
+const otherRuntimes = { "bun=1.3.11": ["--no-install"], "deno=2.8.0": ["run", "--allow-all"] };
+
+/**
+ * The program seems an hour old when it connects, unlike its worker threads. No thread may take that for a suspension,
+ * or have a clock that is ahead of the program's.
+ */
+const oldProgram = (sdk: string): string => `
+  const uptime = process.uptime.bind(process);
+  process.uptime = () => uptime() + 3600;
+  const { connect } = await import(${JSON.stringify(sdk)});
+  const open = () => connect(process.env.LOCKMGR_ENDPOINTS, { ttlMs: 300_000, connectTimeoutMs: ${patienceMs} });
+  const first = await open();
+  const lock = await first.acquire("a");
+  const second = await open();
+  const { acquired } = await second.tryAcquire("a");
+  console.log(lock.state, lock.remainingMs < 300_000, acquired);
+  const aborted = new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
+  await second.forceRelease("a", { reason: "test" });
+  await aborted;
+  console.log(lock.signal.aborted, lock.lossReason);
+  await Promise.all([first.close(), second.close()]);
+`;
+
+export async function runNodeVersions(report: Report, word: string): Promise<void> {
+  async function withRuntime(spec: string, rule: string, use: (executable: string) => Promise<void>): Promise<void> {
+    const [name = "", version = ""] = spec.split("=");
+    if (!version.startsWith(word) && name !== word) return;
+    const program = name === "nodejs" ? "node" : name;
+    const folder = cachedFolder(name, version);
+    const problem = await installOnce(folder, (target) => install(spec, join(target, program)));
+    if (problem !== null) report.skip(rule, problem);
+    else await report.rule(rule, () => use(join(folder, program, "bin", program)));
+  }
+  for (const version of versions) {
+    const rule = `Node.js ${version}: two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings`;
+    await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
+  }
+  for (const [spec, args] of Object.entries(otherRuntimes)) {
+    const rule = `${spec.replace("=", " ")}: a program that has run for long holds a lock beside a second client, and learns of its loss`;
+    await withRuntime(spec, rule, (executable) => checkOther(executable, args));
+  }
+}
+
+async function install(spec: string, prefix: string): Promise<string | null> {
+  if (!isInstalled("micromamba")) return "micromamba is not installed";
+  const channel = ["--override-channels", "--channel", "conda-forge"];
+  return fetchStep("micromamba", ["create", "--yes", "--quiet", "--prefix", prefix, ...channel, spec]);
+}
+
+async function checkOther(executable: string, args: readonly string[]): Promise<void> {
+  const directory = temporaryDirectory();
+  const cluster = await startCluster({ size: 1 });
+  try {
+    writeFileSync(join(directory, "program.mjs"), oldProgram(import.meta.resolve("lockmgr")));
+    const quiet = { NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1", DENO_DIR: directory };
+    const env = { ...quiet, LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc };
+    const { code, output } = await run(executable, [...args, "program.mjs"], {
+      cwd: directory,
+      env,
+      withinMs: 2 * patienceMs,
+    });
+    assert.ok(code === 0 && output === "held true false\ntrue forced\n", `exit code ${code}:\n${output}`);
+  } finally {
+    await cluster.stop();
+    removeDirectory(directory);
+  }
+}
+
+async function check(executable: string, version: string): Promise<void> {
+  const directory = temporaryDirectory();
+  const protection = protect(directory, token);
+  const tokenFile = join(directory, "token");
+  writeFileSync(tokenFile, token);
+  const sites = await planSites(2, directory);
+  const [first, second] = [at(sites, 0), at(sites, 1)];
+  const nodes: NodeProcess[] = [];
+
+  /** Returns the output of a client of the second node. */
+  async function outputOf(...args: readonly string[]): Promise<string> {
+    const env = { ...protection.token, LOCKMGR_ENDPOINTS: second.grpc };
+    const attempt = () => run(executable, args, { cwd: root, env, withinMs: 2 * patienceMs });
+    const giveUpAt = performance.now() + patienceMs;
+    let result = await attempt();
+    // The command line waits only for seconds, and a node may pause for longer.
+    while (result.code === exitCodes.server && performance.now() < giveUpAt) result = await attempt();
+    const { code, stdout, output } = result;
+    assert.ok(code === 0 && output === stdout, `exit code ${code}, or text on standard error:\n${output}`);
+    return stdout.trim();
+  }
+
+  try {
+    assert.is(await outputOf("--version"), `v${version}`);
+    const founding = { RAFT_PEERS: "", REGION_ADDRESS: `127.0.0.1:${first.regionPort}`, LISTEN_HOST: "127.0.0.1" };
+    nodes.push(launch(first, { executable, env: { ...protection.node, ...founding } }));
+    const env = { ...protection.node, ...joining(second, [first]).env, JOIN_TOKEN_FILE: tokenFile };
+    nodes.push(launch(second, { executable, env }));
+    await Promise.all(nodes.map(untilReady));
+
+    const ofSdk = await outputOf("--input-type=module", "--eval", program);
+    const ofRun = await outputOf("dist/src/cli/main.js", "run", "a", "--ttl", "5m", "--", "printenv", "LOCK_TOKEN");
+    assert.ok(Number(ofSdk) > 0 && Number(ofRun) > Number(ofSdk), `the tokens ${ofSdk} and ${ofRun} must grow`);
+
+    for (const node of [...nodes].reverse()) {
+      node.signal("SIGTERM");
+      const { code } = await node.ended;
+      assert.ok(code === 0 && node.stderr() === "", `${node.site.nodeId} ended with ${code}\n${node.stderr()}`);
+      assert.match(node.stdout(), '"msg":"stopped"');
+    }
+  } finally {
+    await Promise.all(nodes.map(kill));
+    removeDirectory(directory);
+  }
+}

@@ -1,0 +1,100 @@
+// The sessions of a simulated node. They run the code that ships, from the decoded message to the gateway and back.
+// Only the socket, the event loop and the limit on concurrent reads are replaced.
+
+import { status } from "@grpc/grpc-js";
+import type { GatewayToClients } from "../../../../src/actors/core/messages.ts";
+import { memberName, regionId } from "../../../../src/actors/core/scalars.ts";
+import type { FromStream } from "../../../../src/client/keeper/state.ts";
+import { newAdmission } from "../../../../src/transport/api/admission/admission.ts";
+import type { Reads } from "../../../../src/transport/api/admission/large-reads.ts";
+import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
+import { newCalls } from "../../../../src/transport/api/calls.ts";
+import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
+import { type Failure, grpcStatus, reasonWord } from "../../../../src/transport/api/status-codes.ts";
+import { OpenStreams, Stream } from "../../../../src/transport/api/stream.ts";
+import { newNativeMethods } from "../../../../src/transport/api/v1/methods.ts";
+import { newSessionCalls } from "../../../../src/transport/api/v1/session/calls.ts";
+import { Session as NodeSession } from "../../../../src/transport/api/v1/session/session.ts";
+import { type SessionRequest, SessionResponse } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import type { Caller } from "../../../../src/transport/security/access.ts";
+import { settingsOf } from "../../../server/config/builders.ts";
+import { type Cluster, configOf } from "../machines/cluster.ts";
+import { now, post, type SimNode } from "../machines/node.ts";
+import { wallNow } from "../machines/node-config.ts";
+import { scheduleIn } from "../machines/schedule.ts";
+
+/** A session as its connection sees it. */
+export interface Session {
+  readonly received: (request: SessionRequest, size: number) => void;
+  readonly cancel: () => void;
+}
+
+/** The sessions of one process. */
+export interface SessionServer {
+  readonly accept: (toClient: (message: FromStream) => void) => Session;
+  readonly receive: (message: GatewayToClients) => void;
+}
+
+export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
+  const { epoch } = node;
+  const own = configOf(cluster, node);
+  // Simulated ids have no region, like those of this one. So a session names every leader, and clients move.
+  const config = { ...own, cluster: { ...own.cluster, regionId: regionId("default") } };
+  const settings = { ...settingsOf([]), nodeName: memberName(node.id), config };
+  const soon = (run: () => void): void => void scheduleIn(cluster.timetable, 0, () => node.epoch === epoch && run());
+  const toGateway: RequestContext["post"] = (message) => {
+    if (node.epoch === epoch) post(node, "clients", "gateway", message);
+  };
+  // The checkers require that no two calls of a run have the same number.
+  const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
+  const admission = newAdmission(settings, () => now(node));
+  const reads: Reads = { ...admission.reads, add: ({ start }) => start(() => undefined) };
+  const turns = newTurnScheduler(8, soon);
+  const context = {
+    settings,
+    post: toGateway,
+    now: () => now(node),
+    wallNow: () => wallNow(cluster.timetable.now),
+    calls,
+    streams: new OpenStreams(),
+    admission: { ...admission, reads, checks: reads, begins: turns, pages: turns },
+    clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
+    audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },
+  } satisfies Partial<RequestContext> as unknown as RequestContext;
+  const shared = {
+    context,
+    calls: newSessionCalls(newNativeMethods(context)),
+    meterOf: () => ({ count: () => undefined }),
+    keepaliveMs: 2 ** 31 - 1,
+    soon,
+  };
+  return {
+    accept: (toClient) => {
+      const fail = ({ reason, message }: Failure): void =>
+        toClient({ type: "broken", error: { code: grpcStatus[reason], message, reason: reasonWord(reason) } });
+      const wire = {
+        caller: { socket: {}, identity: null, problem: null } as Caller,
+        send: (frame: Uint8Array, taken = () => {}) => {
+          for (const message of SessionResponse.decode(frame).messages) toClient({ type: "received", message });
+          soon(taken);
+        },
+        end: () => fail({ reason: "stopping", message: "the server closed the session" }),
+        cut: () => fail({ reason: "unread", message: "the server cut the session" }),
+        pause: () => undefined,
+        resume: () => undefined,
+        left: () => Number.POSITIVE_INFINITY,
+      };
+      const stream = new Stream(context, null, wire, fail);
+      const session = new NodeSession(shared, stream);
+      return {
+        received: (request, length) => session.received(request, { length }),
+        cancel: () => void stream.close(status.CANCELLED),
+      };
+    },
+    receive: (message) => {
+      if (message.type === "responded") calls.result(message.call, message.result);
+      else if (message.type === "waiting") calls.wait(message.call, message.result);
+      else if (message.type === "watched" || message.type === "watchTooOld") calls.watched(message);
+    },
+  };
+}

@@ -1,0 +1,48 @@
+// Invalid arguments are rejected in the program's thread, and never reach the worker thread that keeps the locks.
+
+import * as assert from "uvu/assert";
+import { type Client, connect, LockError } from "../../src/client/index.ts";
+import { suite } from "../support/suite.ts";
+import { rejection, withFake } from "./fake-service.ts";
+import { patient } from "./time.ts";
+
+const test = suite("invalid arguments");
+
+const first = (events: AsyncIterable<unknown>) => events[Symbol.asyncIterator]().next();
+/** Bypasses the type check. */
+const wrong = (value: unknown) => value as never;
+const noText = () => "text";
+
+const mistakes: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
+  "a watch needs exactly one of": async (client) => first(client.watch(wrong({}))),
+  "one of { prefix }, ": async (client) => first(client.watch(wrong({ lock: "a", prefix: "b" }))),
+  "prefix must be a string": async (client) => first(client.watch({ prefix: wrong(noText) })),
+  "leaseId must be a whole number": async (client) => first(client.watch({ leaseId: 0.5 })),
+  "afterRevision must be a whole number.*1.5": (client) => first(client.watch({ lock: "a" }, { afterRevision: 1.5 })),
+  "afterRevision must be a whole number.*-1": (client) => first(client.watch({ lock: "a" }, { afterRevision: -1 })),
+  "afterRevision must be a whole number.*NaN": (client) => first(client.observe("a", { afterRevision: Number.NaN })),
+  "prefix must have 0 to 512 bytes": (client) => client.list({ prefix: "x".repeat(513) }),
+  "owner must be a string": (client) => client.list({ owner: wrong(noText) }),
+  "owner must be well-formed": (client) => client.leases({ owner: "\ud800" }),
+  "name must be a string": (client) => client.releaseGrant({ leaseId: 1, token: 1, name: wrong(noText) }),
+  "owner must have 1 to 512": (client) => client.cancel({ requestId: "r", owner: "" }),
+};
+
+test("errors name the invalid argument, and the locks of the client stay held", () =>
+  withFake(async (fake) => {
+    await using client = await connect(fake.endpoint, patient);
+    await using lock = await client.acquire("held");
+    for (const [pattern, call] of Object.entries(mistakes)) {
+      const error = await rejection(Promise.resolve(client).then(call));
+      assert.instance(error, LockError, pattern);
+      assert.is((error as LockError).code, "INVALID", pattern);
+      assert.match((error as LockError).message, new RegExp(pattern));
+    }
+    for (const metadata of ["\ud800", "x".repeat(4_097), wrong(noText)]) {
+      assert.is(((await rejection(lock.proclaim(metadata))) as LockError).code, "INVALID");
+    }
+    assert.is((await client.check("held")).name, "held", "the worker thread still runs");
+    assert.is(lock.state, "held");
+  }));
+
+test.run();

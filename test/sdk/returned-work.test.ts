@@ -1,0 +1,142 @@
+// The warnings of `withLock` about returned work, and the option `coverReturnedWork`.
+
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { PassThrough, Readable } from "node:stream";
+import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import { promisify } from "node:util";
+import * as assert from "uvu/assert";
+import { connect } from "../../src/client/index.ts";
+import { type Cover, finishWork } from "../../src/client/locks/returned-work.ts";
+import { suite } from "../support/suite.ts";
+import { rejection, withFake } from "./fake-service.ts";
+import { patient } from "./time.ts";
+import { codeOf, withClient } from "./with-client.ts";
+
+const test = suite("returned work");
+
+const urlOf = (file: string): string => new URL(`../../src/client/${file}`, import.meta.url).href;
+const extension = import.meta.url.slice(-2);
+
+function* rows(): Generator<number> {
+  yield 1;
+}
+
+/** A lock with timers that only the test ends. */
+function newCover(): { cover: Cover; warnings: string[]; timers: Map<() => void, number> } {
+  const warnings: string[] = [];
+  const timers = new Map<() => void, number>();
+  const cover: Cover = {
+    lock: { names: ["a", "b"], signal: new AbortController().signal },
+    warn: (message) => void warnings.push(message),
+    startTimer: (ms, expire) => {
+      timers.set(expire, ms);
+      return () => void timers.delete(expire);
+    },
+  };
+  return { cover, warnings, timers };
+}
+
+test("work that runs after the release is returned unstarted, with a warning that names it", async () => {
+  let starts = 0;
+  // biome-ignore lint/suspicious/noThenProperty: a query builder is a thenable
+  const query = { then: (resolve: (value: number) => void) => resolve(++starts) };
+  const cursor = { next: async () => ++starts, [Symbol.asyncIterator]: () => cursor };
+  const cases = [
+    [rows, "a generator"],
+    [() => [Promise.resolve(rows())], "a generator"],
+    [() => cursor, "async iterator"],
+    [() => [Object.create(query)], "a lazy query"],
+    [() => ({ a: [new Proxy(query, {})] }), "a lazy query"],
+    [() => Readable.from(["a"]).pipe(new PassThrough()), "await pipeline"],
+    [() => Readable.from(["a"]), "unread stream"],
+    [() => [new ReadableStream()], "unread stream"],
+    [() => Array.from({ length: 10_001 }, () => [Promise.resolve()]), "first 10000 collections"],
+  ] as const;
+  for (const [index, [make, text]] of cases.entries()) {
+    // A new copy of the module has not warned yet.
+    const fresh: { finishWork: typeof finishWork } = await import(
+      `${urlOf(`locks/returned-work.${extension}`)}?${index}`
+    );
+    const { cover, warnings } = newCover();
+    await fresh.finishWork(make(), cover);
+    await fresh.finishWork(rows(), cover);
+    assert.equal([warnings.length, starts], [1, 0], text);
+    assert.match(warnings.join(), text);
+    assert.match(warnings.join(), /^withLock for "a", "b" returns .*, which runs after the release/);
+  }
+});
+
+test("a process warns once for all its clients, with the logger or else on stderr", () =>
+  withFake(async ({ endpoint }) => {
+    const outputWith = (logger: string) => {
+      const program = `
+        import { connect } from ${JSON.stringify(urlOf(`index.${extension}`))};
+        for (const [name, coverReturnedWork] of [["off", false], ["first", true], ["second", true]]) {
+          const client = await connect("${endpoint}", { ...${JSON.stringify(patient)}, logger: ${logger} });
+          console.log(...(await client.withLock(name, { coverReturnedWork }, function* () { yield "row"; })));
+          await client.close();
+        }`;
+      return promisify(execFile)(process.execPath, ["--input-type=module", "-e", program]);
+    };
+    const warned = (text: string) => text.match(/lockmgr: withLock for "\w+"/g) ?? [];
+    const plain = await outputWith("undefined");
+    assert.equal([plain.stdout, warned(plain.stderr)], ["row\nrow\nrow\n", ['lockmgr: withLock for "first"']]);
+    const logged = await outputWith("{ warn: console.log }");
+    assert.equal([warned(logged.stdout), warned(logged.stderr)], [['lockmgr: withLock for "first"'], []]);
+  }));
+
+test("after ten seconds, a warning names the unfinished work, the lock and the option, and the wait goes on", async () => {
+  const { cover, warnings, timers } = newCover();
+  const child = spawn("cat");
+  try {
+    const source = new PassThrough();
+    const result = [Promise.resolve({ child }), once(child, "exit"), Readable.from(source).resume()];
+    const finished = finishWork(result, cover).then(() => child.exitCode);
+    await turn();
+    assert.equal([warnings, [...timers.values()]], [[], [10_000]]);
+    for (const expire of timers.keys()) expire();
+    source.end();
+    child.stdin.end();
+    assert.equal([await finished, timers.size], [0, 0]);
+    assert.equal(warnings, [
+      `withLock for "a", "b" has waited 10 s for work that its function returned: a promise, a stream, process ${child.pid}. ` +
+        "To release the lock when the function ends, set coverReturnedWork: false.",
+    ]);
+  } finally {
+    child.kill();
+  }
+});
+
+test("coverReturnedWork of a call overrides that of the client", async () => {
+  for (const ofClient of [true, false]) {
+    await withClient(
+      async (client, fake) => {
+        for (const options of [{}, { coverReturnedWork: true }, { coverReturnedWork: false }]) {
+          if (options.coverReturnedWork ?? ofClient) {
+            const [state] = await client.withLock("a", options, ({ lock }) => [sleep(20).then(() => lock.state)]);
+            assert.is(await state, "held");
+          } else {
+            const job = { done: new Promise(() => undefined) };
+            assert.is(await client.withLock("a", options, async () => job), job);
+          }
+          assert.is(fake.holders.size, 0);
+        }
+      },
+      { ...patient, coverReturnedWork: ofClient },
+    );
+  }
+});
+
+test("coverReturnedWork must be a boolean", () =>
+  withClient(async (client, fake) => {
+    const options = { coverReturnedWork: "false" as unknown as boolean };
+    for (const call of [() => connect(fake.endpoint, options), () => client.withLock("a", options, () => 1)]) {
+      const error = await rejection(call());
+      assert.is(codeOf(error), "INVALID");
+      assert.match(String(error), 'coverReturnedWork must be true or false, not "false"');
+    }
+    assert.is(fake.requestsOf("acquire").length, 0);
+  }));
+
+test.run();

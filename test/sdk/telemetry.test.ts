@@ -1,0 +1,81 @@
+// What a client reports about itself: events, log messages and spans.
+
+import { trace } from "@opentelemetry/api";
+import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+import * as assert from "uvu/assert";
+import { suite } from "../support/suite.ts";
+import { rejection } from "./fake-service.ts";
+import { patient } from "./time.ts";
+import { withClient } from "./with-client.ts";
+
+const test = suite("telemetry");
+
+test("an outage causes one event when it begins and one when it ends, however many attempts fail", () =>
+  withClient(async (client, fake) => {
+    const events: string[] = [];
+    client.on("disconnected", ({ code }) => events.push(code));
+    client.on("disconnected", () => events.push("removed"))();
+    let hellos = 0;
+    fake.rule = ({ $case }) => {
+      if ($case !== "hello" || ++hellos > 2) return false;
+      fake.breakStreams();
+      return true;
+    };
+    fake.breakStreams();
+    events.push(await new Promise((resolve) => client.on("reconnected", resolve)));
+    assert.equal(events, ["UNREACHABLE", fake.endpoint]);
+    assert.throws(() => client.on("lost" as never, () => undefined), /use "disconnected" or "reconnected"/);
+  }));
+
+test("a logger gets the messages of its levels", async () => {
+  const logger = {
+    lines: [] as string[],
+    debug(message: string) {
+      this.lines.push(`debug ${message}`);
+    },
+    warn(message: string) {
+      this.lines.push(`warn ${message}`);
+    },
+  };
+  await withClient(
+    async (client) => {
+      await client.withLock("a", () => undefined);
+      await client.acquire("b");
+    },
+    { ...patient, logger },
+  );
+  // A slow machine may have to connect twice.
+  assert.equal(
+    logger.lines.filter((line) => !line.includes("disconnected")),
+    [
+      'debug lockmgr: "a" is held (token 1)',
+      'debug lockmgr: "a" is released (token 1)',
+      'debug lockmgr: "b" is held (token 2)',
+      'warn lockmgr: "b" is lost: closed (token 2)',
+    ],
+  );
+});
+
+test("waiting and holding are spans in the trace of the caller, and the work is a part of holding", () =>
+  withClient(async (client) => {
+    const exporter = new InMemorySpanExporter();
+    new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+    await trace.getTracer("test").startActiveSpan("job", async (job) => {
+      await client.withLock(["a", "b"], () => rejection(client.acquire("a", { waitMs: 0 })));
+      job.end();
+    });
+    const spans = exporter.getFinishedSpans();
+    const nameOf = (id?: string) => spans.find((span) => span.spanContext().spanId === id)?.name;
+    const held = { "lockmgr.locks": ["a", "b"], "lockmgr.token": 1 };
+    assert.equal(
+      spans.map(({ name, parentSpanContext, attributes }) => [name, nameOf(parentSpanContext?.spanId), attributes]),
+      [
+        ["lockmgr.acquire", "job", held],
+        ["lockmgr.acquire", "lockmgr.hold", { "lockmgr.locks": ["a"], "error.type": "LOCKED" }],
+        ["lockmgr.hold", "job", held],
+        ["job", undefined, {}],
+      ],
+    );
+  }));
+
+test.run();

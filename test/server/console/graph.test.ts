@@ -1,0 +1,91 @@
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { blockersOf, possibleDeadlock } from "../../../src/console/model/blockers.ts";
+import { boxesMax, fitInto, layOut, leavesMax } from "../../../src/console/model/graph.ts";
+import type { Queue, Wait } from "../../../src/console/model/responses.ts";
+import { queue, waitsOf } from "./waits.ts";
+
+const test = suite("console/graph");
+
+const ranking = (waits: readonly Wait[], queues: readonly Queue[] = []): string[] =>
+  blockersOf(waits, queues).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
+
+test("a blocker is at the end of a chain, and counts each party behind it once", () => {
+  assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["a 3 A 0", "y 1 X 0"]);
+});
+
+test("a lock that has stalled ranks before a busy lock with a longer queue", () => {
+  const waits = waitsOf("b BUSY a", "c BUSY a", "d BUSY a", "y IDLE x", "y STUCK x");
+  const queues = [queue("BUSY", 10), queue("STUCK", 5_000)];
+  assert.equal(ranking(waits, queues), ["x 1 STUCK,IDLE 5000", "a 3 BUSY 10"]);
+});
+
+for (const [name, edges, expected] of [
+  ["opposite orders", ["x A a", "a B b", "b A a"], ["B", "A"]],
+  ["three clients", ["a B b", "b C c", "c A a"], ["B", "C", "A"]],
+  ["a chain", ["a B b", "b C c"], []],
+  ["workers of one client", ["a A a", "a B a"], []],
+  ["turns at a semaphore", ["a A b", "b A a"], []],
+  ["a queue that moves", ["a BUSY b", "b A a"], []],
+] as const) {
+  test(`a possible deadlock is a stalled cycle between leases: ${name}`, () => {
+    const waits = waitsOf(...edges).map(({ waiter, blocker, ...wait }) => ({
+      ...wait,
+      waiter: { ...waiter, lease_id: waiter.owner.charCodeAt(0), context: "another" },
+      blocker: { ...blocker, lease_id: blocker.owner.charCodeAt(0) },
+    }));
+    const queues = [queue("BUSY", 10), ...["A", "B", "C"].map((lock) => queue(lock, 5_000))];
+    assert.equal(
+      possibleDeadlock(waits, queues).map(({ lock }) => lock),
+      expected,
+    );
+  });
+}
+
+function drawn(waits: readonly Wait[], refused: readonly Wait[] = []) {
+  const first = blockersOf(waits, []).map((each) => each.party);
+  const { boxes, arrows, omitted } = layOut(waits, first, refused);
+  return {
+    boxes: boxes.map((box) => `${box.party.owner} ${box.column},${box.row}${box.omitted ? ` +${box.omitted}` : ""}`),
+    arrows: arrows.map(({ from, to, kind }) => `${from.party.owner} ${kind} ${to.party.owner}`),
+    omitted,
+  };
+}
+
+test("waiters are to the right of their blocker, which is in the middle of their rows", () => {
+  assert.equal(drawn(waitsOf("b A a", "c A a", "c A b earlier", "d B b"), waitsOf("a B b", "gone B b")), {
+    boxes: ["a 0,0.5", "b 1,0", "d 2,0", "c 1,1"],
+    arrows: ["b holder a", "c holder a", "d holder b", "a refused b"],
+    omitted: 0,
+  });
+});
+
+test("an earlier request is drawn as a blocker if no holder blocks", () => {
+  assert.equal(drawn(waitsOf("b A a earlier")).arrows, ["b queue a"]);
+});
+
+test("holders of semaphores that wait for each other are drawn", () => {
+  assert.equal(drawn(waitsOf("a S b", "b T a")).boxes, ["b 0,0", "a 1,0"]);
+});
+
+test("a large graph is cut, and says how much is missing", () => {
+  const numbers = Array.from({ length: 500 }, (_, index) => index);
+  const wide = drawn(waitsOf(...numbers.map((index) => `w${index} A a`)));
+  assert.equal([wide.boxes[0], wide.omitted], [`a 0,3.5 +${500 - leavesMax}`, 500 - leavesMax]);
+  const deep = drawn(waitsOf(...numbers.map((index) => `w${index + 1} L${index} w${index}`)));
+  assert.equal([deep.boxes.length, deep.omitted], [boxesMax, 501 - boxesMax]);
+});
+
+test("the boxes fill the window, and only a narrow one gets the tree", () => {
+  const fitted = (clients: number, available: number): string => {
+    const chain = waitsOf(...Array.from({ length: clients - 1 }, (_, index) => `w${index + 1} L${index} w${index}`));
+    const { shape, boxWidth } = fitInto(layOut(chain, [], []), available);
+    return `${shape} ${boxWidth}`;
+  };
+  assert.equal(
+    [fitted(2, 1_230), fitted(5, 1_230), fitted(10, 1_230), fitted(3, 364), fitted(10, 364)],
+    ["columns 280", "columns 204", "columns 170", "tree 256", "tree 170"],
+  );
+});
+
+test.run();

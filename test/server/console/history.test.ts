@@ -1,0 +1,67 @@
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import {
+  describeGaps,
+  type Gap,
+  lanesOf,
+  outcomeOf,
+  pagesMax,
+  readHistory,
+  recordsMax,
+} from "../../../src/console/model/history.ts";
+import type { HistoryGap, HistoryPage, HistoryRecord } from "../../../src/console/model/responses.ts";
+import { lanesMax } from "../../../src/console/model/timeline.ts";
+
+const test = suite("console/history");
+
+const holdOf = (owner: string, how = "released") =>
+  ({ owner, mode: "exclusive", began_at_ms: 700, ended_at_ms: 800, hold: { how } }) as HistoryRecord;
+
+/** Reads the period from 100 to 1,000. The token of a page is its index. */
+function read(pages: readonly Partial<HistoryPage>[]) {
+  const get = async (path: string): Promise<HistoryPage> => {
+    const index = Number(new URLSearchParams(path).get("page_token"));
+    const next = index + 1 < pages.length ? String(index + 1) : "";
+    return { records: [], gaps: [], node_id: "node-1", next_page_token: next, ...pages[index] };
+  };
+  return readHistory(get, { lock: "L", period: { spanMs: 900, untilMs: 0 }, nowMs: 1_000 });
+}
+
+test("reading continues after an empty page, and keeps each gap once", async () => {
+  const gaps: HistoryGap[] = [{ kind: "away", since_ms: 200, until_ms: 300 }];
+  const records = [holdOf("a")];
+  assert.equal(await read([{ gaps }, { gaps }, { records }]), { sinceMs: 100, untilMs: 1_000, records, gaps });
+});
+
+test("pages that are not read become a gap, and a full last page does not", async () => {
+  const full = { records: Array(recordsMax).fill(holdOf("a")) };
+  assert.equal((await read([full])).gaps, []);
+  assert.equal((await read([full, full])).gaps, [{ kind: "unread", since_ms: 100, until_ms: 700 }]);
+  assert.equal((await read(Array(pagesMax + 1).fill({}))).gaps, [{ kind: "unread", since_ms: 100, until_ms: 1_000 }]);
+});
+
+test("an unread hold can last beside all shared holds that were read", async () => {
+  const full = { records: Array(recordsMax).fill({ ...holdOf("a"), mode: "shared" }) };
+  assert.equal((await read([full, full])).gaps, [{ kind: "unread", since_ms: 100, until_ms: 1_000 }]);
+});
+
+test("every record is in a lane, however many owners there are", () => {
+  const records = Array.from({ length: 50 }, (_, index) => holdOf(`run-${index}`));
+  const lanes = lanesOf(records);
+  assert.equal([lanes.length, lanes.flatMap((lane) => lane.records)], [lanesMax, records]);
+});
+
+test("a hold whose end the node has missed is neither released nor lost", () => {
+  const kinds = ["released", "expired", "unspecified"].map((how) => outcomeOf(holdOf("a", how)).kind);
+  assert.equal(kinds, ["held", "lost", "unsure"]);
+});
+
+test("counted holds are summed, and are a minimum if a gap has no count", () => {
+  const unknown: Gap = { kind: "counted", since_ms: 1, until_ms: 2 };
+  const known = { ...unknown, holds: 5, attempts: 1 };
+  assert.match(describeGaps([known, known]).join(), /in 2 periods, .*counted\. 10 holds and 2 failed attempts have/);
+  assert.match(describeGaps([known, unknown]).join(), /At least 5 holds/);
+  assert.match(describeGaps([unknown]).join(), /only counted\.$/);
+});
+
+test.run();

@@ -1,0 +1,250 @@
+// Admission control: the shares of connections, the deadlines of transfers, and the order of reads.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { instant, millis } from "../../../../src/actors/core/scalars.ts";
+import { newShares } from "../../../../src/transport/api/admission/fair-share.ts";
+import { connectionsInRowMax, Intake } from "../../../../src/transport/api/admission/intake.ts";
+import { newReads, pages, unreadBytesMax } from "../../../../src/transport/api/admission/large-reads.ts";
+import { newTransfers } from "../../../../src/transport/api/admission/transfers.ts";
+import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
+
+const { runningMax, responseBytes } = pages;
+const test = suite("transport/api/admission");
+
+test("a connection gets at most as much as it leaves free, however many are greedy", () => {
+  for (const greedy of [1, 2, 9]) {
+    const shares = newShares(1_000);
+    const connections = Array.from({ length: greedy }, () => ({}));
+    for (let isTaking = true; isTaking; ) {
+      isTaking = false;
+      for (const connection of connections) {
+        if (!shares.allows(connection, 1)) continue;
+        shares.count(connection, 1);
+        isTaking = true;
+      }
+    }
+    assert.is(shares.used(), Math.floor(1_000 / (greedy + 1)) * greedy);
+    assert.ok(shares.allows({}, 1), "a new connection gets a share");
+  }
+});
+
+function openTransfers({ bytesMax = 1_000 } = {}) {
+  let at = 0;
+  const aborted: string[] = [];
+  const shares = newShares(bytesMax);
+  const transfers = newTransfers({ shares, msMax: millis(100), now: () => instant(at) });
+  return {
+    shares,
+    transfers,
+    aborted,
+    pass: (ms: number) => {
+      at += ms;
+      transfers.abortOverdue();
+    },
+    begin: (name: string, bytes = 10, connection = {}) =>
+      transfers.begin(connection, bytes, (reason) => void aborted.push(`${name} ${reason}`)),
+  };
+}
+
+test("a transfer that takes too long is aborted, even if it makes progress", () => {
+  const { shares, transfers, aborted, pass, begin } = openTransfers();
+  const slow = begin("slow");
+  pass(60);
+  begin("later");
+  transfers.grow(slow, 1);
+  transfers.end(begin("done"));
+  pass(40);
+  assert.equal(aborted, ["slow overdue"]);
+  assert.is(shares.used(), 10);
+  pass(60);
+  assert.equal([aborted.length, shares.used(), transfers.aborted()], [2, 0, 2]);
+});
+
+test("a suspended transfer has no time limit, but its bytes count", () => {
+  const { shares, transfers, aborted, pass, begin } = openTransfers();
+  const waiting = begin("waiting");
+  pass(90);
+  transfers.suspend(waiting);
+  pass(200);
+  transfers.grow(waiting, 5);
+  assert.equal([aborted, shares.used()], [[], 15]);
+});
+
+test("a suspended transfer can end", () => {
+  const { shares, transfers, begin } = openTransfers();
+  const waiting = begin("waiting");
+  transfers.suspend(waiting);
+  transfers.end(waiting);
+  transfers.end(waiting);
+  assert.is(shares.used(), 0);
+});
+
+test("a transfer is aborted when its connection exceeds its share", () => {
+  const { shares, transfers, aborted, begin } = openTransfers();
+  const connection = {};
+  const [one, other] = [begin("one", 0, connection), begin("other", 0, connection)];
+  transfers.grow(one, 400);
+  transfers.grow(other, 100);
+  assert.equal(aborted, []);
+  transfers.grow(other, 1);
+  assert.equal([aborted, shares.used()], [["other share"], 400]);
+  transfers.grow(other, 1_000);
+  transfers.end(other);
+  assert.is(shares.used(), 400, "ended transfers do not count");
+});
+
+function openReads({ bytesMax = 100 * responseBytes, waitingMax = 100 } = {}) {
+  const unsent = newShares(bytesMax);
+  const reads = newReads(pages, { unsent, waiting: newShares(waitingMax) });
+  const started: string[] = [];
+  const refused: string[] = [];
+  const finishing: (() => void)[] = [];
+  const cancelled = new Set<string>();
+  const add = (name: string, connection: object): void =>
+    reads.add({
+      connection,
+      isWanted: () => !cancelled.has(name),
+      start: (finished) => {
+        started.push(name);
+        finishing.push(finished);
+      },
+      refuse: ({ message }) => void refused.push(message),
+    });
+  return { unsent, reads, started, refused, cancelled, add, finish: () => finishing.shift()?.() };
+}
+
+test("a few reads run at a time, connections take turns, and a cancelled read never starts", () => {
+  const { started, cancelled, add, finish } = openReads();
+  const [greedy, modest] = [{}, {}];
+  for (let at = 0; at < 10; at += 1) add(`greedy ${at}`, greedy);
+  add("modest", modest);
+  assert.is(started.length, runningMax);
+  cancelled.add("greedy 3");
+  for (let at = 0; at < 3; at += 1) finish();
+  assert.equal(started.slice(runningMax), ["greedy 2", "modest", "greedy 4"]);
+});
+
+test("a connection with many unread responses starts no reads", () => {
+  const { unsent, reads, started, add } = openReads({ bytesMax: 10 * responseBytes });
+  const [silent, other] = [{}, {}];
+  unsent.count(silent, 5 * responseBytes);
+  add("silent", silent);
+  add("other", other);
+  assert.equal(started, ["other"]);
+  unsent.count(silent, -5 * responseBytes);
+  reads.startNext();
+  assert.equal(started, ["other", "silent"]);
+});
+
+test("a connection that reads nothing gets a few pages, however much memory is free", () => {
+  const { unsent, started, add, finish } = openReads({ bytesMax: 1_000 * unreadBytesMax });
+  const silent = {};
+  for (let at = 0; at < 100; at += 1) add(`silent ${at}`, silent);
+  for (let done = 0; done < started.length; done += 1) {
+    // The response replaces the memory that was reserved for it, and stays unread.
+    unsent.count(silent, responseBytes);
+    finish();
+  }
+  assert.is(started.length, Math.ceil(unreadBytesMax / responseBytes));
+  add("other", {});
+  assert.is(started.at(-1), "other");
+});
+
+test("reads are rejected when there is no memory for responses, or when too many reads are waiting", () => {
+  const full = openReads({ bytesMax: 3 * responseBytes });
+  full.unsent.count({}, 3 * responseBytes);
+  full.add("one", {});
+  assert.match(full.refused[0] ?? "", /RESPONSE_BYTES_MAX/);
+  const busy = openReads({ waitingMax: 20 });
+  const greedy = {};
+  for (let at = 0; at < runningMax + 11; at += 1) busy.add(`${at}`, greedy);
+  assert.equal([busy.refused.length, busy.reads.waiting()], [1, 10]);
+  busy.add("other", {});
+  assert.is(busy.refused.length, 1, "another connection may still wait");
+});
+
+test("many tasks are spread over several turns of the event loop; a few tasks run at once", () => {
+  const turns: (() => void)[] = [];
+  const scheduler = newTurnScheduler(3, (run) => void turns.push(run));
+  const done: string[] = [];
+  const [greedy, modest] = [{}, {}];
+  const add = (name: string, connection: object): void => scheduler.run(connection, () => void done.push(name));
+  for (let at = 0; at < 8; at += 1) add(`greedy ${at}`, greedy);
+  add("modest", modest);
+  assert.equal(done, ["greedy 0", "greedy 1", "greedy 2"]);
+  const perTurn: string[][] = [];
+  while (turns.length > 0) {
+    assert.is(turns.length, 1, "one turn is scheduled at a time");
+    const before = done.length;
+    turns.shift()?.();
+    perTurn.push(done.slice(before));
+  }
+  assert.equal(perTurn, [["greedy 3", "modest", "greedy 4"], ["greedy 5", "greedy 6", "greedy 7"], []]);
+  add("later", greedy);
+  assert.is(done.at(-1), "later");
+});
+
+test("a connection that continues after its turn waits for all others again", () => {
+  const turns: (() => void)[] = [];
+  const scheduler = newTurnScheduler(3, (run) => void turns.push(run));
+  const done: string[] = [];
+  /** Like a connection that reads its next request as soon as one has begun. */
+  const readOn = (connection: string, identity: object): void =>
+    scheduler.run(identity, () => {
+      done.push(connection);
+      if (done.length < 12) readOn(connection, identity);
+    });
+  for (const connection of ["a", "b", "c"]) readOn(connection, {});
+  while (turns.length > 0) turns.shift()?.();
+  assert.is(done.slice(3, 12).join(""), "abcabcabc");
+});
+
+/** A connection in these tests. */
+const principalOf = (connection: object): string => (connection as { name: string }).name;
+
+test("all connections of a principal together leave a share to the other principals", () => {
+  const shares = newShares(1_000, principalOf);
+  const connections = Array.from({ length: 2_000 }, () => ({ name: "greedy" }));
+  for (const connection of connections) if (shares.allows(connection, 1)) shares.count(connection, 1);
+  assert.is(shares.used(), 750);
+  assert.ok(shares.allows({ name: "other" }, 100));
+  for (const connection of connections) shares.count(connection, -shares.usedBy(connection));
+  assert.ok(shares.allows({ name: "greedy" }, 500));
+});
+
+test("principals take turns with reads, however many connections they have", () => {
+  const reads = newReads(pages, { unsent: newShares(1e9), waiting: newShares(1_000), principalOf });
+  const started: string[] = [];
+  const finishing: (() => void)[] = [];
+  for (const name of [...Array.from({ length: 50 }, () => "greedy"), "modest"]) {
+    const start = (finished: () => void): void => {
+      started.push(name);
+      finishing.push(finished);
+    };
+    reads.add({ connection: { name }, isWanted: () => true, start, refuse: () => assert.unreachable() });
+  }
+  while (finishing.length > 0) finishing.shift()?.();
+  assert.equal([started.indexOf("modest"), started.length], [runningMax + 1, 51]);
+});
+
+test("requests wait until a turn brings no connection, but only for a limited number of connections", () => {
+  const turnsWith = (connections: number): number => {
+    const ends: (() => void)[] = [];
+    const intake = new Intake((run) => void ends.push(run));
+    const done: number[] = [];
+    let turns = 0;
+    for (; done.length === 0; turns += 1) {
+      const turn = turns;
+      if (turn < connections) intake.accepted();
+      intake.run(() => done.push(turn));
+      for (const end of ends.splice(0)) end();
+    }
+    assert.equal(done, [...Array(turns).keys()]);
+    assert.equal([intake.isAccepting, ends], [false, []]);
+    return turns;
+  };
+  assert.equal([0, 1, 5, 1_000].map(turnsWith), [1, 2, 6, connectionsInRowMax]);
+});
+
+test.run();

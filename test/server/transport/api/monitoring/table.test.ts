@@ -1,0 +1,107 @@
+// The table of metrics agrees with a real node, with docs/operate/MONITORING.md, and with the dashboard and the alerts.
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import * as assert from "uvu/assert";
+import { overLimit } from "../../../../../src/transport/api/metrics.ts";
+import { errorCodes, errorStatuses } from "../../../../../src/transport/api/monitoring/activity.ts";
+import { metricTable } from "../../../../../src/transport/api/monitoring/table.ts";
+import { at, withCluster } from "../../../../support/nodes/cluster.ts";
+import { root } from "../../../../support/run.ts";
+import { suite } from "../../../../support/suite.ts";
+
+const test = suite("transport/api/monitoring: table");
+
+const read = (path: string): string => readFileSync(join(root, path), "utf8");
+const page = read("docs/operate/MONITORING.md");
+const rules = read("deploy/prometheus/rules.yml");
+const metrics = Object.values(metricTable).flat();
+const matches = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, found = ""]) => found);
+
+test("names are unique, only counters end with _total, and every metric has a help text", () => {
+  assert.is(new Set(metrics.map(({ name }) => name)).size, metrics.length);
+  for (const { name, type, help } of metrics) {
+    assert.is(name.endsWith("_total"), type === "counter", name);
+    assert.match(help, /^[^\n\\|]+\.$/, name);
+  }
+});
+
+test("docs/operate/MONITORING.md has a row for each metric, and no others", () => {
+  const expected = Object.entries(metricTable).flatMap(([title, rows]) => [
+    `### ${title}`,
+    ...rows.map(({ name, type, labels, help }) => `| \`${name}\` | ${type} | ${labels.join(", ")} | ${help} |`),
+  ]);
+  assert.equal(matches(page.slice(page.indexOf("## All metrics")), /^(### .*|\| `lockmgr_.*)$/gm), expected);
+});
+
+test("the dashboard, the alerts and the guides use only metrics of the table", () => {
+  const names = metrics.flatMap(({ name, type }) =>
+    type === "histogram" ? [name, `${name}_bucket`, `${name}_count`, `${name}_sum`] : [name],
+  );
+  const guides = ["MONITORING", "OPERATIONS", "CONFIGURATION", "DEPLOYMENT"].map((name) => `docs/operate/${name}.md`);
+  for (const path of ["deploy/grafana/dashboards/lockmgr.json", "deploy/prometheus/rules.yml", ...guides]) {
+    const unknown = matches(read(path), /\b(lockmgr_[a-z_]*[a-z])\b/g).filter((name) => !names.includes(name));
+    assert.equal(unknown, [], path);
+  }
+});
+
+test("every alert has a severity and a runbook line, which docs/operate/MONITORING.md repeats", () => {
+  const alerts = rules.split("- alert: ").slice(1);
+  const defined = alerts.map((text) =>
+    [/^(\w+)/, /severity: (critical|warning|info)\n/, /runbook: "(.+)"/].map((pattern) => pattern.exec(text)?.[1]),
+  );
+  const documented = matches(page, /^\| (`Lockmgr.*) \|$/gm).map((row) => {
+    const [name, severity, , runbook = ""] = row.replaceAll("`", "").split(" | ");
+    return [name, severity, runbook.replace(/ \[More\].*/, "")];
+  });
+  assert.ok(alerts.length > 0);
+  assert.equal(documented, defined);
+});
+
+test("the alerts and the activity agree on which requests have failed", () => {
+  assert.ok(rules.includes(`code=~"${errorCodes.join("|")}"`));
+  assert.ok(rules.includes(`status!="${overLimit}"`));
+  assert.ok(rules.includes(`status=~"${errorStatuses.join("|")}"`));
+});
+
+test("a real node has a value for every metric, and measures what a client does", () =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const { http } = at(sites, 0);
+    const post = (verb: string, body: object) =>
+      fetch(`${http}/v1/locks/a:${verb}`, { method: "POST", body: JSON.stringify(body) });
+    assert.is((await post("acquire", { owner: "me", ttl_ms: 300_000 })).status, 200);
+    assert.is((await post("forceRelease", { reason: "test" })).status, 200);
+    const text = await (await fetch(`${http}/metrics`)).text();
+    const silent = metrics.filter(({ name }) => !new RegExp(`^${name}(_count)?[{ ]`, "m").test(text));
+    // This node has no access file, no certificates, no other regions and no strangers, and has served no stream.
+    assert.equal(
+      silent.map(({ name }) => name.replace("lockmgr_", "")),
+      [
+        "streams_total",
+        ...(metricTable.Principals ?? []).map(({ name }) => name.replace("lockmgr_", "")),
+        "peers_stranger",
+        "peer_cleartext_allowed",
+        "peer_cleartext_connections",
+        "region_reachable",
+        "region_round_trip_seconds",
+        "tls_expires_seconds",
+        "reload_failed",
+      ],
+    );
+    const declared = matches(text, /^# TYPE (\S+)/gm);
+    assert.equal(matches(text, /^# HELP (\S+) \S/gm), declared);
+    assert.equal(matches(text, /^# TYPE (\S+_total) (?!counter)/gm), []);
+    const series = ["gateway_refused_total", "lock_wait_seconds_count", "lock_hold_seconds_count"];
+    assert.equal(
+      series.map((name) => matches(text, new RegExp(`^(lockmgr_${name})\\{`, "gm")).length),
+      [10, 4, 4],
+    );
+    assert.match(text, /^lockmgr_lock_hold_seconds_count\{ending="forced"\} 1$/m);
+    assert.match(text, /^lockmgr_raft_is_leader 1$/m);
+    assert.match(text, /^lockmgr_storage_used_ratio 0\.\d+/m);
+    for (const name of ["storage_flush", "lock_apply"]) {
+      assert.ok(Number(matches(text, new RegExp(`^lockmgr_${name}_seconds_sum (.*)`, "gm"))[0]) > 0, name);
+    }
+  }));
+
+test.run();

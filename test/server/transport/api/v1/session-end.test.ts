@@ -1,0 +1,170 @@
+// Sessions: slow consumers, keepalive, and how a session ends. The last test uses a socket.
+
+import { type ServiceError, status } from "@grpc/grpc-js";
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import type { CallId, ClientsToGateway } from "../../../../../src/actors/core/messages.ts";
+import type { ServerMessage } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { startServer } from "../scripted-gateway.ts";
+import { event } from "./context.ts";
+import { acquire, cases, check, errors, free, granted, hello, newOpenSession, opened } from "./session-builders.ts";
+import { openSession } from "./session-client.ts";
+
+const test = suite("transport/api/session-end");
+
+test("the node stops reading from a slow consumer, and sends one page of its watch", () => {
+  const harness = newOpenSession();
+  harness.send({ $case: "watch", value: { what: { $case: "prefix", value: "" }, afterRevision: 3n } });
+  const call = harness.lastCall("watch");
+  harness.stall();
+  harness.watched(5, [event(5)]);
+  harness.send(check("a"));
+  harness.result({ type: "lockView", lock: { lock: "x".repeat(70_000), grants: [], delays: [], queue: 0 } });
+  const paused = harness.pipe.paused;
+  assert.equal(cases(harness.takeFrames()), [
+    [2, "events"],
+    [3, "checked"],
+  ]);
+  const requests = harness.requests().length;
+  harness.send(check("a"));
+  assert.equal([harness.pipe.paused, harness.requests().length], [paused + 1, requests], "the request waits");
+  assert.not.ok(harness.messages.some(({ type, ...of }) => type === "continueWatch" && of.call === call));
+  const { resumed } = harness.pipe;
+  harness.read();
+  assert.is(harness.pipe.resumed, resumed + 1);
+  assert.equal(harness.messages.at(-2), { type: "continueWatch", call });
+  assert.is(harness.requests().length, requests + 1);
+});
+
+test("the messages of a very long request are handled in slices, and wait while their responses are not read", async () => {
+  const harness = newOpenSession();
+  harness.stall();
+  const sent = 30_000;
+  harness.send(...Array.from({ length: sent }, () => ({ $case: "ping", value: {} }) as const));
+  const pongs = (): number => harness.takeFrames().flat().length;
+  const first = pongs();
+  assert.ok(first > 0 && first < 2_000, `${first} in the first turn`);
+  let all = first;
+  for (let turn = 0; turn < 500; turn += 1) {
+    await new Promise(setImmediate);
+    all += pongs();
+  }
+  assert.ok(all < sent, "the client does not read");
+  harness.read();
+  for (let before = -1; before !== all || all < sent; ) {
+    before = all;
+    await new Promise(setImmediate);
+    all += pongs();
+  }
+  assert.is(all, sent);
+});
+
+test("a session ends if the messages that wait exceed the share of its connection", () => {
+  const harness = newOpenSession();
+  harness.send(...Array.from({ length: 100_000 }, () => ({ $case: "ping", value: {} }) as const));
+  assert.match(harness.pipe.ended?.message ?? "", /INFLIGHT_BYTES_MAX/);
+  assert.is(harness.context.admission.unfinished.used(), 0);
+});
+
+test("with little memory for requests, a batch of as many calls as may be open waits, and a flood ends the session", () => {
+  const harness = newOpenSession({ inflightBytesMax: 128 * 1024 });
+  const batch = Array.from({ length: 10_000 }, () => ({ $case: "ping", value: {} }) as const);
+  harness.send(...batch);
+  assert.is(harness.pipe.ended, undefined);
+  harness.session.cancel();
+  const flooded = newOpenSession({ inflightBytesMax: 128 * 1024 });
+  flooded.send(...batch, ...batch);
+  assert.match(flooded.pipe.ended?.message ?? "", /INFLIGHT_BYTES_MAX/);
+});
+
+test("a large frame is split", () => {
+  const harness = newOpenSession();
+  const locks = Array.from({ length: 5 }, (_, n) => ({
+    lock: `${n}${"x".repeat(400_000)}`,
+    grants: [],
+    delays: [],
+    queue: n,
+  }));
+  harness.send(...locks.map(() => check("a")));
+  for (const [n, { call }] of harness.requests().slice(-5).entries()) {
+    harness.result({ type: "lockView", lock: locks[n] as (typeof locks)[0] }, call);
+  }
+  const frames = harness.takeFrames();
+  assert.equal(
+    frames.map(({ length }) => length),
+    [3, 2],
+  );
+  const queues = frames.flat().map(({ message }) => message?.$case === "checked" && message.value.lock?.queueLength);
+  assert.equal(queues, [0, 1, 2, 3, 4]);
+});
+
+test("a client that has ended its side of the stream gets its responses before the session ends", () => {
+  const harness = newOpenSession();
+  harness.send(check("a"));
+  harness.session.halfClosed();
+  assert.is(harness.pipe.ended, undefined);
+  harness.result(free);
+  assert.equal(cases(harness.takeFrames()), [[2, "checked"]]);
+  assert.is(harness.pipe.ended, null);
+  assert.is(harness.context.calls.inProgress(), 0, "the watch of its lease has ended");
+});
+
+test("when the client disconnects its calls are cancelled, and its lease remains", () => {
+  const harness = newOpenSession();
+  harness.send(acquire(5_000n));
+  const before = harness.messages.length;
+  harness.session.cancel();
+  assert.equal(
+    harness.messages.slice(before).map(({ type }) => type),
+    ["cancelled", "cancelled"],
+  );
+  harness.session.received({ messages: [{ id: 50n, message: check("a") }] }, 10);
+  assert.is(harness.messages.length, before + 2);
+});
+
+test("a silent client is pinged", async () => {
+  const harness = newOpenSession({ keepaliveMs: 5 });
+  let frames: ServerMessage[][] = [];
+  while (frames.length === 0) {
+    await new Promise((resolve) => setImmediate(resolve));
+    frames = harness.takeFrames();
+  }
+  assert.equal(frames.flat()[0], { id: 0n, message: { $case: "ping", value: {} } });
+  harness.session.received({ messages: [{ id: 0n, message: { $case: "pong", value: {} } }] }, 4);
+  harness.session.cancel();
+  assert.equal(errors(harness.takeFrames()), []);
+});
+
+test("a session over gRPC ends when a message is malformed or the node stops", async () => {
+  const server = await startServer();
+  const isWatch = (message: ClientsToGateway) => message.type === "watch";
+  const begin = async () => {
+    const since = server.messages.length;
+    server.respondWith(({ type }) => (type === "openLease" ? opened : type === "inspect" ? free : granted));
+    const session = openSession(server.native);
+    const [id = 0n] = session.say(hello(), check("a"));
+    await server.until((messages) => messages.slice(since).some(isWatch));
+    server.watched((server.messages.slice(since).find(isWatch) as { call: CallId }).call, 20, []);
+    await session.hear(id, "welcome");
+    await session.hear(2n, "checked");
+    return session;
+  };
+  const one = await begin();
+  const ids = one.say(...Array.from({ length: 50 }, () => acquire()));
+  await Promise.all(ids.map((id) => one.hear(id, "acquired")));
+  one.stream.end();
+  assert.is(await one.ended, null);
+
+  const asIs = (bytes: Buffer): Buffer => bytes;
+  const two = server.native.makeBidiStreamRequest("/lockmgr.v1.LockService/Session", asIs, asIs);
+  const failed = new Promise<ServiceError>((resolve) => two.on("error", resolve));
+  two.write(Buffer.from([0x0a, 0x05, 0xff]));
+  assert.is((await failed).code, status.INVALID_ARGUMENT);
+
+  const three = await begin();
+  const stopped = server.stop();
+  assert.is((await three.ended)?.code, status.UNAVAILABLE);
+  await stopped;
+});
+
+test.run();

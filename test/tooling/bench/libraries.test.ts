@@ -1,0 +1,55 @@
+// The options, the sums and the failures of `npm run bench -- libraries`. Nothing is measured here.
+
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { readOptions } from "../../../bench/libraries/options.ts";
+import { startPairs } from "../../../bench/libraries/program.ts";
+import { resultTable } from "../../../bench/libraries/results.ts";
+import { run } from "../../support/run.ts";
+import { suite } from "../../support/suite.ts";
+
+const test = suite("bench libraries");
+
+test("the default is six rows in five rounds against etcd and Redis", () => {
+  const options = readOptions(["libraries"]);
+  assert.ok(options !== "help");
+  const { rows, rounds, against } = options;
+  assert.deepEqual([rows.length, rounds, against.map(({ name }) => name)], [6, 5, ["etcd", "redis"]]);
+});
+
+test("an invalid option is refused with its value and the valid ones", () => {
+  const cases = {
+    "--rows=go-1,go": /unknown name go; use go-64, /,
+    "--against=zookeeper": /unknown name zookeeper; use etcd, redis, release/,
+    "--rounds=0": /--rounds .* from 1 to 1000, not 0/,
+    "--seconds=x": /--seconds .* up to 3600, not x/,
+    "--warm-up=-1": /--warm-up .* up to 3600, not -1/,
+  };
+  for (const [option, message] of Object.entries(cases)) assert.throws(() => readOptions([option]), message);
+});
+
+test("the ratio is the median of the ratios of the rounds, and not the ratio of the medians", () => {
+  const results = Object.entries({ lockmgr: [100, 200, 900], peer: [50, 400, 300] }).map(([name, rates]) => ({
+    name,
+    rounds: rates.map((pairsPerSecond) => ({ pairsPerSecond, clientCpu: 1, serverCpu: 2 })),
+  }));
+  assert.deepEqual(resultTable(new Map([["go-1", results]])).slice(1), [
+    ["go-1", "lockmgr", "200", "1 µs", "2 µs", ""],
+    ["go-1", "peer", "300", "1 µs", "2 µs", "2.00 (0.50 – 3.00)"],
+  ]);
+});
+
+test("a program that fails in a round fails the measurement with its error", async () => {
+  const script = 'process.stdin.on("data", (ms) => { if (ms > 0) throw Error("lost"); console.log("1"); })';
+  const program = await startPairs("go-1", [process.execPath, "-e", script], process.pid);
+  await assert.rejects(program.measure(1), /the program for go-1 failed\n.*Error: lost/s);
+});
+
+test("a run names the missing tools of its rows, and no others", async () => {
+  const main = fileURLToPath(new URL("../../../bench/libraries/main.js", import.meta.url));
+  const { code, output } = await run(process.execPath, [main, "--rows", "go-1"], { env: { PATH: "" } });
+  assert.match(output, /^go is not in PATH.*\netcd .* was not found.*\n$/);
+  assert.equal(code, 69);
+});
+
+test.run();
