@@ -54,6 +54,7 @@ const otherQueue = files.filter((path) => !isPure(path));
 let passed = 0;
 let failed = 0;
 let skipped = 0;
+let repeats = 0;
 
 if (process.stdout.isTTY) setInterval(showRunning, 1_000);
 await Promise.all(
@@ -109,9 +110,10 @@ function report({ file, seconds, code, output }) {
   passed += good;
   failed += bad;
   skipped += sum("Skipped");
+  repeats += output.match(/^again /gm)?.length ?? 0;
   if (problem !== null) print(output.trimEnd());
-  // Tests report on such a line what this machine does not allow them to test.
-  else for (const [line] of output.matchAll(/^NOT TESTED.*$/gm)) print(line);
+  // Tests report on such lines what this machine does not allow them to test, and what they repeat after a stall.
+  else for (const [line] of output.matchAll(/^(NOT TESTED|again ).*$/gm)) print(line);
   const place = `${durations.length} of ${files.length}`;
   print(`${problem === null ? "ok  " : "FAIL"} ${place}  ${file}  ${problem ?? `${good} passed`}  ${seconds} s`);
 }
@@ -134,5 +136,6 @@ function summarize() {
     print(`\nslowest files:\n${slowest.map(({ file, seconds }) => `${seconds.padStart(7)} s  ${file}`).join("\n")}`);
   }
   print(`${files.length} files in ${secondsSince(startedAt)} s`);
+  print(`repeats after a stall: ${repeats}`);
   print(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
 }

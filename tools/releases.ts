@@ -23,6 +23,11 @@ export const compatibleReleases = (Object.keys(releases) as Release[]).filter(
   (release): release is Exclude<Release, "b606a57"> => release !== "b606a57",
 );
 
+/** Tests compare with the last release, or with all if RELEASES=all is set, as in the nightly tier. */
+export const isTested = (release: string): boolean =>
+  process.env.RELEASES === "all" || release === compatibleReleases.at(-1);
+export const testedReleases = compatibleReleases.filter(isTested);
+
 /** Whether `release` is `first` or a later one. */
 export const isSince = (first: Release, release: string): boolean =>
   Object.keys(releases).indexOf(release) >= Object.keys(releases).indexOf(first);

@@ -6,7 +6,7 @@ import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, w
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseYaml } from "@redocly/openapi-core";
-import { releases } from "../../tools/releases.ts";
+import { isTested, releases } from "../../tools/releases.ts";
 import { root, run } from "../support/run.ts";
 import type { Bench } from "./chart-rules.ts";
 import { unvalidated } from "./kubernetes.ts";
@@ -73,6 +73,7 @@ export async function checkReleases(bench: Bench): Promise<void> {
       const { code, output } = await run("git", args, { cwd: root });
       equal(code, 0, `cannot read release ${release}; in a shallow clone, run \`git fetch --unshallow\`\n${output}`);
       equal((await run("tar", ["-xf", archive], { cwd: scratch })).code, 0);
+      if (!isTested(release)) continue;
       for (const chart of Object.keys(charts)) await checkValues(bench, release, join(scratch, release, chart));
       await checkUpgrade(bench, release, join(scratch, release));
     }

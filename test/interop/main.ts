@@ -7,7 +7,7 @@
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
 //   npm run interop -- protocol WORD     the rules of PROTOCOL.md that contain it, such as "go: C4"
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
-//   npm run interop -- released LANGUAGE the programs and clients of the releases in one language
+//   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
 
 import { runPage } from "../docs/run-page.ts";
 import { runReleased } from "../released/programs/languages.ts";
@@ -15,7 +15,7 @@ import { at, withCluster } from "../support/nodes/cluster.ts";
 import type { Site } from "../support/nodes/node-process.ts";
 import { newReport } from "../support/report.ts";
 import { installGrpcurl, installSchemathesis, pathWithTools } from "../support/toolchains.ts";
-import { runAllLanguages, runClient, runNetworks } from "./clients/languages.ts";
+import { runAllLanguages, runClient, runNetworks, runPages } from "./clients/languages.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runConsole } from "./console/rules.ts";
@@ -26,13 +26,9 @@ import { runNodeVersions } from "./node/versions.ts";
 import { runProxies } from "./proxies/rules.ts";
 import { runSpring } from "./spring/main.ts";
 
-/** The parts wait for leases about as long as they compute. With more at a time, short leases expire too early. */
-const partsAtOnce = 2;
-
 const report = newReport();
 const [only, word = ""] = process.argv.slice(2);
 
-/** The longest come first, so that none runs alone at the end. */
 const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   java: () => runClient(report, "java", word),
   python: () => runClient(report, "python", word),
@@ -41,7 +37,8 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   go: () => runClient(report, "go", word),
   typescript: () => runClient(report, "typescript", word),
   spring: () => runSpring(report),
-  proxies: () => runProxies(report),
+  proxies: () => runProxies(report, word),
+  pages: () => runPages(report, word),
   released: () => runReleased(report, word),
   networks: () => runNetworks(report, word),
   together: () => runAllLanguages(report),
@@ -63,23 +60,13 @@ if (chosen.length === 0) {
   process.exit(64);
 }
 
-// The loops share one iterator, so each part runs once.
-const shared = chosen.filter(([name]) => name !== "protocol").values();
-await Promise.all(Array.from({ length: partsAtOnce }, () => runQueue(shared)));
-// Its scripts test the timers of the clients, so no other part may take their CPU time.
-await runQueue(chosen.filter(([name]) => name === "protocol"));
+for (const [name, runPart] of chosen) {
+  await runPart().catch((error: Error) =>
+    report.fail(`the part ${name} runs completely`, error.stack ?? error.message),
+  );
+}
 console.log(`\n${report.sum()}`);
 process.exit(report.failures() > 0 ? 1 : 0);
-
-async function runQueue(queue: Iterable<[string, () => Promise<void>]>): Promise<void> {
-  for (const [name, runPart] of queue) {
-    const startedAt = performance.now();
-    await runPart().catch((error: Error) =>
-      report.fail(`the part ${name} runs completely`, error.stack ?? error.message),
-    );
-    console.log(`the part ${name} took ${((performance.now() - startedAt) / 1_000).toFixed(0)} s`);
-  }
-}
 
 function withNode(use: (site: Site) => Promise<void>): Promise<void> {
   return withCluster({ size: 1 }, ({ sites }) => use(at(sites, 0)));

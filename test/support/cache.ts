@@ -2,8 +2,20 @@
 // built from the working tree stays in the checkout, and is built again in every run.
 
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { cacheDirectory } from "../../tools/releases.ts";
 import { root } from "./run.ts";
 
@@ -44,11 +56,40 @@ export function emptyBuildFolder(name: string): string {
   return folder;
 }
 
-/** Parts that run at the same time share one build, because a second one would empty the folder of the first. */
-export function buildOnce<Built>(build: () => Promise<Built>): () => Promise<Built> {
+/**
+ * Parts that run at the same time share one build, because a second one would empty the folder of the first. The parts of
+ * `.ci/run` are processes, which pass the result as JSON through the folder SHARED_BUILDS.
+ */
+export function buildOnce<Built>(name: string, build: () => Promise<Built>): () => Promise<Built> {
   let built: Promise<Built> | null = null;
+  const folder = process.env.SHARED_BUILDS;
   return () => {
-    built ??= build();
+    built ??= folder === undefined ? build() : shareBuild(join(folder, name), build);
     return built;
   };
+}
+
+async function shareBuild<Built>(claim: string, build: () => Promise<Built>): Promise<Built> {
+  const result = `${claim}.json`;
+  // Creating a link is atomic, and its target names the process that builds.
+  const isOwn = await symlink(String(process.pid), claim).then(
+    () => true,
+    () => false,
+  );
+  if (isOwn) {
+    const outcome = await build().then(
+      (built) => ({ built }),
+      (error: Error) => ({ error: error.stack }),
+    );
+    writeFileSync(`${claim}.draft`, JSON.stringify(outcome));
+    renameSync(`${claim}.draft`, result);
+  }
+  while (!existsSync(result)) {
+    // Throws if the process has ended without a result.
+    process.kill(Number(readlinkSync(claim)), 0);
+    await pause(200);
+  }
+  const { built, error } = JSON.parse(readFileSync(result, "utf8"));
+  if (error !== undefined) throw new Error(error);
+  return built;
 }

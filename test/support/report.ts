@@ -1,5 +1,7 @@
 // Prints which rules passed, failed or were skipped, and counts them.
 
+import { noteRepeat, repeatCount } from "./stalls.ts";
+
 export interface Report {
   readonly pass: (rule: string) => void;
   readonly fail: (rule: string, why: string) => void;
@@ -42,6 +44,7 @@ export function newReport(): Report {
       const rest: string[] = [];
       let reported = 0;
       for (const line of output.split("\n")) {
+        if (line.startsWith("again ")) noteRepeat(line);
         // A rule begins with the name of its program and a colon.
         const [, verdict, rule = "", why = ""] = /^(ok|FAIL) (\w+: [^:]*)(?:: (.*))?$/.exec(line) ?? [];
         if (verdict === "ok") report.pass(rule);
@@ -54,7 +57,7 @@ export function newReport(): Report {
       }
     },
     failures: () => failed,
-    sum: () => `${passed} passed, ${failed} failed, ${skipped} skipped`,
+    sum: () => `repeats after a stall: ${repeatCount()}\n${passed} passed, ${failed} failed, ${skipped} skipped`,
   };
   return report;
 }

@@ -6,6 +6,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Delay, Holder, Leader, LockErrorCode, LockEvent, LossReason } from "../../../src/client/index.ts";
+import { signalChild } from "../../support/stalls.ts";
 
 /** An absent field means the default of the client. */
 export interface ConnectFields {
@@ -171,6 +172,7 @@ export type SeenEvent = Pick<
 >;
 
 export interface Driver {
+  readonly pid: number;
   readonly send: (command: Command) => { readonly id: number; readonly response: Promise<Response> };
   readonly signal: (signal: NodeJS.Signals) => void;
   readonly stderr: () => string;
@@ -215,13 +217,14 @@ export function startDriver([program = "", ...args]: readonly string[], onFailur
     }
   });
   return {
+    pid: child.pid ?? -1,
     send: (command) => {
       const response = new Promise<Response>((resolve) => callbacks.push(resolve));
       const id = callbacks.length;
       child.stdin.write(`${JSON.stringify({ id, ...command })}\n`);
       return { id, response };
     },
-    signal: (signal) => void child.kill(signal),
+    signal: (signal) => signalChild(child, signal),
     stderr: () => stderr,
     kill,
   };

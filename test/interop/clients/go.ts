@@ -68,6 +68,9 @@ export const goChecks = {
       env: { LOCKMGR_ENDPOINTS: endpoint },
     });
   },
+};
+
+export const goPageChecks = {
   "the programs of docs/use/GO.md and docs/use/migration do what the pages say, also those of the releases": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),

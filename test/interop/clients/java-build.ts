@@ -1,7 +1,8 @@
 // Builds the modules in clients/java once for all parts, and finds the tools of Java.
 
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
 import { buildOnce, cachedFolder, installOnce } from "../../support/cache.ts";
@@ -20,6 +21,9 @@ export const classpathGoal: readonly string[] = [
   "-Dmdep.outputFile=target/classpath",
 ];
 
+/** What JAVA.md tells users to run. */
+export const installArguments: readonly string[] = ["-f", "clients/java", "install"];
+
 const buildMsMax = 1_800_000;
 const condaJdk = "openjdk=21";
 const jdksFolder = "/usr/lib/jvm";
@@ -36,11 +40,28 @@ export function maven(args: readonly string[], options: RunOptions = {}): Promis
   return runFetching("mvn", [...flags, ...args], all, hasFailedToDownload);
 }
 
-/** Without the tools or their downloads there is no folder. Broken code throws. */
-export const buildJava: () => Promise<Found> = buildOnce(async () => {
+/** A local repository that shares the user's downloads, but keeps the group lockmgr to itself. */
+const repository = join(root, "node_modules", ".cache", "maven");
+/** The option of Maven that selects the repository with the modules that `buildJava` has installed. */
+export const repositoryOption: string = `-Dmaven.repo.local=${repository}`;
+
+function linkDownloads(): void {
+  const shared = join(homedir(), ".m2", "repository");
+  for (const group of ["com", "io", "net", "org"]) mkdirSync(join(shared, group), { recursive: true });
+  mkdirSync(repository, { recursive: true });
+  for (const group of readdirSync(shared).filter((name) => name !== "lockmgr")) {
+    if (!existsSync(join(repository, group))) symlinkSync(join(shared, group), join(repository, group));
+  }
+}
+
+/** Runs the command of JAVA.md, without the tests. Without the tools or their downloads there is no folder. */
+export const buildJava: () => Promise<Found> = buildOnce("java", async () => {
   const missing = ["mvn", "java", "javac", "jar"].find((program) => !isInstalled(program));
   if (missing !== undefined) return { folder: null, reason: `${missing} is not installed` };
-  const built = await maven(["--quiet", "package", "-DskipTests", ...classpathGoal]);
+  linkDownloads();
+  const strict = "-Dmaven.compiler.failOnWarning=true";
+  const args = [...installArguments, "--quiet", "-DskipTests", strict, repositoryOption, ...classpathGoal];
+  const built = await maven(args, { cwd: root });
   if (hasFailedToDownload(built)) return { folder: null, reason: built.output };
   assert.equal(built.code, 0, built.output);
   return { folder: javaFolder, reason: "" };

@@ -1,8 +1,8 @@
 // Builds the driver of the Java client, and checks what only concerns the Java modules.
 
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, delimiter, dirname, join, relative } from "node:path";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, delimiter, dirname, join } from "node:path";
 import { pairsClasspath } from "../../../bench/libraries/languages.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
@@ -12,7 +12,17 @@ import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { type RunResult, root, run } from "../../support/run.ts";
 import type { Toolchain } from "../../support/toolchains.ts";
 import { type Command, startDriver } from "./driver.ts";
-import { buildJava, classpathGoal, dependenciesOf, findJdk21, javaFolder, maven, quickStart } from "./java-build.ts";
+import {
+  buildJava,
+  classpathGoal,
+  dependenciesOf,
+  findJdk21,
+  installArguments,
+  javaFolder,
+  maven,
+  quickStart,
+  repositoryOption,
+} from "./java-build.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import { expect, patient } from "./scenario.ts";
 
@@ -73,69 +83,49 @@ const rehearse = (command: readonly string[]): Promise<void> =>
     }
   });
 
-interface Installation {
-  readonly checkout: string;
-  /** The option of Maven that selects the local repository with the installed modules. */
-  readonly repository: string;
-}
-
-let installation: Promise<Installation> | null = null;
-
-/** The checks share one installation. */
-function installed(endpoint: string): Promise<Installation> {
-  installation ??= install(endpoint);
-  return installation;
-}
-
 const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8");
 
 export const javaChecks = {
-  "all modules compile without warnings, pass their tests and linters, and install": async (endpoint: string) => {
-    await installed(endpoint);
+  "all modules pass their tests and linters": async (endpoint: string) => {
+    const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
+    // These goals compile nothing, so other parts can run the classes at the same time.
+    assertTested(await maven([...lintGoals, "surefire:test", repositoryOption], { env }));
+  },
+  "the example of a replica compiles without warnings, and passes the linters": async () => {
+    const cwd = temporaryDirectory();
+    cpSync(javaFolder, cwd, { recursive: true, filter: (path) => !["target", "src"].includes(basename(path)) });
+    cpSync(join(replicaFolder, "Replica.java"), join(cwd, "src/test/java/Replica.java"));
+    await lintProgram(clientClasspath(), "src/test/java/Replica.java", cwd);
   },
   "the program of the benchmark compiles without warnings, and passes the linters": async () => {
-    const cwd = join(root, "bench", "libraries", "java");
-    const flags = ["-Xlint:all,-path", "-Werror", "-proc:none", "-cp", await pairsClasspath(javaFolder)];
-    stdoutOf(await run("javac", [...flags, "-d", temporaryDirectory(), "Pairs.java"], { cwd }));
-    stdoutOf(await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd }));
+    await lintProgram(await pairsClasspath(javaFolder), "Pairs.java", join(root, "bench", "libraries", "java"));
   },
-  [replicaRule]: (endpoint: string) => {
-    const client = join(javaFolder, "client");
-    const classpath = [join(client, "target", "classes"), dependenciesOf(client)].join(delimiter);
-    return checkReplica(["java", ...quickStart, "-cp", classpath, join(replicaFolder, "Replica.java")], endpoint);
-  },
+  [replicaRule]: (endpoint: string) =>
+    checkReplica(["java", ...quickStart, "-cp", clientClasspath(), join(replicaFolder, "Replica.java")], endpoint),
   "the tests for virtual threads pass on a JDK that has them": testVirtualThreads,
+};
+
+export const javaPageChecks = {
+  "docs/use/JAVA.md shows the command that has installed the modules": async () =>
+    assert.ok(readPage().includes(`\n$ mvn ${installArguments.join(" ")}\n`)),
   "the programs of docs/use/JAVA.md, also the released ones, do what it says, also with other gRPC and Protobuf": (
     endpoint: string,
-  ) => withExamples(pages, endpoint, (examples) => runExamples(endpoint, examples)),
+  ) => withExamples(pages, endpoint, runExamples),
   "the test of docs/use/TESTING.md passes in a new project, in several JVMs at once": runKitExample,
 };
 
-/** Runs the command of the page with all checks. It uses a copy, because other parts run the classes of the checkout. */
-async function install(endpoint: string): Promise<Installation> {
-  const checkout = temporaryDirectory();
-  for (const folder of [javaFolder, join(root, "proto")]) {
-    const filter = (path: string) => basename(path) !== "target";
-    cpSync(folder, join(checkout, relative(root, folder)), { recursive: true, filter });
-  }
-  // Among the tests, the example gets the same linters.
-  cpSync(join(replicaFolder, "Replica.java"), join(checkout, "clients/java/client/src/test/java/Replica.java"));
-  const repository = `-Dmaven.repo.local=${newRepository()}`;
-  const command = /^\$ mvn (.*\binstall\b.*)$/m.exec(readPage())?.[1] ?? assert.fail("the page installs nothing");
-  const args = command.split(" ").filter((arg) => !["-DskipTests", "-q"].includes(arg));
-  const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
-  assertTested(await maven([...args, "-Plint", repository], { cwd: checkout, env }));
-  return { checkout, repository };
+const lintGoals = ["-Plint", "spotless:check", "checkstyle:check"];
+
+function clientClasspath(): string {
+  const client = join(javaFolder, "client");
+  return [join(client, "target", "classes"), dependenciesOf(client)].join(delimiter);
 }
 
-/** A local repository that shares the user's downloads, but keeps the group lockmgr to itself. */
-function newRepository(): string {
-  const own = temporaryDirectory();
-  const shared = /([^:]*)\/io\/grpc\//.exec(dependenciesOf(join(javaFolder, "client")))?.[1] ?? assert.fail("no gRPC");
-  for (const group of readdirSync(shared).filter((name) => name !== "lockmgr")) {
-    symlinkSync(join(shared, group), join(own, group));
-  }
-  return own;
+/** `cwd` has the POM with the linters. */
+async function lintProgram(classpath: string, file: string, cwd: string): Promise<void> {
+  const flags = [...quickStart.map((flag) => `-J${flag}`), "-Xlint:all,-path,-try", "-Werror", "-proc:none"];
+  stdoutOf(await run("javac", [...flags, "-cp", classpath, "-d", temporaryDirectory(), file], { cwd }));
+  stdoutOf(await maven([...lintGoals, "--non-recursive"], { cwd }));
 }
 
 /** Returns the number of skipped tests. */
@@ -149,12 +139,15 @@ function assertTested(result: RunResult): number {
 }
 
 async function testVirtualThreads(endpoint: string): Promise<void> {
-  const { checkout, repository } = await installed(endpoint);
   const jdk = await findJdk21();
   if (jdk.folder === null) return console.log(`NOT TESTED: virtual threads in the Java client: ${jdk.reason}`);
-  const args = ["surefire:test", "-Dgroups=virtual-threads", `-Djvm=${join(jdk.folder, "bin", "java")}`, repository];
-  const cwd = join(checkout, relative(root, javaFolder));
-  assert.equal(assertTested(await maven(args, { cwd, env: { LOCKMGR_TEST_ENDPOINT: endpoint } })), 0);
+  const args = [
+    "surefire:test",
+    "-Dgroups=virtual-threads",
+    `-Djvm=${join(jdk.folder, "bin", "java")}`,
+    repositoryOption,
+  ];
+  assert.equal(assertTested(await maven(args, { env: { LOCKMGR_TEST_ENDPOINT: endpoint } })), 0);
 }
 
 const pages = {
@@ -165,8 +158,7 @@ const pages = {
 };
 
 /** Makes new projects with the dependency of the page. */
-async function runExamples(endpoint: string, examples: readonly Placed<Block>[]): Promise<void> {
-  const { repository } = await installed(endpoint);
+async function runExamples(examples: readonly Placed<Block>[]): Promise<void> {
   const blocks = blocksOf(readPage());
   const dependency = blocks.find(({ language }) => language === "xml")?.text ?? assert.fail("no dependency is shown");
   const cwd = temporaryDirectory();
@@ -177,7 +169,7 @@ async function runExamples(endpoint: string, examples: readonly Placed<Block>[])
   }
   const modules = Object.keys(boms).map((name) => `<module>${name}</module>`);
   writeFileSync(join(cwd, "pom.xml"), pomOf("all", `<packaging>pom</packaging><modules>${modules.join("")}</modules>`));
-  stdoutOf(await maven([...classpathGoal, repository], { cwd }));
+  stdoutOf(await maven([...classpathGoal, repositoryOption], { cwd }));
 
   const programs = examples.map(({ language, line, text, version, endpoint }) => {
     const { name, source } = programOf(text, line, endpoint);
@@ -205,8 +197,7 @@ async function runExamples(endpoint: string, examples: readonly Placed<Block>[])
 }
 
 /** The project has the artifact that the page names, and finds the server in its node_modules. */
-async function runKitExample(endpoint: string): Promise<void> {
-  const { checkout, repository } = await installed(endpoint);
+async function runKitExample(): Promise<void> {
   const page = readFileSync(join(root, "docs", "use", "TESTING.md"), "utf8");
   const example = blocksOf(page).find(({ language }) => language === "java") ?? assert.fail("no test is shown");
   const kit = /`(lockmgr:lockmgr-junit:[^`]+)`/.exec(page)?.[1] ?? assert.fail("no artifact is named");
@@ -223,13 +214,13 @@ async function runKitExample(endpoint: string): Promise<void> {
   mkdirSync(join(cwd, "node_modules", ".bin"), { recursive: true });
   symlinkSync(server, join(cwd, "node_modules", ".bin", "lockmgr"));
   // The versions of JUnit and of the plugins are those that are downloaded already.
-  const parent = readFileSync(join(checkout, relative(root, javaFolder), "pom.xml"), "utf8");
+  const parent = readFileSync(join(javaFolder, "pom.xml"), "utf8");
   const junit = `org.junit.jupiter:junit-jupiter:${/<junit.version>(.*)</.exec(parent)?.[1]}`;
   const dependencies = [kit, junit].map((each) => `<dependency>${coordinatesOf(each)}<scope>test</scope></dependency>`);
   const build = /<build>.*?<\/build>/s.exec(parent)?.[0];
   writeFileSync(join(cwd, "pom.xml"), pomOf("app", `<dependencies>${dependencies.join("")}</dependencies>${build}`));
   const options = ["-Dmaven.compiler.release=17", `-DforkCount=${jvms.length}`, `-DargLine=${quickStart.join(" ")}`];
-  const printed = stdoutOf(await maven(["test", ...options, repository], { cwd }));
+  const printed = stdoutOf(await maven(["test", ...options, repositoryOption], { cwd }));
   assert.match(printed, new RegExp(`Tests run: ${jvms.length}, Failures: 0, Errors: 0, Skipped: 0$`, "m"));
 }
 

@@ -2,16 +2,16 @@
 
 import { fileURLToPath } from "node:url";
 import { buildOnce } from "../../support/cache.ts";
-import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { openCollector } from "../../support/nodes/collector.ts";
 import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import type { Toolchain } from "../../support/toolchains.ts";
-import { buildGoDriver, goChecks } from "./go.ts";
-import { buildJavaDriver, javaChecks } from "./java.ts";
+import { buildGoDriver, goChecks, goPageChecks } from "./go.ts";
+import { buildJavaDriver, javaChecks, javaPageChecks } from "./java.ts";
 import { runInNamespace } from "./networks/namespace.ts";
-import { buildPythonDriver, pythonChecks } from "./python.ts";
-import { type Entrance, runScenario, type Scenario, type Service } from "./scenario.ts";
+import { buildPythonDriver, pythonChecks, pythonPageChecks } from "./python.ts";
+import { runScenarios, type Scenario, type Service } from "./scenario.ts";
 import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
@@ -30,17 +30,22 @@ interface Language {
   readonly driver: () => Promise<Toolchain>;
   /** An argument with which the driver uses a second interface of the client. */
   readonly variant?: string;
-  /** Further rules for this language only. `endpoint` is the address of the node of `service`. */
-  readonly checks?: Readonly<Record<string, (endpoint: string, service: Service) => Promise<void>>>;
+  /** Further rules for this language only. */
+  readonly checks?: Checks;
+  /** Those that run the examples of its pages. */
+  readonly pageChecks?: Checks;
 }
+
+/** `endpoint` is the address of the node of `service`. */
+type Checks = Readonly<Record<string, (endpoint: string, service: Service) => Promise<void>>>;
 
 const typescriptDriver = fileURLToPath(new URL("typescript-driver.js", import.meta.url));
 
 export const languages: Readonly<Record<"typescript" | "python" | "go" | "java", Language>> = {
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
-  python: { driver: buildOnce(buildPythonDriver), variant: "asyncio", checks: pythonChecks },
-  go: { driver: buildOnce(buildGoDriver), checks: goChecks },
-  java: { driver: buildOnce(buildJavaDriver), checks: javaChecks },
+  python: { driver: buildPythonDriver, variant: "asyncio", checks: pythonChecks, pageChecks: pythonPageChecks },
+  go: { driver: buildOnce("go-driver", buildGoDriver), checks: goChecks, pageChecks: goPageChecks },
+  java: { driver: buildOnce("java-driver", buildJavaDriver), checks: javaChecks, pageChecks: javaPageChecks },
 };
 
 const scenarios = [
@@ -79,34 +84,52 @@ export async function runClient(report: Report, name: keyof typeof languages, wo
     report.skip(`the scenarios of the ${name} client`, reason);
     return;
   }
-  const ofVariant = (argument: string) =>
-    (word === argument ? scenarios : variantScenarios).map((scenario) => ({
-      ...scenario,
-      rule: `${argument}: ${scenario.rule}`,
-      command: [...command, argument],
-    }));
-  const all = [...scenarios.map((scenario) => ({ ...scenario, command })), ...(variant ? ofVariant(variant) : [])];
-  const pending = all.filter(({ rule }) => rule.includes(word));
-  const ownChecks = Object.entries(checks).filter(([rule]) => rule.includes(word));
-  if (pending.length + ownChecks.length === 0) throw new Error(`no rule of ${name} contains "${word}"`);
-  const runAll = async (queue: Iterable<Scenario & { readonly command: readonly string[] }>, service: Service) => {
-    for (const scenario of queue) {
-      await report.rule(`${name}: ${scenario.rule}`, () => runScenario(scenario, scenario.command, service));
+  const named = (all: readonly Scenario[], prefix: string) =>
+    all
+      .filter(({ rule }) => `${prefix}${rule}`.includes(word))
+      .map((scenario) => ({ ...scenario, rule: `${name}: ${prefix}${scenario.rule}` }));
+  const interfaces = [{ command, pending: named(scenarios, "") }];
+  if (variant !== undefined) {
+    const pending = named(word === variant ? scenarios : variantScenarios, `${variant}: `);
+    interfaces.push({ command: [...command, variant], pending });
+  }
+  const ownChecks = Object.fromEntries(Object.entries(checks).filter(([rule]) => rule.includes(word)));
+  const count = interfaces.flatMap(({ pending }) => pending).length + Object.keys(ownChecks).length;
+  if (count === 0) throw new Error(`no rule of ${name} contains "${word}"`);
+  const runAll = async (size: Scenario["nodes"], service: Service) => {
+    for (const { command, pending } of interfaces) {
+      // The loops share one iterator, so each scenario runs once.
+      const queue = pending.filter(({ nodes }) => nodes === size).values();
+      const loops = Array.from({ length: size === undefined ? concurrency : 1 });
+      await Promise.all(loops.map(() => runScenarios(report, queue, command, service)));
     }
   };
-  const runAlone = async (size: number) => {
-    const queue = pending.filter(({ nodes }) => nodes === size);
-    if (queue.length > 0) await withCluster({ size }, (cluster) => runAll(queue, { cluster }));
+  const runAlone = async (size: 1 | 3) => {
+    if (!interfaces.some(({ pending }) => pending.some(({ nodes }) => nodes === size))) return;
+    await withCluster({ size }, (cluster) => runAll(size, { cluster }));
   };
   const runShared = async (service: Service) => {
-    // The loops share one iterator, so each scenario runs once.
-    const queue = pending.filter(({ nodes }) => nodes === undefined).values();
-    await Promise.all(Array.from({ length: concurrency }, () => runAll(queue, service)));
-    for (const [rule, check] of ownChecks) {
-      await report.rule(`${name}: ${rule}`, () => check(at(service.cluster.sites, 0).grpc, service));
-    }
+    await runAll(undefined, service);
+    await runChecks(report, name, ownChecks, service);
   };
   await Promise.all([runAlone(3), runAlone(1), withTracedNode(runShared)]);
+}
+
+async function runChecks(report: Report, name: string, checks: Checks, service: Service): Promise<void> {
+  for (const [rule, check] of Object.entries(checks)) {
+    await report.rule(`${name}: ${rule}`, () => check(at(service.cluster.sites, 0).grpc, service));
+  }
+}
+
+/** Runs the examples in the pages of the languages whose name contains `word`. */
+export async function runPages(report: Report, word: string): Promise<void> {
+  const chosen = Object.entries(languages).filter(([name, { pageChecks }]) => pageChecks && name.includes(word));
+  if (chosen.length === 0) throw new Error(`no language with pages of its own contains "${word}"`);
+  for (const [name, { driver, pageChecks = {} }] of chosen) {
+    const { command, reason } = await driver();
+    if (command === null) report.skip(`the pages of the ${name} client`, reason);
+    else await withCluster({ size: 1 }, (cluster) => runChecks(report, name, pageChecks, { cluster }));
+  }
 }
 
 async function withTracedNode(use: (service: Service) => Promise<void>): Promise<void> {
@@ -146,23 +169,14 @@ export async function runNetworks(report: Report, word: string): Promise<void> {
   if (Object.keys(drivers).length > 0) await runInNamespace(report, drivers, word);
 }
 
-/** Runs the scenarios that a reverse proxy can affect, in all languages. */
-export async function runThroughProxy(
-  report: Report,
-  proxy: string,
-  cluster: Cluster,
-  entrance: Entrance,
-): Promise<void> {
-  for (const [name, { driver }] of Object.entries(languages)) {
+/** Runs the scenarios that a reverse proxy can affect, in the languages whose name contains `word`. */
+export async function runThroughProxy(report: Report, proxy: string, service: Service, word: string): Promise<void> {
+  for (const [name, { driver }] of Object.entries(languages).filter(([name]) => name.includes(word))) {
     const { command, reason } = await driver();
-    if (command === null) {
-      report.skip(`${proxy}: the scenarios of the ${name} client`, reason);
-      continue;
-    }
-    for (const scenario of scenarios.filter(({ isForReverseProxies }) => isForReverseProxies)) {
-      await report.rule(`${proxy}: ${name}: ${scenario.rule}`, () =>
-        runScenario(scenario, command, { cluster, entrance }),
-      );
-    }
+    const affected = scenarios
+      .filter(({ isForReverseProxies }) => isForReverseProxies)
+      .map((scenario) => ({ ...scenario, rule: `${proxy}: ${name}: ${scenario.rule}` }));
+    if (command === null) report.skip(`${proxy}: the scenarios of the ${name} client`, reason);
+    else await runScenarios(report, affected, command, service);
   }
 }

@@ -6,7 +6,7 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
-import { emptyBuildFolder } from "../../support/cache.ts";
+import { buildOnce, cachedFolder, emptyBuildFolder } from "../../support/cache.ts";
 import { at, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -22,7 +22,9 @@ const folder = join(root, "clients", "python");
 const otherFolders = [replicaFolder, join(root, "packages", "wheel"), join(root, "bench", "libraries", "python")];
 
 /** What `buildPythonDriver` has installed, which the checks use. */
-const installed = { developerPrograms: "", python: "", client: "", mypyCache: "" };
+const installed = { developerPrograms: "", python: "", client: "" };
+/** mypy notices changed files itself. Runs with other options would replace each other's entries. */
+const mypyCache = (name: string): string => cachedFolder("mypy", name, installed.developerPrograms);
 
 function outputOf({ code, output }: RunResult): string {
   assert.equal(code, 0, output);
@@ -42,7 +44,15 @@ export async function develop(command: string, args: readonly string[], env: Run
   return outputOf(await run(command, args, { cwd: folder, env: { PATH, ...env }, withinMs: 5 * patienceMs }));
 }
 
+const installedOnce = buildOnce("python", async () => ({ driver: await install(), installed }));
+
 export async function buildPythonDriver(): Promise<Toolchain> {
+  const built = await installedOnce();
+  Object.assign(installed, built.installed);
+  return built.driver;
+}
+
+async function install(): Promise<Toolchain> {
   const version = await run("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 11))"]);
   if (version.code !== 0) return { command: null, reason: "Python 3.11 or later is not installed" };
   const tools = [
@@ -58,7 +68,6 @@ export async function buildPythonDriver(): Promise<Toolchain> {
   installed.developerPrograms = developer.folder;
   installed.python = join(user.folder, "python");
   installed.client = emptyBuildFolder("python-client");
-  installed.mypyCache = temporaryDirectory();
   // Other checkouts share the environments, so the wheel goes into a folder of this one.
   await develop("pip", [
     "install",
@@ -92,7 +101,7 @@ export const pythonChecks = {
   "ruff and mypy find nothing": async () => {
     await develop("ruff", ["format", "--no-cache", "--diff", "--config", "pyproject.toml", ".", ...otherFolders]);
     await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", ...otherFolders]);
-    await develop("mypy", ["--cache-dir", installed.mypyCache, "src", "tests", ...otherFolders]);
+    await develop("mypy", ["--cache-dir", mypyCache("sources"), "src", "tests", ...otherFolders]);
   },
   [replicaRule]: (endpoint: string) => checkReplica(pythonCommand(join(replicaFolder, "replica.py")), endpoint),
   "the stubs match the schema": async () => {
@@ -139,6 +148,9 @@ export const pythonChecks = {
       );
     }
   },
+};
+
+export const pythonPageChecks = {
   "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (
@@ -181,9 +193,9 @@ async function runExamples(examples: readonly Placed<Block>[]): Promise<void> {
     const beginning = text.includes("import ") ? "" : `import lockmgr\nclient = lockmgr.connect("${endpoint}")\n`;
     writeFileSync(fileOf(line), beginning + text);
   }
-  const { python, client, mypyCache } = installed;
+  const { python, client } = installed;
   const env = { PYTHONPATH: client };
-  await develop("mypy", ["--cache-dir", mypyCache, "--python-executable", python, directory], env);
+  await develop("mypy", ["--cache-dir", mypyCache("pages"), "--python-executable", python, directory], env);
   for (const { text, line } of blocks) {
     const result = await run(python, [fileOf(line)], { env });
     const [output, expected] = [outputOf(result), printsOf(text.replaceAll("# prints", "// prints"))];

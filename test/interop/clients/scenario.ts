@@ -1,30 +1,31 @@
 // Runs one scenario for one language. The client under test reaches each node through a proxy. The scenario observes
 // and changes the service through another client, which has direct connections.
 //
-// Any process may stop for seconds, so leases last for minutes. A scenario about an expiry needs a short lease, which
-// may then expire too early. Such a run shows nothing, and is repeated, as is one with a `Stall`. No other failure is
-// ever repeated.
+// Any process may stop for seconds, so leases last for minutes unless the scenario is about an expiry.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
 import { type Client, connect, type Leader } from "../../../src/client/index.ts";
 import { at, type Cluster, until, untilStatusOf } from "../../support/nodes/cluster.ts";
 import type { CollectedSpan } from "../../support/nodes/collector.ts";
 import { startProxy, type TcpProxy } from "../../support/nodes/tcp-proxy.ts";
 import { patienceMs } from "../../support/patience.ts";
-import {
-  type CampaignFields,
-  type Command,
-  type ConnectFields,
-  type Driver,
-  type LockFields,
-  type Response,
-  type SeenEvent,
-  startDriver,
-  type Traced,
-  type WatchFields,
+import type { Report } from "../../support/report.ts";
+import { despiteStalls } from "../../support/stalls.ts";
+import type {
+  CampaignFields,
+  Command,
+  ConnectFields,
+  Driver,
+  LockFields,
+  Response,
+  SeenEvent,
+  Traced,
+  WatchFields,
 } from "./driver.ts";
+import { type Loan, ReusedDriver } from "./reuse.ts";
 
 export interface Scenario {
   readonly rule: string;
@@ -37,8 +38,6 @@ export interface Scenario {
   readonly needsFirstTokens?: true;
   /** The client is connected with these options before `run`. With null, the scenario connects it. */
   readonly connect?: Partial<ConnectFields> | null;
-  /** It connects the client itself with a short lease, or requests a short longest hold. */
-  readonly isBrief?: true;
   /** Whether it also runs through nginx and HAProxy. */
   readonly isForReverseProxies?: true;
   /** Environment variables of the client under test, as NAME=value. */
@@ -127,20 +126,8 @@ export interface Reader {
 /** For a lease that is meant to expire. */
 export const brief = { ttlMs: 4_000 };
 
-/** A lease has expired before the scenario was ready for that. */
-export class EarlyExpiry extends Error {}
-
-/** A client has given up a node, or the leader has changed, as after a pause of a process. */
-export class Stall extends Error {}
-
-/** A client that cannot keep a short lease fails in all runs. */
-const runsMax = 5;
-
-function throwIfExpired(response: Response): void {
-  if (response.error === "LOST" && (response.reason === "expired" || response.reason === "unreachable")) {
-    throw new EarlyExpiry(`the lease has expired: ${JSON.stringify(response)}`);
-  }
-}
+/** A driver that is not idle this long after its scenario is replaced. Some scenarios leave it blocked or cut off. */
+const tidyMsMax = 1_000;
 
 /** The lease outlasts the scenario, so that its expiry cannot hide a waiter or a grant that was left behind. */
 export const patient = { ttlMs: 4 * patienceMs, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
@@ -148,25 +135,47 @@ export const patient = { ttlMs: 4 * patienceMs, connectTimeoutMs: patienceMs, re
 /** Asserts that the response has these fields, and no error unless they name one. */
 export async function expect(response: Promise<Response>, fields: Response = {}): Promise<void> {
   const actual = { error: undefined, ...(await response) };
-  if (fields.error === undefined) throwIfExpired(await response);
   assert.deepEqual(actual, { ...actual, error: undefined, ...fields });
 }
 
-export async function runScenario(scenario: Scenario, command: readonly string[], service: Service): Promise<void> {
-  for (let run = 1; ; run++) {
-    if (scenario.nodes !== undefined) await revive(service.cluster);
-    if (scenario.needsFirstTokens && (await untilStatusOf(at(service.cluster.sites, 0))).fencingCounter > 0) {
-      await replaceNode(service.cluster);
-    }
-    try {
-      return await runOnce(scenario, command, service);
-    } catch (error) {
-      const { cause } = error as Error;
-      const isBrief = scenario.connect?.ttlMs !== undefined || scenario.isBrief;
-      const isAccident = cause instanceof Stall || (isBrief && cause instanceof EarlyExpiry);
-      if (!isAccident || run === runsMax) throw error;
-    }
+/** Loads the code of a new driver, which would otherwise use up a short lease. */
+const warmUp: Scenario = { rule: "a lock is granted", run: async ({ hold }) => expect((await hold()).unlock()) };
+
+/** Runs the scenarios with one driver, which is replaced only where a scenario needs that. */
+export async function runScenarios(
+  report: Report,
+  scenarios: Iterable<Scenario>,
+  command: readonly string[],
+  service: Service,
+): Promise<void> {
+  const shared = new ReusedDriver(command);
+  for (const scenario of scenarios) {
+    const own = scenario.env && new ReusedDriver(["env", ...scenario.env, ...command]);
+    await report.rule(scenario.rule, () => runScenario(scenario, own ?? shared, service));
+    await own?.stop();
   }
+  await shared.stop();
+}
+
+/** For the driver of a release, which may not be able to connect a second client. */
+export async function runScenarioOnce(scenario: Scenario, command: readonly string[], service: Service): Promise<void> {
+  const driver = new ReusedDriver(command);
+  await runOnce(scenario, driver.lend(), service).finally(() => driver.stop());
+}
+
+function runScenario(scenario: Scenario, driver: ReusedDriver, service: Service): Promise<void> {
+  const { cluster } = service;
+  return despiteStalls(scenario.rule, () => runOnce(scenario, driver.lend(), service), {
+    pids: () => [...driver.pids(), ...cluster.nodes.map(({ pid }) => pid)],
+    prepare: async (isRepeat) => {
+      if (scenario.nodes !== undefined) await revive(cluster);
+      if (isRepeat) await driver.stop();
+      if (driver.pids().length === 0) await runOnce(warmUp, driver.lend(), service);
+      if (scenario.needsFirstTokens && (await untilStatusOf(at(cluster.sites, 0))).fencingCounter > 0) {
+        await replaceNode(cluster);
+      }
+    },
+  });
 }
 
 async function revive({ nodes, restart }: Cluster): Promise<void> {
@@ -181,30 +190,28 @@ export async function replaceNode(cluster: Cluster): Promise<void> {
   await cluster.restart(0);
 }
 
-async function runOnce(scenario: Scenario, command: readonly string[], service: Service): Promise<void> {
+async function runOnce(scenario: Scenario, driver: Loan, service: Service): Promise<void> {
   const { cluster, spans = [], entrance } = service;
   const endpoints = cluster.sites.map(({ grpc }) => grpc);
   const other = await connect(endpoints, { ...patient, ...(entrance && optionsFor(entrance.proof)), owner: "other" });
   const ports = entrance === undefined ? cluster.sites.map(({ grpcPort }) => grpcPort) : [entrance.port];
   const proxies = await Promise.all(ports.map((port) => startProxy(port)));
-  let fail: (error: Error) => void;
-  const failure = new Promise<never>((_, reject) => {
-    fail = reject;
-  });
-  const driver = startDriver(["env", ...(scenario.env ?? []), ...command], (error) => fail(error));
-  const timer = setTimeout(() => fail(new Error("timed out waiting for the client")), 2 * patienceMs);
+  const hang = pause(2 * patienceMs, undefined, { ref: false }).then(() =>
+    assert.fail("timed out waiting for the client"),
+  );
   const run = async () => {
     const context = newContext({ driver, other, cluster, spans, proxies });
     if (scenario.connect !== null) await expect(context.connect({ ...entrance?.proof, ...scenario.connect }));
     await scenario.run(context);
+    return Promise.race([driver.tidy(), pause(tidyMsMax, false)]);
   };
+  let isReusable = false;
   try {
-    await Promise.race([run(), failure]);
+    isReusable = await Promise.race([run(), driver.crash, hang]);
   } catch (error) {
     throw new Error(`${(error as Error).stack}\n${driver.stderr()}`, { cause: error });
   } finally {
-    clearTimeout(timer);
-    await Promise.all([driver.kill(), other.close(), ...proxies.map((proxy) => proxy.close())]);
+    await Promise.all([isReusable || driver.kill(), other.close(), ...proxies.map((proxy) => proxy.close())]);
   }
 }
 
@@ -247,10 +254,7 @@ function claimOf(driver: Driver, { id: lock, response }: ReturnType<Driver["send
   return {
     id: lock,
     response,
-    token: async () => {
-      throwIfExpired(await response);
-      return (await response).token ?? assert.fail(`not granted: ${JSON.stringify(await response)}`);
-    },
+    token: async () => (await response).token ?? assert.fail(`not granted: ${JSON.stringify(await response)}`),
     cancel: () => driver.send({ op: "cancel", lock }).response,
     state: () => driver.send({ op: "state", lock }).response,
     lost: (fields) => driver.send({ op: "lost", lock, ...fields }).response,

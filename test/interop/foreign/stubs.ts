@@ -23,7 +23,7 @@ const defaultPorts = { grpcPort: 9090, httpPort: 8080, regionPort: 9091 };
 /** Longer than the timeouts of the programs, so that they can report what they wait for. */
 const programMsMax = 5 * patienceMs;
 
-const buildPrograms = buildOnce(async () =>
+const buildPrograms = buildOnce("stubs", async () =>
   Object.entries({ go: await buildGoClient(), python: await buildPythonClient() }),
 );
 

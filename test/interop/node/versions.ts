@@ -4,7 +4,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { exitCodes } from "../../../src/cli/exit.ts";
 import { cachedFolder, installOnce } from "../../support/cache.ts";
 import { fetchStep } from "../../support/fetching.ts";
 import { at, startCluster } from "../../support/nodes/cluster.ts";
@@ -22,6 +21,7 @@ import { patienceMs } from "../../support/patience.ts";
 import { protect } from "../../support/protection.ts";
 import type { Report } from "../../support/report.ts";
 import { isInstalled, root, run } from "../../support/run.ts";
+import { despiteStalls } from "../../support/stalls.ts";
 
 const versions = ["22.22.3", "24.16.0", "26.10.0"];
 const token = "a-secret";
@@ -117,14 +117,12 @@ async function check(executable: string, version: string): Promise<void> {
   /** Returns the output of a client of the second node. */
   async function outputOf(...args: readonly string[]): Promise<string> {
     const env = { ...protection.token, LOCKMGR_ENDPOINTS: second.grpc };
-    const attempt = () => run(executable, args, { cwd: root, env, withinMs: 2 * patienceMs });
-    const giveUpAt = performance.now() + patienceMs;
-    let result = await attempt();
     // The command line waits only for seconds, and a node may pause for longer.
-    while (result.code === exitCodes.server && performance.now() < giveUpAt) result = await attempt();
-    const { code, stdout, output } = result;
-    assert.ok(code === 0 && output === stdout, `exit code ${code}, or text on standard error:\n${output}`);
-    return stdout.trim();
+    return despiteStalls(`Node.js ${version}: ${args[0]}`, async () => {
+      const { code, stdout, output } = await run(executable, args, { cwd: root, env, withinMs: 2 * patienceMs });
+      assert.ok(code === 0 && output === stdout, `exit code ${code}, or text on standard error:\n${output}`);
+      return stdout.trim();
+    });
   }
 
   try {

@@ -25,24 +25,34 @@ import {
   withDeployment,
 } from "./deployment.ts";
 
-export async function runProxies(report: Report): Promise<void> {
+/** `word` selects the client libraries whose name contains it, or as "foreign" the rules for other clients. */
+export async function runProxies(report: Report, word: string): Promise<void> {
   const reason = await withDeployment(async (deployment) => {
     const { cluster, proxies, proof } = deployment;
-    const env = { LOCKMGR_CA: proof.caFile, LOCKMGR_TOKEN: proof.token };
-    await Promise.all([
-      // The programs run every rule once for each address.
-      runStubPrograms(report, "nginx and haproxy", proxies.map(addressOf), env),
-      ...proxies.map(async (proxy) => {
-        for (const [rule, holds] of Object.entries(rules)) {
-          await report.rule(`${proxy.name}: ${rule}`, () => holds(proxy, deployment));
-        }
-        await runGrpcurl(report, proxy, deployment);
-        await runThroughProxy(report, proxy.name, cluster, { port: proxy.grpcPort, proof });
-      }),
-    ]);
-    await report.rule("both proxies: locks and calls survive the loss of a node", () => loseNode(deployment));
+    await Promise.all(
+      proxies.map(({ name, grpcPort: port }) =>
+        runThroughProxy(report, name, { cluster, entrance: { port, proof } }, word),
+      ),
+    );
+    if (word === "" || word === "foreign") await runForeignClients(report, deployment);
   });
   if (reason !== null) report.skip("the clients through nginx and HAProxy", reason);
+}
+
+async function runForeignClients(report: Report, deployment: Deployment): Promise<void> {
+  const { proxies, proof } = deployment;
+  const env = { LOCKMGR_CA: proof.caFile, LOCKMGR_TOKEN: proof.token };
+  await Promise.all([
+    // The programs run every rule once for each address.
+    runStubPrograms(report, "nginx and haproxy", proxies.map(addressOf), env),
+    ...proxies.map(async (proxy) => {
+      for (const [rule, holds] of Object.entries(rules)) {
+        await report.rule(`${proxy.name}: ${rule}`, () => holds(proxy, deployment));
+      }
+      await runGrpcurl(report, proxy, deployment);
+    }),
+  ]);
+  await report.rule("both proxies: locks and calls survive the loss of a node", () => loseNode(deployment));
 }
 
 const rules: Readonly<Record<string, (proxy: ReverseProxy, deployment: Deployment) => Promise<void>>> = {

@@ -9,7 +9,6 @@ import { basename, delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { type Client, connect } from "../../../src/client/index.ts";
 import { type Release, releasedFile } from "../../../tools/releases.ts";
-import { blocksOf } from "../../docs/page.ts";
 import { cachedFolder, emptyBuildFolder, installOnce } from "../../support/cache.ts";
 import { at, type Cluster, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
@@ -37,12 +36,11 @@ interface Instance {
 const older: Frameworks = { boot: "3.5.16", shedlock: "6.10.0" };
 const newer: Frameworks = { boot: "4.2.0", shedlock: "7.10.1" };
 const sources = join(root, "test", "interop", "spring");
-const programs = ["Application.java", "Examples.java"].map((name) => join(sources, name));
+export const programs = ["Application.java", "Examples.java"].map((name) => join(sources, name));
 const modules = ["shedlock", "spring-integration"];
 const lockName = "hourly report/eu";
 
 export async function runSpring(report: Report): Promise<void> {
-  await report.rule("spring: the pages show code that this part runs", comparePages);
   const reason = (await buildJava()).reason || (await download(older)) || (await download(newer));
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
   const olderPath = await compile(older, programs);
@@ -221,20 +219,6 @@ function start(classpath: string, endpoints: string): Instance {
     },
     kill: () => void child.kill("SIGKILL"),
   };
-}
-
-function comparePages(): void {
-  const withoutSpace = (text: string) => text.replace(/\s/g, "");
-  const tested = withoutSpace(programs.map((file) => readFileSync(file, "utf8")).join(""));
-  const pages = { "migration/SHEDLOCK.md": "java", "migration/REDISSON-CURATOR.md": "java", "JAVA.md": "java spring" };
-  for (const [page, marker] of Object.entries(pages)) {
-    const blocks = blocksOf(readFileSync(join(root, "docs", "use", page), "utf8"));
-    const shown = blocks.filter(({ language }) => language === marker);
-    assert.notEqual(shown.length, 0, `${page} shows no code`);
-    for (const { line, text } of shown) {
-      assert.ok(tested.includes(withoutSpace(text)), `${page}:${line} is not in test/interop/spring`);
-    }
-  }
 }
 
 const librariesOf = (frameworks: Frameworks): string =>

@@ -3,7 +3,7 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { compatibleReleases, isSince } from "../../../tools/releases.ts";
+import { isSince, testedReleases } from "../../../tools/releases.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,
@@ -112,7 +112,7 @@ async function checkLevel4(http: Http, { aliases, ttls, beside }: Level4): Promi
   }
 }
 
-for (const name of compatibleReleases) {
+for (const name of testedReleases) {
   const fixture = `data-${name}`;
   const contents = expectationOf<Contents>(fixture);
   const level3 = name === "9e4d005c" ? null : expectationOf<Level3>(fixture);

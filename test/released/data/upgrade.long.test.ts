@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
+import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/history/history.ts";
@@ -98,7 +98,7 @@ async function upgradeFrom(release: Release): Promise<void> {
   }
 }
 
-for (const name of compatibleReleases) {
+for (const name of testedReleases) {
   test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
     upgradeFrom(name));
 }

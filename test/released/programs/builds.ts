@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { buildRelease, compatibleReleases, root } from "../../../tools/releases.ts";
+import { buildRelease, root, testedReleases } from "../../../tools/releases.ts";
 import {
   kill,
   launch,
@@ -20,8 +20,8 @@ import { patienceMs } from "../../support/patience.ts";
 /** The folders of the builds. Programs for `b606a57` may need the steps of UPGRADING.md, which the tests list. */
 export const today = root;
 export const released = Object.fromEntries(
-  await Promise.all(compatibleReleases.map(async (name) => [name, await buildRelease(name)])),
-) as Readonly<Record<(typeof compatibleReleases)[number], string>>;
+  await Promise.all(testedReleases.map(async (name) => [name, await buildRelease(name)])),
+) as Readonly<Record<string, string>>;
 export const b606a57 = await buildRelease("b606a57");
 
 export const serverOf = (build: string): string => join(build, "dist/src/main.js");

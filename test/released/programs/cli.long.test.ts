@@ -10,19 +10,9 @@ import * as assert from "uvu/assert";
 import { type NodeProcess, spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { freePort } from "../../support/nodes/ports.ts";
 import { patienceMs } from "../../support/patience.ts";
+import { despiteStalls } from "../../support/stalls.ts";
 import { suite } from "../../support/suite.ts";
-import {
-  b606a57,
-  commandLineOf,
-  differences,
-  type Ended,
-  missing,
-  parsed,
-  released,
-  runNode,
-  today,
-  withNode,
-} from "./builds.ts";
+import { b606a57, commandLineOf, differences, missing, parsed, released, runNode, today, withNode } from "./builds.ts";
 
 const test = suite("released/programs/cli");
 
@@ -72,15 +62,6 @@ test("those of b606a57 stay, except for the documented default of --wait", async
 // biome-ignore lint/suspicious/noExplicitAny: the script reads single fields of the output
 type Json = any;
 
-/** A command tries to connect for 10 s, which a busy machine can exceed. It has done nothing then, and runs again. */
-async function runConnected(args: readonly string[], env: Readonly<Record<string, string>>): Promise<Ended> {
-  const giveUpAt = performance.now() + patienceMs;
-  for (;;) {
-    const ended = await runNode(args, env);
-    if (!ended.stderr.includes("no endpoint responds (gave up") || performance.now() > giveUpAt) return ended;
-  }
-}
-
 /** Runs the script, and returns the exit code and the output of each line. */
 async function runScript(build: string, { site }: NodeProcess): Promise<Record<string, object>> {
   const results: Record<string, object> = {};
@@ -100,7 +81,9 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   };
   /** With `values: false`, only the types of the output are compared. */
   const call = async (line: string, more: readonly unknown[] = [], { values = true } = {}): Promise<Json> => {
-    const { code, stdout, stderr } = await runConnected(argsOf(line, more), env);
+    const { code, stdout, stderr } = await runNode(argsOf(line, more), env);
+    // A command tries to connect for only 10 s, which a stall can exceed.
+    assert.not.match(stderr, "no endpoint responds (gave up");
     const [output, error] = [parsed(stdout), parsed(stderr)];
     note(line, { code, output: values ? output : typesOf(output), ...(typeof error === "object" && { error }) });
     return output;
@@ -183,7 +166,9 @@ function typesOf(value: unknown): unknown {
 }
 
 const script = (build: string, nodeBuild: string) =>
-  withNode(nodeBuild, (node) => runScript(build, node), ["--lock-max-timeout-ms", "3600000"]);
+  despiteStalls("the script for the command line", () =>
+    withNode(nodeBuild, (node) => runScript(build, node), ["--lock-max-timeout-ms", "3600000"]),
+  );
 const scriptOfToday = script(today, today);
 
 for (const [name, build] of Object.entries(released)) {

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { buildRelease, compatibleReleases, type Release, root } from "../../../tools/releases.ts";
+import { buildRelease, type Release, root, testedReleases } from "../../../tools/releases.ts";
 import { go } from "../../interop/clients/go.ts";
 import {
   buildReleasedJava,
@@ -17,7 +17,7 @@ import {
 } from "../../interop/clients/java-build.ts";
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
-import { type Context, expect, runScenario } from "../../interop/clients/scenario.ts";
+import { type Context, expect, runScenarioOnce } from "../../interop/clients/scenario.ts";
 import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring/main.ts";
 import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
@@ -47,7 +47,7 @@ export async function runReleased(report: Report, word: string): Promise<void> {
     if (problem === null) installed.push(language);
     else report.skip(`the programs of the releases in ${language}`, problem);
   }
-  for (const release of compatibleReleases) {
+  for (const release of testedReleases) {
     const folder = await buildRelease(release);
     const runAll = async (today: Cluster, old: Cluster) => {
       for (const language of installed.filter((each) => each !== "java" || javaReleases.includes(release))) {
@@ -58,7 +58,9 @@ export async function runReleased(report: Report, word: string): Promise<void> {
           ["its client works with today's node", unchanged, today],
         ] as const) {
           const scenario = { rule, run: (context: Context) => useClient(context, release) };
-          await report.rule(`${language} of ${release}: ${rule}`, () => runScenario(scenario, command, { cluster }));
+          await report.rule(`${language} of ${release}: ${rule}`, () =>
+            runScenarioOnce(scenario, command, { cluster }),
+          );
         }
         for (const [rule, check] of Object.entries(checks)) {
           await report.rule(`${language} of ${release}: ${rule}`, () => check(at(today.sites, 0).grpc));

@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { compatibleReleases, type Release, releasedFile, root } from "../../../tools/releases.ts";
+import { type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
 import { at, type Cluster, startCluster } from "../../support/nodes/cluster.ts";
 
 interface Pages<Example> {
@@ -32,7 +32,7 @@ export async function withExamples<Example extends { readonly text: string }>(
   const placed = place(current, "today", endpoint);
   const clusters: Cluster[] = [];
   try {
-    for (const release of compatibleReleases) {
+    for (const release of testedReleases) {
       const texts = await Promise.all((older[release] ?? paths).map((path) => releasedFile(release, path)));
       const changed = examplesIn(texts.join("\n")).filter(({ text }) => !seen.has(text));
       if (changed.length === 0) continue;

@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { compatibleReleases } from "../../../tools/releases.ts";
+import { buildRelease, testedReleases } from "../../../tools/releases.ts";
 import { suite } from "../../support/suite.ts";
 import { b606a57, missing, released, runNode, serverOf, today, withNode } from "./builds.ts";
 
@@ -23,9 +23,9 @@ async function parserOf(build: string, ...modules: readonly string[]): Promise<P
 }
 
 const parsers = {
-  "9e4d005c": await parserOf(released["9e4d005c"], "transport/config/table.js", "transport/config/parse.js"),
-  a8c864a7: await parserOf(released.a8c864a7, "config/table.js", "config/parse.js"),
-  cfb76f88: await parserOf(released.cfb76f88, "config/table.js", "config/parse.js"),
+  "9e4d005c": await parserOf(await buildRelease("9e4d005c"), "transport/config/table.js", "transport/config/parse.js"),
+  a8c864a7: await parserOf(await buildRelease("a8c864a7"), "config/table.js", "config/parse.js"),
+  cfb76f88: await parserOf(await buildRelease("cfb76f88"), "config/table.js", "config/parse.js"),
   b606a57: await parserOf(b606a57, "transport/settings-table.js", "transport/read-settings.js"),
 };
 
@@ -66,11 +66,11 @@ async function problemsOf(build: string, argv: readonly string[], env: Environme
   return problems.filter((line) => !line.startsWith("--no-such-flag:"));
 }
 
-for (const name of compatibleReleases) {
+for (const name of testedReleases) {
   test(`every variable of ${name} that can be invalid is still read`, async () => {
     const env = Object.fromEntries(Object.keys(parsers[name].table).map((variable) => [variable, "?"]));
     const names = async (build: string) => (await problemsOf(build, [], env)).map((line) => line.replace(/:.*/, ""));
-    assert.equal(missing(await names(released[name]), await names(today)), []);
+    assert.equal(missing(await names(await buildRelease(name)), await names(today)), []);
   });
 }
 

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { patienceMs } from "../patience.ts";
+import { signalChild } from "../stalls.ts";
 import { freePort } from "./ports.ts";
 
 /** The identity, ports and data directory of a node, which may be running or not. */
@@ -163,7 +164,7 @@ export function launch(site: Site, options: LaunchOptions = {}): NodeProcess {
     pid: child.pid ?? -1,
     ended,
     isRunning: () => child.exitCode === null && child.signalCode === null,
-    signal: (signal) => void child.kill(signal),
+    signal: (signal) => signalChild(child, signal),
     stdout: collect(child.stdout),
     stderr: collect(child.stderr),
   };

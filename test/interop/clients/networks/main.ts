@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { patienceMs } from "../../../support/patience.ts";
+import { despiteStalls } from "../../../support/stalls.ts";
 import { type Driver, startDriver } from "../driver.ts";
 import { nameRules } from "./names.ts";
 import type { Plan } from "./namespace.ts";
@@ -25,7 +26,9 @@ process.stdout.write("", () => process.exit(0));
 
 async function runQueue(): Promise<void> {
   for (const { title, rule, command } of queue) {
-    const line = await runRule(rule, command).then(
+    const drivers: Driver[] = [];
+    const pids = () => drivers.map(({ pid }) => pid);
+    const line = await despiteStalls(title, () => runRule(rule, command, drivers), { pids }).then(
       () => `ok ${title}`,
       (error: Error) => `FAIL ${title}: ${error.message.replace(/\s+/g, " ")}`,
     );
@@ -33,8 +36,7 @@ async function runQueue(): Promise<void> {
   }
 }
 
-async function runRule(rule: Rule, command: readonly string[]): Promise<void> {
-  const drivers: Driver[] = [];
+async function runRule(rule: Rule, command: readonly string[], drivers: Driver[]): Promise<void> {
   let fail: (error: Error) => void;
   const failure = new Promise<never>((_, reject) => {
     fail = reject;
@@ -52,6 +54,6 @@ async function runRule(rule: Rule, command: readonly string[]): Promise<void> {
     throw new Error([(error as Error).stack, ...drivers.map((driver) => driver.stderr().slice(-1_000))].join("\n"));
   } finally {
     clearTimeout(timer);
-    await Promise.all(drivers.map((driver) => driver.kill()));
+    await Promise.all(drivers.splice(0).map((driver) => driver.kill()));
   }
 }

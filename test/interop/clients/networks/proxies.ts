@@ -131,14 +131,6 @@ function ipOf(host: string): string {
   return ipOf(host);
 }
 
-/** If a process stops for seconds, a working proxy seems silent and gives way. A fault of the client shows each time. */
-const despiteStalls =
-  (rule: Rule): Rule =>
-  (context) =>
-    rule(context)
-      .catch(() => rule(context))
-      .catch(() => rule(context));
-
 const warning = /connecting (directly|through .*) instead/;
 
 async function responding(...responses: readonly string[]): Promise<number> {
@@ -247,7 +239,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     for (const part of [/grpc_proxy/, /connecting through .*http_proxy/]) assert.match(user.stderr(), part);
   },
 
-  "a proxy that stops working gives way, and the lock survives": despiteStalls(async ({ healthy, proxy, start }) => {
+  "a proxy that stops working gives way, and the lock survives": async ({ healthy, proxy, start }) => {
     const tap = await startTap(proxyIp, await freePort(), proxy);
     const { port } = await startTap(remoteIp, await freePort(), healthy);
     const user = start({ HTTPS_PROXY: urlOf(tap.port) });
@@ -257,24 +249,22 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     tap.redirect("reset");
     await user.hold();
     await release();
-  }),
+  },
 
-  "a proxy that has worked stays while it reports that the node is down": despiteStalls(
-    async ({ healthy, proxy, start }) => {
-      const tap = await startTap(proxyIp, await freePort(), proxy);
-      const { port } = await startTap(remoteIp, await freePort(), healthy);
-      const user = start({ HTTPS_PROXY: urlOf(tap.port) });
-      await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
-      tap.redirect(await responding("HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 503 Service Unavailable\r\n\r\n"));
-      const before = tap.connections();
-      await until("the client retries", () => tap.connections() > before + 3 || warning.test(user.stderr()));
-      tap.redirect(proxy);
-      await user.hold();
-      assert.doesNotMatch(user.stderr(), warning);
-    },
-  ),
+  "a proxy that has worked stays while it reports that the node is down": async ({ healthy, proxy, start }) => {
+    const tap = await startTap(proxyIp, await freePort(), proxy);
+    const { port } = await startTap(remoteIp, await freePort(), healthy);
+    const user = start({ HTTPS_PROXY: urlOf(tap.port) });
+    await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
+    tap.redirect(await responding("HTTP/1.1 200 OK\r\n\r\n", "HTTP/1.1 503 Service Unavailable\r\n\r\n"));
+    const before = tap.connections();
+    await until("the client retries", () => tap.connections() > before + 3 || warning.test(user.stderr()));
+    tap.redirect(proxy);
+    await user.hold();
+    assert.doesNotMatch(user.stderr(), warning);
+  },
 
-  "a proxy that has worked is used again after it was silent": despiteStalls(async ({ healthy, proxy, start }) => {
+  "a proxy that has worked is used again after it was silent": async ({ healthy, proxy, start }) => {
     const tap = await startTap(proxyIp, await freePort(), proxy);
     const node = await startTap(remoteIp, await freePort(), healthy);
     const user = start({ HTTPS_PROXY: urlOf(tap.port) });
@@ -289,21 +279,19 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
       return /[\da-f]{8}(-[\da-f]{4}){3}-/.test(tap.received().slice(before));
     });
     await release();
-  }),
+  },
 
-  "a proxy that works at one of its addresses never gives way": despiteStalls(
-    async ({ name, names, healthy, proxy, start }) => {
-      names.answers.set(name, { ips: ["192.0.2.81", proxyIp, "192.0.2.79"] });
-      const tap = await startTap(proxyIp, await freePort(), proxy);
-      const { port } = await startTap(remoteIp, await freePort(), healthy);
-      const user = start({ HTTPS_PROXY: urlOf(tap.port, login.password, name) });
-      await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
-      tap.redirect(proxy);
-      await user.hold();
-      assert.doesNotMatch(user.stderr(), warning);
-      assert.match(tap.received(), /^CONNECT /);
-    },
-  ),
+  "a proxy that works at one of its addresses never gives way": async ({ name, names, healthy, proxy, start }) => {
+    names.answers.set(name, { ips: ["192.0.2.81", proxyIp, "192.0.2.79"] });
+    const tap = await startTap(proxyIp, await freePort(), proxy);
+    const { port } = await startTap(remoteIp, await freePort(), healthy);
+    const user = start({ HTTPS_PROXY: urlOf(tap.port, login.password, name) });
+    await expect(user.connect({ endpoints: `${remoteIp}:${port}` }));
+    tap.redirect(proxy);
+    await user.hold();
+    assert.doesNotMatch(user.stderr(), warning);
+    assert.match(tap.received(), /^CONNECT /);
+  },
 
   "a token for this machine never reaches the proxy": async ({ healthy, proxy, start }) => {
     const tap = await startTap(proxyIp, await freePort(), proxy);
@@ -315,7 +303,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     assert.equal(tap.connections(), 0);
   },
 
-  "a lock survives a new tunnel with TLS to a name that only the proxy resolves": despiteStalls(async (context) => {
+  "a lock survives a new tunnel with TLS to a name that only the proxy resolves": async (context) => {
     const hiddenName = newHiddenName();
     const { name, names, secure, proxy, start } = context;
     names.answers.set(name, { ips: [proxyIp] });
@@ -328,7 +316,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     await user.hold();
     await release();
     assert.ok(!names.asked.has(hiddenName), "a client has asked the name server");
-  }),
+  },
 
   "a proxy whose look-ups are slower than one attempt only delays the connection": async (context) => {
     const { name, names, healthy, proxy, start } = context;
@@ -338,5 +326,5 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     await expect(user.connect({ endpoints: `${name}:${port}` }));
   },
 
-  ...Object.fromEntries(Object.entries(routings).map(([name, routing]) => [name, despiteStalls(routingRule(routing))])),
+  ...Object.fromEntries(Object.entries(routings).map(([name, routing]) => [name, routingRule(routing)])),
 };

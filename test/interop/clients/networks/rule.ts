@@ -2,13 +2,15 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { patienceMs } from "../../../support/patience.ts";
 import type { ConnectFields, Driver, Response } from "../driver.ts";
 import { expect, patient } from "../scenario.ts";
 import type { World } from "./world.ts";
 
 /** The patience of a client with an attempt is at most 3 s. */
 export const slowLookUpMs = 4_000;
+
+/** A client needs up to one attempt to learn that a proxy or a name server is silent. */
+const failingMs = 4_000;
 
 /** The name of a rule has no colon, which ends it in the output. */
 export type Rule = (context: Context) => Promise<void>;
@@ -41,13 +43,10 @@ export function newUser({ send, stderr }: Driver): User {
       return () => expect(send({ op: "unlock", lock }).response);
     },
     fail: async (fields, ...parts) => {
-      // On a slow machine the time may run out before the client has met the fault.
-      for (let connectTimeoutMs = 1_000; ; connectTimeoutMs *= 2) {
-        const response = await connect({ ...fields, connectTimeoutMs });
-        const message = response.message ?? assert.fail(`connected to ${fields.endpoints}`);
-        if (parts.every((part) => part.test(message))) return response;
-        assert.ok(connectTimeoutMs < patienceMs / 4, `expected ${parts.join(" and ")} in: ${message}`);
-      }
+      const response = await connect({ ...fields, connectTimeoutMs: failingMs });
+      const message = response.message ?? assert.fail(`connected to ${fields.endpoints}`);
+      for (const part of parts) assert.match(message, part);
+      return response;
     },
   };
 }

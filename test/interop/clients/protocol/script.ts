@@ -1,12 +1,13 @@
 // Plays one script to one client. A failure shows everything that the program, the client and the node have exchanged.
 //
-// Any process may stop for seconds. So leases last for minutes, scripts order events by their causes, and they count a
-// minimum time from before its cause. A script that needs a short lease or a maximum time says so with `isTimed`.
+// Any process may stop for seconds. So leases last for minutes where the rule allows it, scripts order events by their
+// causes, and they count a minimum time from before its cause.
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../../support/nodes/cluster.ts";
 import type { Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
+import type { Loan } from "../reuse.ts";
 import { expect, patient, type Reader, type Request, startReader, startRequest } from "../scenario.ts";
 import { type Call, ScriptedNode, type Stream } from "./node.ts";
 import { noLeader } from "./table.ts";
@@ -18,8 +19,6 @@ export interface Script {
   readonly routes?: number;
   /** The client is connected with these options before `run`. With null, the script connects it. */
   readonly connect?: Partial<ConnectFields> | null;
-  /** A correct client can fail if it gets no CPU in time. */
-  readonly isTimed?: true;
   /** For a script whose time depends on the CPU, because it has thousands of steps. */
   readonly limitMs?: number;
   readonly run: (context: Context) => Promise<void>;
@@ -86,31 +85,22 @@ export function assertGranted(node: ScriptedNode, ...names: readonly string[]): 
 const withoutDefaults = (_: string, value: unknown) =>
   typeof value === "bigint" ? Number(value) || undefined : value === "" || value === 0 ? undefined : value;
 
-/** After a success, the client is closed, and the driver can connect another. `crash` rejects if the driver ends. */
-export async function play(script: Script, driver: Driver, crash: Promise<never>): Promise<void> {
+/** After a success, the client is closed, and the driver can connect another. */
+export async function play(script: Script, driver: Loan): Promise<void> {
   const startedAt = performance.now();
   const transcript: string[] = [];
   const note = (what: string, details?: unknown) => {
     const line = `${(performance.now() - startedAt).toFixed(0)} ${what} ${JSON.stringify(details, withoutDefaults) ?? ""}`;
     transcript.push(line.slice(0, 220));
   };
-  const stderrBefore = driver.stderr().length;
-  const stderr = () => driver.stderr().slice(stderrBefore);
   const node = new ScriptedNode(note);
-  let isConnected = false;
-  const openRequests = new Map<number, Promise<Response>>();
   const send: Driver["send"] = (command) => {
     const sent = driver.send(command);
     note(`program -> ${sent.id}`, command);
-    if (command.op === "lock") openRequests.set(sent.id, sent.response);
-    if (command.op === "unlock") openRequests.delete(command.lock);
-    void sent.response.then((response) => {
-      note(`program <- ${sent.id}`, response);
-      if (command.op === "connect" || command.op === "close") isConnected = command.op === "connect" && !response.error;
-    });
+    void sent.response.then((response) => note(`program <- ${sent.id}`, response));
     return sent;
   };
-  const context = newContext(node, { ...driver, send, stderr }, startedAt);
+  const context = newContext(node, { ...driver, send }, startedAt);
   const run = async () => {
     for (let route = 0; route < (script.routes ?? 1); route++) await node.listen();
     if (script.connect !== null) {
@@ -120,24 +110,19 @@ export async function play(script: Script, driver: Driver, crash: Promise<never>
     await script.run(context);
     note("the script has ended");
     node.recover();
-    // Closing ends the waits, but waits for the blocks (E3).
-    const closed = isConnected && context.send({ op: "close" });
-    const left = [...openRequests].map(async ([lock, response]) => {
-      if ((await response).token !== undefined) await context.send({ op: "unlock", lock });
-    });
-    await Promise.all([closed, ...left]);
+    if (!(await driver.tidy())) await driver.kill();
   };
   const hang = pause(script.limitMs ?? scriptMsMax, undefined, { ref: false }).then(() =>
     assert.fail("timed out waiting for the client"),
   );
   try {
-    await Promise.race([run(), crash, hang]);
+    await Promise.race([run(), driver.crash, hang]);
   } catch (cause) {
     const { message, stack = "" } = cause as Error;
     const place = stack.split("\n").find((line) => line.includes("protocol/scripts")) ?? "";
     const surplus = transcript.length - transcriptLinesMax;
     if (surplus > 0) transcript.splice(transcriptLinesMax / 2, surplus, "…");
-    throw new Error([message, place, ...transcript, stderr()].join("\n"), { cause });
+    throw new Error([message, place, ...transcript, driver.stderr()].join("\n"), { cause });
   } finally {
     node.close();
   }

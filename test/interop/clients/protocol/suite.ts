@@ -1,9 +1,9 @@
 // Plays the rules of docs/internals/PROTOCOL.md to the clients.
 
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import type { Report } from "../../../support/report.ts";
-import { type Driver, startDriver } from "../driver.ts";
+import { despiteStalls } from "../../../support/stalls.ts";
 import { languages } from "../languages.ts";
+import { ReusedDriver } from "../reuse.ts";
 import { play, type Script } from "./script.ts";
 import { batchScripts } from "./scripts/batches.ts";
 import { closingScripts } from "./scripts/closing.ts";
@@ -29,56 +29,45 @@ export const scripts: readonly Script[] = [
 
 /** Scripts mostly wait. */
 const concurrency = 10;
-/** A client that breaks a rule fails in all runs. */
-const runsMax = 3;
-/** A pause of this process from which the client may rightly have taken the node for silent. */
-const stallMs = 1_000;
 
 const warmUp: Script = { rule: "a lock is granted", run: async ({ hold }) => void (await hold("a")) };
 
-/** Plays one script after another. They share a driver until one fails, because its start costs more than a script. */
+/** Plays one script after another. They share a driver until one fails. */
 export class Player {
-  readonly #command: readonly string[];
-  #process: { readonly driver: Driver; readonly crash: Promise<never> } | null = null;
+  readonly #driver: ReusedDriver;
+  readonly #client: string;
 
-  constructor(command: readonly string[]) {
-    this.#command = command;
+  constructor(command: readonly string[], client = "client") {
+    this.#driver = new ReusedDriver(command);
+    this.#client = client;
   }
 
   /** Starts the driver if necessary, and lets it load its code, which would otherwise distort the times of a script. */
-  async start(): Promise<{ readonly driver: Driver; readonly crash: Promise<never> }> {
-    if (this.#process !== null) return this.#process;
-    let fail: (error: Error) => void;
-    const crash = new Promise<never>((_, reject) => {
-      fail = reject;
+  async start(): Promise<void> {
+    if (this.#driver.pids().length === 0) await this.#playOnce(warmUp);
+  }
+
+  play(script: Script): Promise<void> {
+    return despiteStalls(`${this.#client}: ${script.rule}`, () => this.#playOnce(script), {
+      pids: () => this.#driver.pids(),
+      prepare: async (isRepeat) => {
+        if (isRepeat) await this.stop();
+        await this.start();
+      },
     });
-    const driver = startDriver(this.#command, (error) => fail(error));
-    this.#process = { driver, crash };
-    await play(warmUp, driver, crash);
-    return { driver, crash };
   }
 
-  /** Repeats a failed script only if it is timed, or if this process has stalled. */
-  async play(script: Script): Promise<void> {
-    for (let run = 1; ; run++) {
-      const delays = monitorEventLoopDelay({ resolution: 100 });
-      delays.enable();
-      try {
-        const { driver, crash } = await this.start();
-        return await play(script, driver, crash);
-      } catch (error) {
-        await this.stop();
-        if (run === runsMax || !(script.isTimed || delays.max / 1e6 > stallMs)) throw error;
-        console.log(`again ${script.rule}: ${(error as Error).message.split("\n")[0]}`);
-      } finally {
-        delays.disable();
-      }
+  stop(): Promise<void> {
+    return this.#driver.stop();
+  }
+
+  async #playOnce(script: Script): Promise<void> {
+    try {
+      await play(script, this.#driver.lend());
+    } catch (error) {
+      await this.stop();
+      throw error;
     }
-  }
-
-  async stop(): Promise<void> {
-    await this.#process?.driver.kill();
-    this.#process = null;
   }
 }
 
@@ -98,7 +87,7 @@ export async function runProtocol(report: Report, word: string): Promise<void> {
       report.skip(`the protocol of the ${name} client`, reason);
       continue;
     }
-    const players = own.slice(0, concurrency).map(() => new Player(command));
+    const players = own.slice(0, concurrency).map(() => new Player(command, name));
     // The loops share one iterator, so each script runs once.
     const queue = own.values();
     const playAll = async (player: Player) => {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { connect } from "../../../../src/client/index.ts";
 import { patient } from "../../../sdk/time.ts";
 import { at } from "../../../support/nodes/cluster.ts";
-import { type Context, EarlyExpiry, expect, replaceNode, type Scenario } from "../scenario.ts";
+import { type Context, expect, replaceNode, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 
 async function releaseByToken(context: Context): Promise<void> {
@@ -19,7 +19,7 @@ async function wipe(context: Context, { outlastsLease }: { readonly outlastsLeas
   const { holders } = await other.check(name);
   await other.close();
   proxy.cut(true);
-  if (!(await lock.state()).held) throw new EarlyExpiry("the lock was lost before the node");
+  await expect(lock.state(), { held: true });
   const { leaseId, token } = at(holders, 0);
   await replaceNode(cluster);
   // With the same owner, the service itself sees no difference.

@@ -7,7 +7,7 @@ import { connect as connectOther } from "../../../../src/client/index.ts";
 import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { protect } from "../../../support/protection.ts";
-import { type Context, EarlyExpiry, expect, patient, type Scenario } from "../scenario.ts";
+import { type Context, expect, patient, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 
 /** Copies the data of the only node. The returned function makes the node return from that copy. */
@@ -77,7 +77,7 @@ export const holderScenarios: readonly Scenario[] = [
       await Promise.race([lock.asked(), lock.lost()]);
       await untilRenewed(context);
       await untilRenewed(context);
-      if (!(await lock.state()).held) throw new EarlyExpiry("the lease was not renewed");
+      await expect(lock.state(), { held: true });
       proxy.cut(true);
       assert.match((await lock.lost()).reason ?? "", /^(unreachable|expired)$/);
     },

@@ -100,7 +100,6 @@ export const lifecycleScenarios: readonly Scenario[] = [
   {
     rule: "lifecycle: a blocked program lets go after its longest hold, and keeps its other lock",
     connect: { isLazy: true },
-    isBrief: true,
     run: async ({ name, hold, send, other }) => {
       const kept = await hold({ names: [`${name}/kept`] });
       const before = performance.now();
@@ -113,7 +112,6 @@ export const lifecycleScenarios: readonly Scenario[] = [
   },
   {
     rule: "lifecycle: a leader learns that its longest hold is over, and a rival takes over",
-    isBrief: true,
     run: async ({ name, campaign, other }) => {
       const leader = campaign({ holdAtMostMs: 1_500 });
       await leader.token();

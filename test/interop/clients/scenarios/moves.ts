@@ -1,11 +1,10 @@
-// When a client moves its session to the leader, and when it stays. The proxies show where it is connected.
+// Clients move to the leader of a real cluster. The proxies show where they are connected. The scripts M1 to M4 of the
+// protocol test when they stay.
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { at, leaderOf, until } from "../../../support/nodes/cluster.ts";
 import type { TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
-import type { ConnectFields } from "../driver.ts";
-import { type Context, expect, type Scenario, Stall } from "../scenario.ts";
+import { type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, post } from "./disturbances.ts";
 
 async function rolesIn({ cluster, proxies }: Context) {
@@ -21,23 +20,26 @@ async function becomeBusy({ name, hold }: Context): Promise<void> {
   for (let count = 0; count < 32; count++) await expect((await hold({ names: [`${name}/busy`] })).unlock());
 }
 
-async function connectToFollower({ connect }: Context, roles: Roles, fields?: Partial<ConnectFields>): Promise<void> {
+async function connectToFollower({ connect }: Context, roles: Roles): Promise<void> {
   const others = [roles.leader, roles.third];
   for (const proxy of others) proxy.cut(true);
-  await expect(connect(fields));
+  await expect(connect());
   for (const proxy of others) proxy.cut(false);
 }
 
-/** Waits until the client has only a connection through `proxy`, and has reported no disconnection. */
-async function untilOnlyAt(proxy: TcpProxy, { proxies, cluster, send }: Context, leader: number): Promise<void> {
+const disconnectionsOf = async ({ send }: Context) => (await send({ op: "disconnections" })).disconnections;
+
+/** Waits until the client has only a connection to the leader. It must not report more disconnections than `before`. */
+async function untilOnlyAt(leader: number, context: Context, before: unknown): Promise<void> {
+  const { proxies, cluster } = context;
+  const proxy = at(proxies, leader);
   await until("the client has one connection", async () => {
     const { open, total } = proxy.connections();
-    if (open === 0 && total > 0) throw new Stall("the client has left the node at which it should be");
-    if ((await leaderOf(cluster)) !== leader) throw new Stall("another node leads");
+    assert.ok(open > 0 || total === 0, "the client has left the node at which it should be");
+    assert.equal(await leaderOf(cluster), leader, "another node leads");
     return proxies.every((each) => each.connections().open > 0 === (each === proxy));
   });
-  const { disconnections } = await send({ op: "disconnections" });
-  if (disconnections !== 0) throw new Stall(`the client has reported ${disconnections} disconnections`);
+  assert.equal(await disconnectionsOf(context), before);
 }
 
 export const moveScenarios: readonly Scenario[] = [
@@ -49,12 +51,13 @@ export const moveScenarios: readonly Scenario[] = [
       const { name, hold, enqueue, other } = context;
       const roles = await rolesIn(context);
       await connectToFollower(context, roles);
+      const disconnections = await disconnectionsOf(context);
       const first = await hold();
       const second = await enqueue();
       const queue = async () => (await other.waiters(name)).map(({ request }) => request);
       const before = await queue();
       await becomeBusy(context);
-      await untilOnlyAt(roles.leader, context, roles.node);
+      await untilOnlyAt(roles.node, context, disconnections);
       assert.deepEqual(await queue(), before);
       await expect(first.unlock());
       assert.ok((await second.token()) > (await first.token()));
@@ -64,7 +67,6 @@ export const moveScenarios: readonly Scenario[] = [
   },
   {
     rule: "a client moves to the next leader after a transfer",
-    isBrief: true,
     nodes: 3,
     connect: null,
     run: async (context) => {
@@ -72,6 +74,7 @@ export const moveScenarios: readonly Scenario[] = [
       // Only a renewal names the next leader.
       await connectToLeader({ ...context, connect: () => connect({ ttlMs: 9_000 }) });
       for (const proxy of proxies) proxy.cut(false);
+      const disconnections = await disconnectionsOf(context);
       const lock = await hold();
       await becomeBusy(context);
       const next = ((await leaderOf(cluster)) + 1) % 3;
@@ -81,92 +84,7 @@ export const moveScenarios: readonly Scenario[] = [
           () => false,
         ),
       );
-      await untilOnlyAt(at(proxies, next), context, next);
-      await expect(lock.unlock());
-    },
-  },
-  {
-    rule: "a client stays at a follower after the leader has dropped the session that it had moved there",
-    nodes: 3,
-    connect: null,
-    run: async (context) => {
-      const roles = await rolesIn(context);
-      const { leader, node } = roles;
-      await connectToFollower(context, roles);
-      await becomeBusy(context);
-      await untilOnlyAt(leader, context, node);
-      leader.cut(true);
-      const lock = await context.hold();
-      const disconnections = async () => (await context.send({ op: "disconnections" })).disconnections;
-      const before = await disconnections();
-      leader.cut(false);
-      await becomeBusy(context);
-      await sleep(1_200);
-      await expect(lock.unlock());
-      if ((await leaderOf(context.cluster)) !== node) throw new Stall("another node leads");
-      const { open } = leader.connections();
-      // After a late renewal, a client tries every node (C4).
-      if (open > 0 && (await disconnections()) !== before) throw new Stall("the client has given up the follower");
-      assert.equal(open, 0);
-    },
-  },
-  {
-    rule: "a busy client stays at a follower until its watch has ended",
-    nodes: 3,
-    connect: null,
-    run: async (context) => {
-      const roles = await rolesIn(context);
-      await connectToFollower(context, roles);
-      await context.hold();
-      const events = context.watch({ name: context.name });
-      await events.event();
-      await becomeBusy(context);
-      await sleep(1_200);
-      await untilOnlyAt(roles.follower, context, roles.node);
-      await events.stop();
-      await untilOnlyAt(roles.leader, context, roles.node);
-    },
-  },
-  {
-    rule: "a client stays at a follower if it is told to",
-    nodes: 3,
-    connect: null,
-    run: async (context) => {
-      const roles = await rolesIn(context);
-      await connectToFollower(context, roles, { followLeader: false });
-      await becomeBusy(context);
-      // A client that follows the leader begins within a second.
-      await sleep(1_200);
-      await untilOnlyAt(roles.follower, context, roles.node);
-    },
-  },
-  {
-    rule: "a client stays at a follower if the leader is not among its endpoints",
-    nodes: 3,
-    connect: null,
-    run: async (context) => {
-      const roles = await rolesIn(context);
-      const { follower, third } = roles;
-      await connectToFollower(context, roles, { endpoints: `127.0.0.1:${follower.port},127.0.0.1:${third.port}` });
-      const lock = await context.hold();
-      await becomeBusy(context);
-      await until("the client asks the other follower", () => third.connections().total > 0);
-      await untilOnlyAt(follower, context, roles.node);
-      await expect(lock.unlock());
-    },
-  },
-  {
-    rule: "a client stays at a follower, and keeps working, if the endpoint of the leader is silent",
-    nodes: 3,
-    connect: null,
-    run: async (context) => {
-      const roles = await rolesIn(context);
-      await connectToFollower(context, roles);
-      roles.leader.treat("back", { type: "hold" });
-      await becomeBusy(context);
-      await until("the client dials the leader", () => roles.leader.connections().total > 0);
-      const lock = await context.hold();
-      await untilOnlyAt(roles.follower, context, roles.node);
+      await untilOnlyAt(next, context, disconnections);
       await expect(lock.unlock());
     },
   },

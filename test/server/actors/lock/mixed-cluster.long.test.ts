@@ -13,7 +13,7 @@ import * as apply from "../../../../src/actors/lock/rules/apply.ts";
 import * as applyContext from "../../../../src/actors/lock/rules/apply-context.ts";
 import type { LockState } from "../../../../src/actors/lock/state.ts";
 import * as tables from "../../../../src/actors/lock/table/table.ts";
-import { buildRelease, compatibleReleases, isSince } from "../../../../tools/releases.ts";
+import { buildRelease, isSince, testedReleases } from "../../../../tools/releases.ts";
 import { fc } from "../../../support/fast-check.ts";
 import {
   acquire,
@@ -33,7 +33,7 @@ const test = suite("actors/lock: a mixed cluster");
 const current = { ...apply, ...applyContext, ...tables };
 
 /** Where each release has the modules of `current`. */
-const modules: Readonly<Record<(typeof compatibleReleases)[number], readonly string[]>> = {
+const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[]>> = {
   "9e4d005c": ["apply", "apply-context", "table"],
   a8c864a7: ["rules/apply", "rules/apply-context", "table/table"],
   cfb76f88: ["rules/apply", "rules/apply-context", "table/table"],
@@ -122,7 +122,7 @@ function compareWith(released: typeof current, canSetTtl: boolean): void {
   }
 }
 
-for (const name of compatibleReleases) {
+for (const name of testedReleases) {
   const released = await rulesOf(name);
   test(`an entry has the same outcome, events, changes of leases and digest as in ${name}`, () =>
     compareWith(released, isSince("cfb76f88", name)));

@@ -52,7 +52,6 @@ export const batchScripts: readonly Script[] = [
   },
   {
     rule: "B1 messages that wait are sent together, and a cancel does not pass its acquire",
-    isTimed: true,
     run: async (context) => {
       const { node, request, session } = context;
       const stream = await announce(context, congestedLimit);
@@ -98,7 +97,6 @@ export const batchScripts: readonly Script[] = [
   },
   {
     rule: "B3 a renewal and a pong pass the messages that wait for a slow node",
-    isTimed: true,
     run: async (context) => {
       const { node, send } = context;
       const stream = await announce(context, congestedLimit);

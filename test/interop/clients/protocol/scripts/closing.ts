@@ -12,7 +12,6 @@ const closeTimeout = /close_?timeout/i;
 export const closingScripts: readonly Script[] = [
   {
     rule: "E1 closing cancels and releases, and revokes the lease only after the responses",
-    isTimed: true,
     run: async ({ node, hold, request, send }) => {
       await hold("a", { lockDelayMs: 1_000, isPlain: true });
       node.withhold("acquire", "release");
@@ -32,7 +31,6 @@ export const closingScripts: readonly Script[] = [
   },
   {
     rule: "E2 closing waits anew after each confirmed release, and then warns about the remaining lock",
-    isTimed: true,
     run: async ({ node, hold, send, stderr }) => {
       for (const name of ["lock-1", "lock-2", "lock-3"]) await hold(name, { isPlain: true });
       node.withhold("release");
@@ -111,7 +109,6 @@ export const closingScripts: readonly Script[] = [
   {
     rule: "E3 closing does not revoke a lost lease under which a block still runs",
     connect: { ...unhurried, ttlMs: 3_000 },
-    isTimed: true,
     run: async ({ node, hold, send }) => {
       const lock = await hold("a");
       node.withhold("renew");
@@ -206,7 +203,6 @@ export const closingScripts: readonly Script[] = [
   {
     rule: "E4 a block that ends in time causes no warning, even if its release is confirmed after the close timeout",
     connect: { closeTimeoutMs: 1_500 },
-    isTimed: true,
     run: async ({ node, hold, send, stderr }) => {
       const lock = await hold("lock-1");
       node.withhold("release");

@@ -22,7 +22,6 @@ export const connectionScripts: readonly Script[] = [
     rule: "C4 if every response takes a quarter of the ttl, no lock is lost, and there is only one search",
     routes: 3,
     connect: { ttlMs: 6_000 },
-    isTimed: true,
     run: async ({ node, hold }) => {
       const lock = await hold("a");
       node.delayMs = 1_500;
@@ -133,7 +132,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C5 after a failure the next route is tried at once, and the rounds back off",
     routes: 3,
-    isTimed: true,
     run: async ({ node, session }) => {
       const last = await session();
       node.on("hello", ({ respond }) => respond(noLeader));
@@ -179,7 +177,6 @@ export const connectionScripts: readonly Script[] = [
     ({ route, silentDials, waitMs, wait }): Script => ({
       rule: `C6 a route that ${route} is dialled again only after ${wait}`,
       connect: null,
-      isTimed: true,
       run: async ({ node, connect }) => {
         node.silentDials = silentDials;
         node.on("hello", ({ respond }) => node.dials.length > 1 && respond());
@@ -195,7 +192,6 @@ export const connectionScripts: readonly Script[] = [
     (entrance, isProxy): Script => ({
       rule: `C7 a silent node behind ${entrance} costs no lock, although three attempts reach it`,
       connect: { ttlMs: 6_000 },
-      isTimed: true,
       run: async ({ node, hold, session }) => {
         const lock = await hold("a");
         (await session()).isSilent = true;
@@ -210,7 +206,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C8 an attempt that is silent beyond the patience can still win, and the others are then closed",
     connect: null,
-    isTimed: true,
     run: async ({ node, connect }) => {
       node.silentDials = Number.POSITIVE_INFINITY;
       const connected = connect({ ttlMs: 6_000 });
@@ -230,7 +225,6 @@ export const connectionScripts: readonly Script[] = [
     routes: 10,
     // Nine attempts take up to 24 s, and the lease must outlast them.
     connect: { ttlMs: 60_000 },
-    isTimed: true,
     run: async ({ node, hold, session }) => {
       await hold("a");
       node.withhold("hello");
@@ -247,7 +241,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C8 an accepted attempt ends after one ttl without a welcome",
     connect: null,
-    isTimed: true,
     run: async ({ node, connect, startedAt }) => {
       node.withhold("hello");
       const connected = connect({ ttlMs: 3_000 });
@@ -290,7 +283,6 @@ export const connectionScripts: readonly Script[] = [
     rule: "C10 the first connect gives up at once if all routes refuse the credentials or the connection",
     routes: 2,
     connect: null,
-    isTimed: true,
     run: async ({ node, send, startedAt }) => {
       const connect = () => send({ op: "connect", endpoints: node.endpoints.join(",") });
       node.on("hello", ({ respond }) => respond(unauthenticated));
@@ -304,7 +296,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C10 the error of the first connect names the host that a proxy does not know",
     connect: null,
-    isTimed: true,
     run: async ({ connect }) => {
       const codes = new Set<unknown>();
       for (const rejection of [unknownMethod, ...unknownHost]) {
@@ -330,7 +321,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C10 a connected client searches beyond its lease and all its timeouts",
     connect: { ttlMs: 2_000, connectTimeoutMs: 3_000, requestTimeoutMs: 3_000 },
-    isTimed: true,
     run: async ({ node, request, session }) => {
       node.on("hello", ({ respond }) => respond(noLeader));
       (await session()).end();
@@ -367,7 +357,6 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C11 a slow first welcome is no outage for first calls with a short wait",
     connect: null,
-    isTimed: true,
     run: async ({ node, connect, hold }) => {
       node.on("hello", ({ respond }) => setTimeout(respond, 800));
       await expect(connect({ isLazy: true }));

@@ -52,7 +52,6 @@ export const leaseScripts: readonly Script[] = [
   {
     rule: "L1 the deadline counts from before the renewal was sent, and a grant does not move it",
     connect: { ttlMs },
-    isTimed: true,
     run: async ({ node, hold, renewal }) => {
       node.withhold("renew", "hello");
       const renew = await renewal();
@@ -67,7 +66,6 @@ export const leaseScripts: readonly Script[] = [
     rule: "L1 the hellos that open a lease share a request id, and count from the first",
     routes: 2,
     connect: null,
-    isTimed: true,
     run: async ({ node, connect, hold }) => {
       node.withhold("renew", "hello");
       const connected = connect({ ttlMs });
@@ -93,7 +91,6 @@ export const leaseScripts: readonly Script[] = [
   {
     rule: "L2 a renewal counts although its response takes more than twice the patience",
     connect: { ttlMs },
-    isTimed: true,
     run: async ({ node, hold }) => {
       const lock = await hold("a");
       node.withhold("renew", "hello");
@@ -108,7 +105,6 @@ export const leaseScripts: readonly Script[] = [
     rule: "L2 a welcome counts although its stream does not become the session",
     routes: 2,
     connect: { ttlMs },
-    isTimed: true,
     run: async ({ node, hold, renewal, session }) => {
       const lock = await hold("a");
       node.withhold("renew", "hello");
@@ -125,7 +121,6 @@ export const leaseScripts: readonly Script[] = [
     rule: "L2 the welcome of an older hello does not move the deadline back",
     routes: 2,
     connect: { ttlMs },
-    isTimed: true,
     run: async ({ node, hold, session }) => {
       const lock = await hold("a");
       node.withhold("renew", "hello");
@@ -142,7 +137,6 @@ export const leaseScripts: readonly Script[] = [
     rule: "L2 if every response takes a quarter of a short ttl, the client connects and loses no lock",
     routes: 3,
     connect: null,
-    isTimed: true,
     run: async ({ node, connect, hold }) => {
       node.delayMs = 500;
       await expect(connect({ ttlMs: 2_000 }));
@@ -154,7 +148,6 @@ export const leaseScripts: readonly Script[] = [
   {
     rule: "L3 the interval is a third of the ttl, less a jitter, and counts from the sending",
     connect: { ttlMs: 3_000 },
-    isTimed: true,
     run: async ({ node }) => {
       node.delayMs = 100;
       await node.until("there are nine renewals", () => node.all("renew").length > 8);
@@ -165,7 +158,6 @@ export const leaseScripts: readonly Script[] = [
   },
   {
     rule: "L3 a long lease is renewed after 5 s",
-    isTimed: true,
     run: async ({ node, startedAt }) => {
       const renew = await node.next("renew");
       assertAtLeast(renew.at - startedAt, 4_500);
@@ -174,7 +166,6 @@ export const leaseScripts: readonly Script[] = [
   },
   {
     rule: "L3 UNAVAILABLE makes the renewal due at once, and only one is open",
-    isTimed: true,
     run: async ({ node, renewal }) => {
       node.withhold("renew", "hello");
       assertAtMost((await renewal()).at - at(node.all("hello"), 0).at, 4_000);
@@ -185,7 +176,6 @@ export const leaseScripts: readonly Script[] = [
   {
     rule: "L4 a late response revives no lease, which is revoked only after its last lock is released",
     connect: { ttlMs: 3_000 },
-    isTimed: true,
     run: async ({ node, hold }) => {
       const lock = await hold("a");
       node.withhold("renew", "hello");
@@ -219,7 +209,6 @@ export const leaseScripts: readonly Script[] = [
   {
     rule: "L6 a holder is told of the risk in the last third of the ttl, and a renewal ends it",
     connect: { ttlMs },
-    isTimed: true,
     run: async ({ node, hold, startedAt }) => {
       const lock = await hold("a");
       node.withhold("renew", "hello");

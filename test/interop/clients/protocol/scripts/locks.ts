@@ -118,7 +118,6 @@ export const lockScripts: readonly Script[] = [
   ...[false, true].map(
     (isPlain): Script => ({
       rule: `G5 a longest hold ends only its ${isPlain ? "plain lock" : "block's lock"}, after the notice and the lock-delay`,
-      isTimed: true,
       run: async ({ node, hold }) => {
         const other = await hold("other", { holdAtMostMs: hourMs });
         const before = performance.now();
@@ -138,7 +137,6 @@ export const lockScripts: readonly Script[] = [
   ),
   {
     rule: "G5 a longest hold counts from the grant, and a release in time is the only one",
-    isTimed: true,
     run: async ({ node, request }) => {
       node.withhold("acquire");
       const lock = request("a", { holdAtMostMs: 2_000 });
@@ -155,7 +153,6 @@ export const lockScripts: readonly Script[] = [
   },
   {
     rule: "G5 the end of the block ends the notice",
-    isTimed: true,
     run: async ({ node, hold }) => {
       const lock = await hold("a", { holdAtMostMs: 1_000, lockDelayMs: hourMs });
       await lock.lost();
@@ -166,7 +163,6 @@ export const lockScripts: readonly Script[] = [
   },
   {
     rule: "G5 no comparison ends a grant during its notice",
-    isTimed: true,
     run: async ({ node, hold, renewal }) => {
       await hold("other");
       await (await hold("a", { holdAtMostMs: 1_000, lockDelayMs: hourMs })).lost();
@@ -180,7 +176,6 @@ export const lockScripts: readonly Script[] = [
   {
     rule: "G5 a longest hold also ends a lock that closing has kept",
     connect: { closeTimeoutMs: hourMs },
-    isTimed: true,
     run: async ({ node, hold, send }) => {
       const before = performance.now();
       const lock = await hold("a", { holdAtMostMs: 2_000 });

@@ -131,7 +131,6 @@ export const moveScripts: readonly Script[] = [
   {
     rule: "M3 a move is no disconnection, and its open calls are retried if the leader is overloaded",
     routes: 2,
-    isTimed: true,
     run: async (context) => {
       const { node, request, disconnections } = context;
       await sendRequests(context);

@@ -93,7 +93,6 @@ export const requestScripts: readonly Script[] = [
   {
     rule: "R2 the pause before a retry doubles up to a tenth of the ttl",
     connect: { ttlMs: 3_000 },
-    isTimed: true,
     run: async ({ node, hold }) => {
       respondWith(node, "acquire", Array(10).fill(rateLimited));
       await hold("a");
@@ -145,7 +144,6 @@ export const requestScripts: readonly Script[] = [
   },
   {
     rule: "R6 a wait is cancelled after its margin, and a slow answer of a late session makes it WAIT_TIMEOUT",
-    isTimed: true,
     run: async ({ node, request, renewal }) => {
       node.withhold("acquire", "cancel", "renew", "hello");
       await renewal();
@@ -170,7 +168,6 @@ export const requestScripts: readonly Script[] = [
   {
     rule: "R6 a wait at a node that has fallen silent ends as an outage",
     connect: { requestTimeoutMs: 2_000 },
-    isTimed: true,
     run: async ({ node, request }) => {
       node.withhold("acquire", "cancel", "renew", "hello");
       const { response } = request("a", { waitMs: 1_000 });
@@ -181,7 +178,6 @@ export const requestScripts: readonly Script[] = [
   {
     rule: "R6 a late queue position and the cancellation share one request timeout",
     connect: { requestTimeoutMs: 4_000 },
-    isTimed: true,
     run: async ({ node, request }) => {
       node.withhold("acquire", "cancel");
       const { response } = request("a", { waitMs: 100 });

@@ -1,0 +1,141 @@
+// The one rule for repeats: a failed check runs again only if the machine, or one of its processes, has stalled during
+// it. A stall is measured with this process's timer and with /proc, and never concluded from the error.
+
+import type { ChildProcess } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+
+/** Shorter than the margin of every check that has a maximum time. */
+const stallMs = 300;
+const tickMs = 100;
+/** A thread has stalled if it has waited `stallMs` for a core within this many ticks. */
+const ticksPerWindow = 4;
+/** One pass after a failure would hide a fault that shows in every second run. */
+const passesAfterStall = 2;
+/** A machine that spoils so many runs cannot judge the check. */
+const repeatsMax = 5;
+
+const pausedOnPurpose = new Set<number | undefined>();
+let repeats = 0;
+
+/** Sends a signal. A pause that a test has caused itself is no stall. */
+export function signalChild(child: ChildProcess, signal: NodeJS.Signals): void {
+  if (signal === "SIGSTOP") pausedOnPurpose.add(child.pid);
+  child.kill(signal);
+  if (signal === "SIGCONT") pausedOnPurpose.delete(child.pid);
+}
+
+/** Prints and counts a line that begins with "again". The summaries of the runners count these lines. */
+export function noteRepeat(line: string): void {
+  repeats += 1;
+  console.log(line);
+}
+
+export const repeatCount = (): number => repeats;
+
+interface Options {
+  /** The processes of the check, whose descendants count too. Default: all that this process has started. */
+  readonly pids?: () => readonly number[];
+  /** Runs before each run, and is not measured, because a process that starts always waits for a core. */
+  readonly prepare?: (isRepeat: boolean) => Promise<unknown>;
+}
+
+/** Runs a check. If it fails during a stall, it must then pass twice in a row. Every other failure is final. */
+export async function despiteStalls<Result>(
+  name: string,
+  check: () => Promise<Result>,
+  { pids = () => [process.pid], prepare }: Options = {},
+): Promise<Result> {
+  for (let failures = 0, passesLeft = 1; ; ) {
+    await prepare?.(failures > 0);
+    const meter = new StallMeter(pids);
+    try {
+      const result = await check();
+      if (--passesLeft === 0) return result;
+    } catch (error) {
+      const stall = meter.read();
+      if (stall === null || ++failures > repeatsMax) throw error;
+      passesLeft = passesAfterStall;
+      noteRepeat(`\nagain ${name} (${stall}): ${String(error).split("\n")[0]}`);
+    } finally {
+      meter.stop();
+    }
+  }
+}
+
+class StallMeter {
+  readonly #pids: () => readonly number[];
+  readonly #timer = setInterval(() => this.#tick(), tickMs).unref();
+  #tickAt = performance.now();
+  #ticks = 0;
+  #watched: readonly number[] = [];
+  /** How long each thread has waited for a core since it has started. */
+  #waitedMs = new Map<string, number>();
+  #stall: string | null = null;
+
+  constructor(pids: () => readonly number[]) {
+    this.#pids = pids;
+    this.#readThreads();
+  }
+
+  /** The first stall so far. A check can fail before the late timer runs, so this measures once more. */
+  read(): string | null {
+    this.#tick();
+    this.#readThreads();
+    return this.#stall;
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #tick(): void {
+    const pauseMs = performance.now() - this.#tickAt - tickMs;
+    this.#tickAt = performance.now();
+    if (pauseMs >= stallMs) this.#stall ??= `the test has paused for ${pauseMs.toFixed(0)} ms`;
+    const stopped = this.#watched.find((pid) => statusOf(pid)[0] === "T" && !pausedOnPurpose.has(pid));
+    if (stopped !== undefined) this.#stall ??= `process ${stopped} was stopped`;
+    if (++this.#ticks % ticksPerWindow === 0) this.#readThreads();
+  }
+
+  #readThreads(): void {
+    this.#watched = withDescendants(this.#pids());
+    const before = this.#waitedMs;
+    this.#waitedMs = new Map();
+    for (const pid of new Set([process.pid, ...this.#watched])) {
+      for (const thread of entriesOf(`/proc/${pid}/task`)) {
+        const waitedMs = Number(textOf(`/proc/${pid}/task/${thread}/schedstat`).split(" ")[1]) / 1e6;
+        this.#waitedMs.set(thread, waitedMs);
+        const lostMs = waitedMs - (before.get(thread) ?? waitedMs);
+        if (lostMs >= stallMs) this.#stall ??= `process ${pid} has waited ${lostMs.toFixed(0)} ms for a core`;
+      }
+    }
+  }
+}
+
+let parents = new Map<number, number>();
+
+function withDescendants(roots: readonly number[]): number[] {
+  const all = entriesOf("/proc").map(Number).filter(Number.isInteger);
+  parents = new Map(all.map((pid) => [pid, parents.get(pid) ?? Number(statusOf(pid)[1])]));
+  const found = new Set(roots);
+  for (const known of found) for (const [pid, parent] of parents) if (parent === known) found.add(pid);
+  return [...found];
+}
+
+/** The fields of /proc/PID/stat after the name: the state, the parent, and so on. */
+const statusOf = (pid: number): string[] =>
+  textOf(`/proc/${pid}/stat`)
+    .replace(/^.*\) /s, "")
+    .split(" ");
+
+const textOf = (path: string): string => ifPresent(() => readFileSync(path, "utf8"), "");
+const entriesOf = (path: string): string[] => ifPresent(() => readdirSync(path), []);
+
+/** A process can end at any time. On a system without /proc, only the timer measures. */
+function ifPresent<Value>(read: () => Value, absent: Value): Value {
+  try {
+    return read();
+  } catch {
+    return absent;
+  }
+}
