@@ -13,17 +13,40 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  all:
-    name: all checks (Node.js 20)
+  parts:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 15
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+          cache: npm
+      - id: list
+        run: |
+          names=$(.ci/run --list)
+          echo "names=$names" >> "$GITHUB_OUTPUT"
+
+  part:
+    name: ${{ matrix.part }}
+    needs: parts
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     steps:
       - uses: actions/checkout@v5
         with:
           # The tests of compatibility build the releases from the history.
           fetch-depth: 0
       - uses: ./.github/actions/tools
-      - run: .ci/run
+        with:
+          part: ${{ matrix.part }}
+      - run: .ci/run ${{ matrix.part }}
 
   test:
     name: tests (Node.js ${{ matrix.node }})
@@ -39,7 +62,8 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      - run: .ci/run setup lint types test medium
+      - run: .ci/run lint types test typescript-protocol
+      - run: npm test -- --medium
 
   macos:
     name: quick tests (macOS)

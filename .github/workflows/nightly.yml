@@ -9,13 +9,19 @@ permissions:
   contents: read
 
 jobs:
-  nightly:
-    name: planted bugs, long searches and containers
+  run:
+    name: .ci/run ${{ matrix.part }}
     runs-on: ubuntu-latest
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [all, nightly]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - uses: ./.github/actions/tools
-      - run: npm run nightly
+        with:
+          part: ${{ matrix.part }}
+      - run: .ci/run ${{ matrix.part }}

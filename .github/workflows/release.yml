@@ -9,6 +9,18 @@ permissions:
   contents: read
 
 jobs:
+  checks:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/tools
+        with:
+          part: all
+      - run: .ci/run all
+
   build:
     name: archive and wheel (${{ matrix.runner }})
     runs-on: ${{ matrix.runner }}
@@ -39,7 +51,7 @@ jobs:
 
   attach:
     if: github.event_name == 'push'
-    needs: build
+    needs: [checks, build]
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions:

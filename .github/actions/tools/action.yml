@@ -1,6 +1,11 @@
 name: Tools
 description: Installs what .ci/run needs, and restores its caches.
 
+inputs:
+  part:
+    description: The argument of .ci/run. Each has a cache of its own.
+    required: true
+
 runs:
   using: composite
   steps:
@@ -23,8 +28,8 @@ runs:
           ~/.cache/lockmgr
           ~/.cache/go-build
           ~/go/pkg/mod
-        key: tools-${{ runner.os }}-${{ github.job }}-${{ hashFiles('tools/releases.ts', 'test/interop/**', 'test/deploy/**', 'clients/*/go.sum', 'clients/*/requirements*.txt') }}
-        restore-keys: tools-${{ runner.os }}-
+        key: tools-${{ runner.os }}-${{ inputs.part }}-${{ hashFiles('tools/releases.ts', 'test/support/**', 'test/interop/**', 'test/deploy/**', 'clients/*/go.sum', 'clients/*/requirements*.txt') }}
+        restore-keys: tools-${{ runner.os }}-${{ inputs.part }}-
     # The test of a full disk mounts a small one in a user namespace, which Ubuntu does not allow by default.
     - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       shell: bash

@@ -1,0 +1,66 @@
+// The table of `.ci/run`, against the files of this checkout.
+
+import assert from "node:assert/strict";
+import { suite } from "uvu";
+import { type Files, fingerprintOf, readFiles, strayTests } from "../../../tools/ci/inputs.ts";
+import { parts } from "../../../tools/ci/parts.ts";
+import { has, needing } from "../../support/needs.ts";
+import { root } from "../../support/run.ts";
+
+const plain = suite("ci/parts");
+const test = needing("a git checkout", plain);
+
+const files: Files = has("a git checkout") ? readFiles(root) : new Map();
+const remembered = parts.filter(({ when }) => when === "changed");
+const all = remembered.map(({ name }) => name);
+const before = remembered.map((part) => fingerprintOf(part, parts, files));
+
+const withFile = (path: string): Files =>
+  new Map(files).set(path, { digest: "changed", imports: files.get(path)?.imports ?? [] });
+const runsAfter = (changed: Files): string[] =>
+  remembered.filter((part, index) => fingerprintOf(part, parts, changed) !== before[index]).map(({ name }) => name);
+
+for (const [index, part] of remembered.entries()) {
+  test(`${part.name} runs after a change of each of its inputs`, () => {
+    for (const pattern of new Set([...part.tests, ...part.inputs])) {
+      const isMatch = (path: string) => path === pattern || (path.startsWith(pattern) && !path.endsWith(".md"));
+      const path = pattern === "*.md" ? "README.md" : [...files.keys()].find(isMatch);
+      assert.ok(path !== undefined, `no file matches ${pattern}`);
+      assert.notEqual(fingerprintOf(part, parts, withFile(path)), before[index], path);
+    }
+  });
+}
+
+const effects: Readonly<Record<string, readonly string[]>> = {
+  "clients/go/lock.go": ["go", "go-protocol", "go-pages", "go-released", "packages", "together"],
+  "docs/use/PYTHON.md": ["python-pages", "packages", "docs"],
+  "src/storage/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
+  "test/cli/terminal.ts": ["cli"],
+  ".github/dependabot.yml": [],
+  "package-lock.json": all,
+  "src/unknown/new.ts": all,
+  "clients/unknown/main.rs": all,
+};
+
+for (const [path, expected] of Object.entries(effects)) {
+  test(`a change of ${path} runs ${expected === all ? "every part" : `${expected.length} parts`}`, () =>
+    assert.deepEqual(runsAfter(withFile(path)).sort(), [...expected].sort()));
+}
+
+test("a part runs if an input is removed, or if test code that it imports from another part changes", () => {
+  const without = new Map(files);
+  without.delete("helm/lockmgr/values.yaml");
+  assert.ok(runsAfter(without).includes("charts"));
+  assert.ok(runsAfter(withFile("test/docs/page.ts")).includes("go-pages"));
+});
+
+test("every test file belongs to a part", () => assert.deepEqual(strayTests(parts, files), []));
+
+test("a test file that no part runs is found", () => {
+  for (const path of ["test/new/a.test.ts", "test/interop/clients/a.long.test.ts", "src/a.test.ts", "a/b_test.go"]) {
+    assert.deepEqual(strayTests(parts, withFile(path)), [path]);
+  }
+  assert.deepEqual(strayTests(parts, withFile("test/cli/new/a.long.test.ts")), []);
+});
+
+plain.run();

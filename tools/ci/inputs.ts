@@ -1,0 +1,68 @@
+// Decides which files are the inputs of a part, and gives them a fingerprint.
+
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join, posix } from "node:path";
+import type { Part } from "./parts.ts";
+
+/** The files of a checkout by their paths, which are relative to its root. */
+export type Files = ReadonlyMap<string, { readonly digest: string; readonly imports: readonly string[] }>;
+
+export const digestOf = (content: string | Buffer): string => createHash("sha256").update(content).digest("hex");
+
+/** All files that git does not ignore, as they are on the disk. */
+export function readFiles(root: string): Files {
+  const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  const paths = execFileSync("git", args, { cwd: root, encoding: "utf8" }).split("\0").sort();
+  const isFile = (path: string) => existsSync(join(root, path)) && statSync(join(root, path)).isFile();
+  return new Map(
+    paths.filter(isFile).map((path) => {
+      const content = readFileSync(join(root, path));
+      const digest = `${digestOf(content)} ${statSync(join(root, path)).mode & 0o100}`;
+      return [path, { digest, imports: /^(test|bench|tools)\/.*\.ts$/.test(path) ? importsOf(path, content) : [] }];
+    }),
+  );
+}
+
+/** Also finds the programs that a file starts by their URL. */
+function importsOf(path: string, content: Buffer): string[] {
+  return [...content.toString().matchAll(/(?:from |import |import\(|new URL\()"([\w./-]+)\.[jt]s"/g)]
+    .map(([, relative]) => posix.join(path, "..", `${relative}.ts`))
+    .filter((imported) => !imported.startsWith("src/"));
+}
+
+function matches(patterns: readonly string[], path: string): boolean {
+  if (path.endsWith(".md")) return patterns.includes("*.md") || patterns.includes(path);
+  return patterns.some((pattern) => (pattern.endsWith("/") ? path.startsWith(pattern) : path === pattern));
+}
+
+const knownPatterns = (table: readonly Part[]): string[] => [
+  ...new Set(table.flatMap(({ when, tests, inputs }) => (when === "nightly" ? [] : [...tests, ...inputs]))),
+];
+
+function inputsOf(part: Part, table: readonly Part[], files: Files): string[] {
+  const [paths, known] = [[...files.keys()], knownPatterns(table)];
+  const code = new Set(paths.filter((path) => matches(part.tests, path)));
+  for (const path of code) for (const imported of files.get(path)?.imports ?? []) code.add(imported);
+  return paths.filter((path) => code.has(path) || matches(part.inputs, path) || !matches(known, path));
+}
+
+export const fingerprintOf = (part: Part, table: readonly Part[], files: Files): string =>
+  digestOf(
+    inputsOf(part, table, files)
+      .map((path) => `${path} ${files.get(path)?.digest}`)
+      .join("\n"),
+  );
+
+/** The test files that no part would run. */
+export function strayTests(table: readonly Part[], files: Files): string[] {
+  const known = knownPatterns(table);
+  const commands = table.filter(({ when }) => when !== "nightly").flatMap((part) => part.commands);
+  const folders = commands.flatMap((command) => /^npm test -- --medium --long (\S+)$/.exec(command)?.[1] ?? []);
+  return [...files.keys()].filter((path) => {
+    if (/\.(medium|long)\.test\.ts$/.test(path)) return !matches(folders, path);
+    if (/\.test\.[cm]?[jt]sx?$/.test(path) && !/^test\/.*\.test\.ts$/.test(path)) return true;
+    return /^test\/|_test\.go$|Test\.java$|(^|\/)test_\w+\.py$/.test(path) && !matches(known, path);
+  });
+}

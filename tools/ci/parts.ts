@@ -1,0 +1,212 @@
+// The parts of `.ci/run`, and what each depends on. A file that this table does not know is an input of every part.
+//
+// A path that ends with "/" stands for the files in that folder except its pages, and "*.md" stands for all pages.
+
+export interface Part {
+  readonly name: string;
+  /** An `always` part ignores earlier results. A `nightly` one does too, and runs only on request. */
+  readonly when: "always" | "changed" | "nightly";
+  /** Shell commands. Each ends its output with "N passed, N failed", unless the part has no `tests`. */
+  readonly commands: readonly string[];
+  /** Its test code. These files are inputs, and so is all that they import from test/, bench/ and tools/. */
+  readonly tests: readonly string[];
+  /** What that code tests or reads. */
+  readonly inputs: readonly string[];
+  /** The programs of the machine that it runs, beside `commonTools`. */
+  readonly tools: readonly Tool[];
+  /** It mostly waits, so it can run beside a part that computes. */
+  readonly waits?: true;
+}
+
+/** The command that prints the version of each tool. */
+export const versionCommands = {
+  system: "uname -srm; cat /etc/os-release",
+  node: "node --version; npm --version",
+  git: "git --version",
+  shells: "bash --version; zsh --version; fish --version; flock --version; make --version",
+  terminal: "curl --version; jq --version; openssl version; grpcurl --version",
+  go: "go version; cc --version",
+  python: "python3 --version; cc --version",
+  java: "java -version; mvn --version; ls /usr/lib/jvm",
+  proxies: "nginx -v; haproxy -v; tinyproxy -v",
+  stores: 'redis-server --version; for p in postgres /usr/lib/postgresql/*/bin/postgres; do "$p" --version; done',
+  chromium: "chromium --version",
+  kubernetes:
+    "helm version; kubectl version --client; kube-apiserver --version; promtool --version; systemd-analyze --version",
+} as const;
+export type Tool = keyof typeof versionCommands;
+export const commonTools: readonly Tool[] = ["system", "node", "git"];
+
+/** What the server and the SDK are both built from, and the tools of all tests. */
+const shared = ["test/support/", "proto/", "src/actors/", "src/system/", "src/transport/generated/"];
+const server = [
+  ...shared,
+  ...["config/", "host/", "openapi/", "storage/", "transport/", "main.ts", "serve.ts"].map((path) => `src/${path}`),
+];
+const sdk = [...shared, "src/client/"];
+const commandLine = [...server, ...sdk, "src/cli/"];
+const product = [...commandLine, "src/console/"];
+
+const clients = {
+  typescript: { sources: sdk, tools: [], pages: [] },
+  python: {
+    sources: ["proto/", "clients/python/"],
+    tools: ["python"],
+    pages: ["clients/python/README.md", "docs/use/PYTHON.md"],
+  },
+  go: {
+    sources: ["proto/", "clients/go/"],
+    tools: ["go"],
+    pages: ["clients/go/README.md", "docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
+  },
+  java: {
+    sources: ["proto/", "clients/java/"],
+    tools: ["java"],
+    pages: ["clients/java/README.md", "docs/use/JAVA.md"],
+  },
+} as const;
+const allClients = Object.values(clients).flatMap(({ sources }) => sources);
+
+const check = (name: string, command: string, inputs: readonly string[] = []): Part => ({
+  name,
+  when: "always",
+  commands: [command],
+  tests: [],
+  inputs,
+  tools: [],
+});
+
+/** The medium and long tests of the folder test/NAME. */
+const folder = (name: string, inputs: readonly string[], tools: readonly Tool[] = []): Part => ({
+  name,
+  when: "changed",
+  commands: [`npm test -- --medium --long test/${name}/`],
+  tests: [`test/${name}/`],
+  inputs,
+  tools,
+});
+
+/** `runs` are the arguments of `npm run interop`. */
+const interop = (
+  name: string,
+  runs: readonly string[],
+  { tests, inputs, tools }: Pick<Part, "tests" | "inputs" | "tools">,
+): Part => ({
+  name,
+  when: "changed",
+  commands: runs.map((run) => `npm run interop -- ${run}`),
+  tests,
+  inputs: ["test/interop/main.ts", ...inputs],
+  tools,
+});
+
+const night = (name: string, commands: readonly string[]): Part => ({
+  name,
+  when: "nightly",
+  commands,
+  tests: ["test/"],
+  inputs: [],
+  tools: [],
+});
+
+/**
+ * The scenarios of every client use the SDK to watch the service. It is an input only of its own part, which runs the
+ * same scenarios. The test kits start their node with src/cli.
+ */
+function partsOf(language: keyof typeof clients): Part[] {
+  const { sources, tools, pages } = clients[language];
+  const tests = ["test/interop/clients/"];
+  const withNodes = [...server, ...sources, "src/cli/"];
+  const hasOwnChecks = language !== "typescript";
+  const parts = [
+    interop(language, [language, `networks ${language}:`, `proxies ${language}`, `guards ${language}`], {
+      tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
+      inputs: [...withNodes, "deploy/proxies/", "examples/", "bench/libraries/", "packages/wheel/"],
+      tools: [...tools, "proxies", "stores"],
+    }),
+    // Its node is scripted.
+    {
+      ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
+      waits: true as const,
+    },
+  ];
+  if (!hasOwnChecks) return parts;
+  return [
+    ...parts,
+    interop(`${language}-pages`, [`pages ${language}`], {
+      tests,
+      inputs: [...withNodes, ...pages, "docs/use/TESTING.md"],
+      tools,
+    }),
+    interop(`${language}-released`, [`released ${language}`], {
+      tests: ["test/released/programs/"],
+      inputs: [...withNodes, "test/interop/spring/"],
+      tools,
+    }),
+  ];
+}
+
+const seeds = (count: number, mode: string) => `npm run sim -- --seeds ${count} --from 3000 --mode ${mode}`;
+
+/** The parts start in this order. */
+export const parts: readonly Part[] = [
+  check("lint", "biome check --error-on-warnings .", ["biome.json", ".editorconfig", ".github/", "*.md"]),
+  check("types", "tsc -b", ["bench/"]),
+  check("proto", "buf lint", ["buf.yaml"]),
+  check("generated", "bash .ci/generated", ["buf.gen.yaml"]),
+  { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
+  { ...check("test", "npm test"), tests: ["test/tooling/"] },
+
+  ...(["java", "python", "go", "typescript"] as const).flatMap(partsOf),
+  folder("cluster", commandLine),
+  folder("cli", commandLine, ["shells", "terminal"]),
+  folder("server", [...server, "src/cli/"]),
+  folder("model", [...server, ...sdk]),
+  folder("sdk", commandLine),
+  folder("tooling", sdk),
+  folder("released", [...commandLine, "tools/migrate/"]),
+  folder("packages", [...product, ...allClients, "packages/", "helm/", "*.md"], ["python"]),
+  folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal"]),
+  folder("deploy", [...commandLine, "deploy/", "docs/operate/DEPLOYMENT.md"], ["terminal"]),
+  {
+    ...folder("deploy", [...commandLine, "deploy/", "helm/"], ["kubernetes", "python", "go"]),
+    name: "charts",
+    commands: ["npm run charts"],
+  },
+  interop("spring", ["spring"], {
+    tests: ["test/interop/spring/"],
+    inputs: [...server, ...clients.java.sources],
+    tools: ["java"],
+  }),
+  interop("together", ["together"], {
+    tests: ["test/interop/clients/"],
+    inputs: [...server, ...allClients],
+    tools: ["python", "go", "java"],
+  }),
+  interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
+  interop("foreign", ["stubs", "proxies foreign", "grpcurl"], {
+    tests: ["test/interop/foreign/", "test/interop/proxies/"],
+    inputs: [...commandLine, "deploy/proxies/", "docs/use/COMPATIBILITY.md", "docs/operate/SECURITY.md"],
+    tools: ["python", "go", "proxies", "terminal"],
+  }),
+  interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
+
+  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis"]),
+  night("mutants", ["npm run mutants", "npm run interop -- bugs"]),
+  night("searches", [
+    "npm run explore -- --quiet --max-states 100000",
+    "npm run sim -- --seeds 30 --from 2000",
+    ...["regions", "liveness", "queues", "members", "restores", "sdk"].map((mode) => seeds(10, mode)),
+    seeds(60, "wipes"),
+  ]),
+  night(
+    "releases",
+    [
+      "npm test -- --medium --long test/released/ mixed-cluster",
+      "npm run interop -- released",
+      "npm run interop -- pages",
+      "npm run charts",
+    ].map((command) => `RELEASES=all ${command}`),
+  ),
+  night("containers", ["npm run containers"]),
+];

@@ -1,0 +1,89 @@
+// Runs the parts that a request selects, some side by side, and prints the summary.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { failure, runCommand, sum, type Tally } from "./command.ts";
+import { fingerprintOf, readFiles, strayTests } from "./inputs.ts";
+import type { Part } from "./parts.ts";
+import { Passes } from "./passes.ts";
+
+export interface Run {
+  readonly root: string;
+  readonly table: readonly Part[];
+  readonly selected: readonly Part[];
+  /** Whether a part is left out if it has passed with the same inputs. */
+  readonly usesPasses: boolean;
+  readonly passesFolder: string;
+  readonly limitMs: number;
+  readonly print: (line: string) => void;
+}
+
+/** It only ends commands that hang. */
+const commandMsMax = 3_600_000;
+/** These change what a part tests. */
+const clearedVariables = { PAGES: undefined, RELEASES: undefined, UPDATE_GOLDENS: undefined };
+
+/** Returns whether all has passed. */
+export async function runParts({ root, table, selected, usesPasses, passesFolder, limitMs, print }: Run) {
+  const startedAt = performance.now();
+  const files = readFiles(root);
+  const earlier = new Passes(passesFolder);
+  const unchanged = selected.filter(
+    (part) => usesPasses && part.when === "changed" && earlier.has(part, fingerprintOf(part, table, files)),
+  );
+  const pending = selected.filter((part) => !unchanged.includes(part));
+  const tallies = strayTests(table, files).map((path) => failure(`no part of tools/ci/parts.ts runs ${path}`));
+  const times: string[] = [];
+
+  // The parts of a run share what they build from the checkout. test/support/cache.ts reads this variable.
+  const builds = mkdtempSync(join(tmpdir(), "lockmgr-ci."));
+  process.once("exit", () => rmSync(builds, { recursive: true, force: true }));
+  const env = { ...process.env, ...clearedVariables, SHARED_BUILDS: builds };
+
+  async function runPart(part: Part): Promise<void> {
+    const partStartedAt = performance.now();
+    const results: Tally[] = [];
+    for (const command of part.commands) {
+      print(`[${part.name}] $ ${command}`);
+      const leftMs = Math.min(commandMsMax, startedAt + limitMs - performance.now());
+      const options = { cwd: root, env, limitMs: leftMs, printsCounts: part.tests.length > 0 };
+      results.push(await runCommand(command, { ...options, print: (line) => print(`[${part.name}] ${line}`) }));
+    }
+    const tally = sum(results);
+    tallies.push(tally);
+    times.push(`${secondsSince(partStartedAt).padStart(6)} s  ${part.name}: ${countsOf(tally)}`);
+    if (part.when !== "changed") return;
+    const fingerprint = fingerprintOf(part, table, files);
+    const passes = new Passes(passesFolder);
+    // A skipped test may run next time. A file that was saved during the run has not been tested.
+    const isWhole = tally.skipped === 0 && fingerprint === fingerprintOf(part, table, readFiles(root));
+    if (tally.failed > 0) passes.remove(part, fingerprint);
+    else if (isWhole) passes.add(part, fingerprint);
+  }
+
+  const waiting = pending.filter(({ waits }) => waits);
+  const computing = pending.filter(({ waits }) => !waits);
+  const work = async (queue: Part[]) => {
+    for (let part = queue.shift(); part !== undefined; part = queue.shift()) await runPart(part);
+  };
+  // A nightly part fills the machine by itself.
+  const lanes = pending.some(({ when }) => when === "nightly") ? [computing] : [computing, computing];
+  await Promise.all([...lanes, waiting].map(work));
+
+  const total = sum(tallies);
+  print(`\n=== summary\n${times.join("\n")}\n${secondsSince(startedAt).padStart(6)} s  in all`);
+  if (unchanged.length > 0) {
+    const names = unchanged.map(({ name }) => name).join(", ");
+    print(`not run again, and not counted, because they have passed here with the same inputs: ${names}`);
+  }
+  for (const text of total.failures) print(`FAILED: ${text.replaceAll("\n", "\n  | ")}`);
+  print(`repeats after a stall: ${total.repeats}`);
+  print(countsOf(total));
+  return total.failed === 0;
+}
+
+const secondsSince = (start: number): string => ((performance.now() - start) / 1_000).toFixed(0);
+
+const countsOf = ({ passed, failed, skipped }: Tally): string =>
+  `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`;
