@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import * as assert from "uvu/assert";
 import { failureOf } from "../../src/cli/exit.ts";
 import { LockError } from "../../src/client/index.ts";
-import { unknownHost, withGateway } from "../interop/clients/protocol/gateway.ts";
 import { at } from "../support/nodes/cluster.ts";
+import { unknownHost, withGateway } from "../support/scripted-node/gateway.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../../support/nodes/cluster.ts";
+import { type Call, ScriptedNode, type Stream } from "../../../support/scripted-node/node.ts";
+import { noLeader } from "../../../support/scripted-node/table.ts";
 import type { Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
 import type { Loan } from "../reuse.ts";
 import { expect, patient, type Reader, type Request, startReader, startRequest } from "../scenario.ts";
-import { type Call, ScriptedNode, type Stream } from "./node.ts";
-import { noLeader } from "./table.ts";
 
 export interface Script {
   /** Begins with the number of a rule in PROTOCOL.md. */

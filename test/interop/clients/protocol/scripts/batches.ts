@@ -1,10 +1,10 @@
 // The rules of batches: B1 to B4.
 
 import assert from "node:assert/strict";
+import type { ScriptedNode, Stream } from "../../../../support/scripted-node/node.ts";
+import { noLeader } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import type { ScriptedNode, Stream } from "../node.ts";
 import { assertGranted, type Context, linger, type Script } from "../script.ts";
-import { noLeader } from "../table.ts";
 
 const padded = (bytes: number) => ({ metadata: "x".repeat(bytes) });
 

@@ -5,9 +5,9 @@ import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { Waiter } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
+import { error, filled, forbidden, unexpected } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import { assertKept, type Context, linger, type Script } from "../script.ts";
-import { error, filled, forbidden, unexpected } from "../table.ts";
 
 async function beginTerm({ node, renewal }: Context): Promise<void> {
   node.table.term++;

@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import { at } from "../../../../support/nodes/cluster.ts";
+import { unknownHost, unknownMethod, withGateway } from "../../../../support/scripted-node/gateway.ts";
+import type { Stream } from "../../../../support/scripted-node/node.ts";
+import { error, noLeader, queued, unauthenticated } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import { unknownHost, unknownMethod, withGateway } from "../gateway.ts";
-import type { Stream } from "../node.ts";
 import {
   assertAtLeast,
   assertAtMost,
@@ -15,7 +16,6 @@ import {
   patienceMsMax,
   type Script,
 } from "../script.ts";
-import { error, noLeader, queued, unauthenticated } from "../table.ts";
 
 export const connectionScripts: readonly Script[] = [
   {

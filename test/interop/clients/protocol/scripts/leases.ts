@@ -6,8 +6,9 @@ import type { ServerPayload } from "../../../../../src/client/threads/messages.t
 import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
+import type { Call } from "../../../../support/scripted-node/node.ts";
+import { error, leaseUnknown, noLeader, Table, usableMs, waitEnded } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import type { Call } from "../node.ts";
 import {
   assertAtLeast,
   assertAtMost,
@@ -18,7 +19,6 @@ import {
   pauseUntil,
   type Script,
 } from "../script.ts";
-import { error, leaseUnknown, noLeader, Table, usableMs, waitEnded } from "../table.ts";
 
 const ttlMs = 6_000;
 

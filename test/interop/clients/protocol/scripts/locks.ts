@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { Ending, EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
+import { error, forbidden, queued } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import { assertAtLeast, assertGranted, assertKept, linger, type Script } from "../script.ts";
-import { error, forbidden, queued } from "../table.ts";
 
 const alreadyReleased: ServerPayload = {
   $case: "released",

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
+import type { Call, ScriptedNode, Stream } from "../../../../support/scripted-node/node.ts";
+import { leaseUnknown, overloaded, queued, Table } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import type { Call, ScriptedNode, Stream } from "../node.ts";
 import { assertKept, type Context, linger, patienceMsMax, type Script } from "../script.ts";
-import { leaseUnknown, overloaded, queued, Table } from "../table.ts";
 
 const busyRequests = 32;
 

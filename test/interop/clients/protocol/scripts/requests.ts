@@ -6,9 +6,7 @@ import type { ServerPayload } from "../../../../../src/client/threads/messages.t
 import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Ending, EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
-import { expect } from "../../scenario.ts";
-import type { Kind, ScriptedNode } from "../node.ts";
-import { assertAtLeast, assertAtMost, assertPending, type Context, patienceMsMax, type Script } from "../script.ts";
+import type { Kind, ScriptedNode } from "../../../../support/scripted-node/node.ts";
 import {
   denied,
   error,
@@ -20,7 +18,9 @@ import {
   unauthenticated,
   unexpected,
   waitEnded,
-} from "../table.ts";
+} from "../../../../support/scripted-node/table.ts";
+import { expect } from "../../scenario.ts";
+import { assertAtLeast, assertAtMost, assertPending, type Context, patienceMsMax, type Script } from "../script.ts";
 
 const alwaysRetried = [noLeader, error(status.DEADLINE_EXCEEDED, "deadline-exceeded"), rateLimited];
 const timedOut = waitEnded(WaitEnd.WAIT_END_TIMEOUT);

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
+import { error, noLeader, page } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import type { Script } from "../script.ts";
-import { error, noLeader, page } from "../table.ts";
 
 const granted = (token: bigint) => ({ kind: EventKind.EVENT_KIND_GRANTED, token });
 

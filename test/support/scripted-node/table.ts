@@ -2,9 +2,9 @@
 // and nothing expires, so every loss is a decision of the client.
 
 import { status } from "@grpc/grpc-js";
-import type { ClientPayload, ServerPayload } from "../../../../src/client/threads/messages.ts";
-import type { AcquireRequest, Hello, WaitEnd } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Ending, Event, Holder, Lock, Obstacle } from "../../../../src/transport/generated/lockmgr/v1/types.ts";
+import type { ClientPayload, ServerPayload } from "../../../src/client/threads/messages.ts";
+import type { AcquireRequest, Hello, WaitEnd } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { Ending, Event, Holder, Lock, Obstacle } from "../../../src/transport/generated/lockmgr/v1/types.ts";
 
 /** A message with these fields, and the defaults of all others. */
 export const filled = <Message>(type: { decode(bytes: Uint8Array): Message }, fields: Partial<Message>): Message => ({

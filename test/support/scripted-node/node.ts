@@ -4,15 +4,15 @@
 import { EventEmitter, once } from "node:events";
 import { createServer, type Server as Listener, type Socket } from "node:net";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
-import type { ClientPayload, ServerPayload } from "../../../../src/client/threads/messages.ts";
+import type { ClientPayload, ServerPayload } from "../../../src/client/threads/messages.ts";
 import {
   type ClientMessage,
   LockServiceService,
   SessionRequest,
   type SessionResponse,
-} from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import type { Event } from "../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { freePort } from "../../../support/nodes/ports.ts";
+} from "../../../src/transport/generated/lockmgr/v1/lock.ts";
+import type { Event } from "../../../src/transport/generated/lockmgr/v1/types.ts";
+import { freePort } from "../nodes/ports.ts";
 import { noLeader, page, Table } from "./table.ts";
 
 export type Kind = ClientPayload["$case"];

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, type ServerHttp2Stream } from "node:http2";
-import { freePort } from "../../../support/nodes/ports.ts";
+import { freePort } from "../nodes/ports.ts";
 
 type Rejection = (stream: ServerHttp2Stream) => void;
 
