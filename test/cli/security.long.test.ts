@@ -11,10 +11,11 @@ import * as assert from "uvu/assert";
 import { ClusterServiceService } from "../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as StatusService } from "../../src/transport/generated/lowkey/v1/lock.ts";
-import { withFake } from "../sdk/fake-service.ts";
 import { newAuthority, writeCertificates } from "../support/certificates.ts";
 import { until } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { withNode } from "../support/scripted-node/node.ts";
+import { unauthenticated } from "../support/scripted-node/table.ts";
 import { command, startCommand } from "./commands.ts";
 
 const test = suite("cli/security");
@@ -107,12 +108,12 @@ test("run says that it has lost its lock because its token was revoked", () =>
   // After a long pause of a process, the lease can end before the token is rejected. Then the test tries again.
   until("run names the token", async () => {
     let isNamed = false;
-    await withFake(async (fake) => {
+    await withNode(async (node) => {
       const words = ["run", "a", "--ttl", "3s", "--grace", "0", "--", "sh", "-c", "echo started; exec sleep 600"];
-      const run = startCommand(words, { LOCKMGR_ENDPOINTS: fake.endpoint, LOCKMGR_TOKEN: "revoked" });
+      const run = startCommand(words, { LOCKMGR_ENDPOINTS: node.endpoint, LOCKMGR_TOKEN: "revoked" });
       await until("the command runs", () => run.stdout() !== "" || !run.isRunning());
-      fake.accepts = () => false;
-      fake.breakStreams();
+      node.on("hello", ({ respond }) => respond(unauthenticated));
+      node.endStreams();
       const { code, stderr } = await run.ended;
       isNamed = code === 20 && stderr.includes("; the service no longer accepts the token or the certificate: ");
     });

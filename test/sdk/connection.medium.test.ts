@@ -1,21 +1,20 @@
-// Connecting through several endpoints, and closing.
+// Connecting through several endpoints, reconnecting, and closing without a session.
 
-import { once } from "node:events";
-import { createConnection, createServer, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { type Client, connect } from "../../src/client/index.ts";
-import { until } from "../support/nodes/cluster.ts";
-import { freePort } from "../support/nodes/ports.ts";
+import { connect } from "../../src/client/index.ts";
 import { patienceMs } from "../support/patience.ts";
+import { rejection } from "../support/promises.ts";
+import { withNode } from "../support/scripted-node/node.ts";
+import { error, overloaded, unexpected } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { type FakeService, rejection, withFake } from "./fake-service.ts";
 import { patient, undisturbed } from "./time.ts";
-import { codeOf } from "./with-client.ts";
+import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("connecting and closing");
 
-const helloTo = (fake: FakeService) => fake.requestsOf("hello").length > 0;
+const unserved = error(status.UNIMPLEMENTED, "unserved");
 
 /** How long closing waits for a service that does not respond. */
 const closeMsMax = 3_000;
@@ -26,113 +25,76 @@ const timedOut = rejection(connect(closedPort, { ...patient, connectTimeoutMs: 8
 
 /** The same for a service with one node that accepts the connection and never opens a session, and one that is down. */
 let withoutQuorum: unknown;
-const withoutQuorumDone = withFake(async (fake) => {
-  fake.rule = ({ $case }) => $case === "hello";
-  withoutQuorum = await rejection(connect([fake.endpoint, closedPort], { ttlMs: 1_600, connectTimeoutMs: 8_000 }));
-});
-
-test("closing releases locks, ends the lease, and fails waiting calls", () =>
-  withFake(async (fake) => {
-    const client = await connect(fake.endpoint, patient);
-    const lock = await client.acquire("a");
-    const waiting = rejection(client.acquire("a"));
-    await fake.until(
-      (request) => request.$case === "acquire" && request !== fake.requests.find(({ $case }) => $case === "acquire"),
-    );
-    await client.close();
-    assert.is(codeOf(await waiting), "CLOSED");
-    assert.equal([lock.state, lock.lossReason, lock.signal.aborted], ["lost", "closed", true]);
-    assert.is(await lock.release(), "closed");
-    assert.is(codeOf(await rejection(client.acquire("b"))), "CLOSED");
-  }));
-
-/** How many locks and leases a client releases when it closes, and how many locks stay held. */
-async function releasedBy(close: (client: Client, fake: FakeService) => Promise<void>): Promise<number[]> {
-  const counts: number[] = [];
-  await withFake(async (fake) => {
-    const client = await connect(fake.endpoint, patient);
-    await client.acquire("a");
-    await close(client, fake);
-    counts.push(fake.requestsOf("release").length, fake.requestsOf("revokeLease").length, fake.holders.size);
-  });
-  return counts;
-}
-
-test("closing releases the locks and revokes the lease on the service", async () => {
-  assert.equal(
-    await undisturbed(closeMsMax, (within) => releasedBy((client) => within(() => client.close()))),
-    [1, 1, 0],
-  );
+const withoutQuorumDone = withNode(async (node) => {
+  node.withhold("hello");
+  withoutQuorum = await rejection(connect([node.endpoint, closedPort], { ttlMs: 1_600, connectTimeoutMs: 8_000 }));
 });
 
 test("a client that is closed without a session still releases its locks if it can reconnect quickly", async () => {
-  const left = await undisturbed(closeMsMax, (within) =>
-    releasedBy(async (client, fake) => {
-      const next = new Promise<() => void>((resolve) => {
-        fake.rule = ({ $case }, _reply, proceed) => {
-          if ($case === "hello") resolve(proceed);
-          return $case === "hello";
-        };
-      });
-      fake.breakStreams();
-      const welcome = await next;
+  const left = await undisturbed(closeMsMax, async (within) => {
+    const counts: number[] = [];
+    await withClient(async (client, node) => {
+      await client.acquire("a");
+      node.withhold("hello");
+      node.endStreams();
+      const hello = await node.next("hello");
       await within(async () => {
         const closing = client.close();
         // The worker thread receives `close` before it handles the welcome.
-        welcome();
+        hello.respond();
         await closing;
       });
-    }),
-  );
+      counts.push(node.all("release").length, node.all("revokeLease").length, node.table.held.length);
+    });
+    return counts;
+  });
   assert.equal(left, [1, 1, 0]);
 });
 
-test("an endpoint that does not offer the service is skipped", () =>
-  withFake((one) =>
-    withFake(async (other) => {
-      let hellos = 0;
-      for (const fake of [one, other]) {
-        fake.rule = ({ $case }) => {
-          if ($case !== "hello" || ++hellos > 1) return false;
-          fake.breakStreams(12);
-          return true;
-        };
-      }
-      const client = await connect([one.endpoint, other.endpoint], patient);
-      await client.close();
-      assert.ok(helloTo(one) && helloTo(other));
-    }),
+test("renewals continue if one became due while there was no session", () =>
+  withClient(
+    async (client, node) => {
+      await client.acquire("a");
+      // The second is sent when the first has been acknowledged.
+      await node.until("there are two renewals", () => node.all("renew").length >= 2);
+      node.on("hello", ({ respond }) => setTimeout(respond, 300));
+      node.endStreams();
+      const wanted = node.all("renew").length + 2;
+      await node.until("there are two more", () => node.all("renew").length >= wanted);
+    },
+    { ...patient, renewMs: 100 },
   ));
 
+test("an endpoint that does not offer the service is skipped", () =>
+  withNode(async (node) => {
+    await node.listen();
+    const errors = [unserved];
+    node.on("hello", ({ respond }) => respond(errors.shift()));
+    await (await connect(node.endpoints, patient)).close();
+    assert.is(new Set(node.all("hello").map(({ stream }) => stream.node)).size, 2);
+  }));
+
 test("connect retries after transient errors, and fails at once after permanent ones", () =>
-  withFake(async (fake) => {
-    let hellos = 0;
-    fake.rule = ({ $case }) => {
-      if ($case !== "hello" || ++hellos > 2) return false;
-      fake.breakStreams(hellos === 1 ? 13 : 8);
-      return true;
-    };
-    const client = await connect(fake.endpoint, patient);
-    await client.close();
-    assert.ok(hellos > 2);
-    fake.rule = () => {
-      fake.breakStreams(12);
-      return true;
-    };
-    assert.is(codeOf(await rejection(connect(fake.endpoint, patient))), "UNSUPPORTED");
+  withNode(async (node) => {
+    const errors = [unexpected, overloaded];
+    node.on("hello", ({ respond }) => respond(errors.shift()));
+    await (await connect(node.endpoint, patient)).close();
+    assert.ok(node.all("hello").length > 2);
+    node.on("hello", ({ respond }) => respond(unserved));
+    assert.is(codeOf(await rejection(connect(node.endpoint, patient))), "UNSUPPORTED");
   }));
 
 test("connect fails with UNREACHABLE after its timeout", async () => {
-  const error = await timedOut;
-  assert.is(codeOf(error), "UNREACHABLE");
-  assert.match((error as Error).message, /^cannot connect to 127\.0\.0\.1:9: connection refused \(gave up after 8s\)$/);
+  const failure = await timedOut;
+  assert.is(codeOf(failure), "UNREACHABLE");
+  assert.match(failure.message, /^cannot connect to 127\.0\.0\.1:9: connection refused \(gave up after 8s\)$/);
 });
 
 test("connect fails at once if all endpoints refuse the connection, unless a timeout is set", async () => {
-  const error = await rejection(connect([closedPort, "127.0.0.1:7"]));
-  assert.is(codeOf(error), "UNREACHABLE");
+  const failure = await rejection(connect([closedPort, "127.0.0.1:7"]));
+  assert.is(codeOf(failure), "UNREACHABLE");
   assert.match(
-    (error as Error).message,
+    failure.message,
     /^cannot connect to any of 2 endpoints; last error from 127\.0\.0\.1:\d: connection refused$/,
   );
 });
@@ -144,9 +106,9 @@ test("if any node responds but opens no session, the service has no quorum", asy
 });
 
 test("with the service down an acquire fails as unreachable, not as held", () =>
-  withFake(async (fake) => {
-    const client = await connect(fake.endpoint, { ...patient, requestTimeoutMs: 10 * patienceMs });
-    fake.stop();
+  withNode(async (node) => {
+    const client = await connect(node.endpoint, { ...patient, requestTimeoutMs: 10 * patienceMs });
+    node.close();
     assert.is(codeOf(await rejection(client.acquire("a", { waitMs: 100 }))), "UNREACHABLE");
     // The request timeout is much longer than this.
     const late = pause(patienceMs, new Error("the call has not failed"), { ref: false });
@@ -155,33 +117,20 @@ test("with the service down an acquire fails as unreachable, not as held", () =>
   }));
 
 test("an endpoint that refuses the connection is skipped", () =>
-  withFake(async (fake) => {
-    const client = await connect([closedPort, fake.endpoint], patient);
+  withNode(async (node) => {
+    const client = await connect([closedPort, node.endpoint], patient);
     await client.close();
-    assert.ok(helloTo(fake));
+    assert.ok(node.all("hello").length > 0);
   }));
 
 test("the connections of attempts that have lost are closed", () =>
-  withFake(async (fake) => {
-    const open = new Set<Socket>();
-    let count = 0;
-    const balancer = createServer((socket) => {
-      open.add(socket.on("close", () => open.delete(socket)).on("error", () => undefined));
-      if (++count <= 2) return void socket.resume();
-      const node = createConnection(Number(fake.endpoint.split(":")[1]), "127.0.0.1").on("error", () => undefined);
-      socket
-        .on("close", () => node.destroy())
-        .pipe(node)
-        .pipe(socket);
-    });
-    const port = await freePort();
-    await once(balancer.listen(port, "127.0.0.1"), "listening");
-    try {
-      await using _ = await connect(`127.0.0.1:${port}`, { ...patient, ttlMs: 4_000 });
-      await until("only the session is open", () => open.size === 1);
-    } finally {
-      balancer.close();
-    }
+  withNode(async (node) => {
+    node.silentDials = 2;
+    await using _ = await connect(node.endpoint, { ...patient, ttlMs: 4_000 });
+    await node.until(
+      "only the session is open",
+      () => node.dials.filter(({ socket }) => !socket.destroyed).length === 1,
+    );
   }));
 
 test.run();

@@ -3,8 +3,8 @@
 
 import * as assert from "uvu/assert";
 import type { ConnectOptions, Lock, LockState } from "../../src/client/index.ts";
+import { aborted, rejection } from "../support/promises.ts";
 import { suite } from "../support/suite.ts";
-import { aborted, type ClientPayload, type FakeService, rejection } from "./fake-service.ts";
 import { newGroup, patient } from "./time.ts";
 import { codeOf, type Use, withClient } from "./with-client.ts";
 
@@ -15,8 +15,8 @@ const losing = { ...patient, ttlMs: 10_000, renewMs: 500, atRiskMs: 4_500 };
 
 /** For tests that wait until a lock is lost or at risk. They run at the same time. */
 const concurrent = newGroup();
-const whileLosing = (use: Use, options: ConnectOptions = losing, overrides: Partial<FakeService> = {}) =>
-  concurrent(() => withClient(use, options, overrides));
+const whileLosing = (use: Use, options: ConnectOptions = losing, usableMs = (ttlMs: number) => 0.9 * ttlMs) =>
+  concurrent(() => withClient(use, options, { usableMs }));
 
 /** Records all changes of state from now on. */
 function statesOf(lock: Lock): LockState[] {
@@ -34,15 +34,15 @@ const becomes = (lock: Lock, wanted: LockState): Promise<void> =>
   });
 
 /** Without these requests neither the lease nor the session stays alive. */
-const isKeepalive = ({ $case }: ClientPayload) => $case === "renew" || $case === "hello" || $case === "ping";
+const keepalives = ["renew", "hello", "ping"] as const;
 
 test(
   "the signal is aborted before the service can grant the lock to another client",
-  whileLosing(async (client, fake) => {
+  whileLosing(async (client, node) => {
     const lock = await client.acquire("a");
     const order: string[] = [];
     // Nothing reaches the service from now on, so it expires the lease one ttl from now at the earliest.
-    fake.rule = (request) => isKeepalive(request);
+    node.withhold(...keepalives);
     const regranted = new Promise<void>((resolve) => setTimeout(resolve, losing.ttlMs)).then(() =>
       order.push("granted again"),
     );
@@ -51,67 +51,66 @@ test(
     assert.equal([lock.state, lock.lossReason, lock.remainingMs], ["lost", "unreachable", 0]);
     assert.is(codeOf(lock.signal.reason), "LOST");
     assert.is(codeOf(await rejection(Promise.resolve().then(() => lock.signal.throwIfAborted()))), "LOST");
-    fake.rule = () => false;
+    node.recover();
   }),
 );
 
 test(
   "a lock whose renewals fail is at risk before it is lost",
-  whileLosing(async (client, fake) => {
+  whileLosing(async (client, node) => {
     const lock = await client.acquire("a");
     const states = statesOf(lock);
-    fake.rule = (request) => isKeepalive(request);
+    node.withhold(...keepalives);
     await aborted(lock.signal);
     await Promise.resolve();
     assert.equal(states, ["at-risk", "lost"]);
-    fake.rule = () => false;
+    node.recover();
   }),
 );
 
 test(
   "a lock at risk is held again after a successful renewal",
   whileLosing(
-    async (client, fake) => {
+    async (client, node) => {
       const lock = await client.acquire("a");
       const states = statesOf(lock);
-      fake.rule = (request) => isKeepalive(request);
+      node.withhold(...keepalives);
       const heldAgain = becomes(lock, "held");
       await becomes(lock, "at-risk");
-      fake.rule = () => false;
-      fake.breakStreams();
+      node.recover();
       await heldAgain;
       assert.equal(states, ["at-risk", "held"]);
       assert.is(await lock.release(), "released");
     },
     // The lock is at risk early and for a long time, so a slow machine can still renew it.
     { ...patient, renewMs: 500, atRiskMs: patient.ttlMs / 2 },
-    { usableOf: (ttlMs) => ttlMs / 2n + 4_000n },
+    (ttlMs) => ttlMs / 2 + 4_000,
   ),
 );
 
 test(
   "releasing a lost lock returns how it was lost, and does not throw",
-  whileLosing(async (client, fake) => {
+  whileLosing(async (client, node) => {
     const lock = await client.acquire("a");
     const other = await client.acquire("b");
-    fake.rule = (request) => isKeepalive(request) || request.$case === "release";
+    node.withhold(...keepalives, "release");
     const releasing = other.release();
     await aborted(lock.signal);
     assert.is(await lock.release(), "unreachable");
     assert.is(await releasing, "unreachable");
-    fake.rule = () => false;
+    node.recover();
   }),
 );
 
 test(
   "withLock does not reject if only the release of the lock failed",
-  whileLosing(async (client, fake) => {
+  whileLosing(async (client, node) => {
     const work = async () => {
-      fake.rule = (request) => isKeepalive(request) || request.$case === "release";
+      node.withhold(...keepalives, "release");
       return "done";
     };
     assert.is(await client.withLock("a", work), "done");
-    fake.rule = () => false;
+    node.recover();
   }),
 );
 

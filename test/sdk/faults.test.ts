@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { settingOf } from "../../src/client/arguments/setting.ts";
 import { threadSource } from "../../src/client/host/thread.bundle.cjs";
 import type { FromKeeper } from "../../src/client/threads/messages.ts";
+import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
-import { withFake } from "./fake-service.ts";
 import { withProgram } from "./program.ts";
 
 const test = suite("exceptions");
@@ -27,10 +27,10 @@ const sabotage = `{
 }`;
 
 test("the worker thread continues to renew after exceptions, and reports the first", () =>
-  withFake(async (fake) => {
+  withNode(async (node) => {
     const { port1, port2: port } = new MessageChannel();
     const flag = new Int32Array(new SharedArrayBuffer(4));
-    const setting = settingOf(fake.endpoint, { ttlMs: 600_000, renewMs: 100 });
+    const setting = settingOf(node.endpoint, { ttlMs: 600_000, renewMs: 100 });
     const worker = new Worker(sabotage + threadSource, {
       eval: true,
       workerData: { setting, port, flag },
@@ -41,13 +41,12 @@ test("the worker thread continues to renew after exceptions, and reports the fir
       for (const each of messages) if (each.type === "faulted") faults.push(each.message);
     });
     try {
-      await fake.until(({ $case }) => $case === "renew");
+      await node.next("renew");
       flag[0] = 1;
-      let renewals = 0;
-      await Promise.race([
-        once(worker, "exit"),
-        fake.until(({ $case }) => $case === "renew" && flag[0] === 3 && ++renewals > 3),
-      ]);
+      const exited = once(worker, "exit").then(() => "exited");
+      for (let renewals = 0; renewals <= 3; renewals += flag[0] === 3 ? 1 : 0) {
+        assert.is.not(await Promise.race([exited, node.next("renew")]), "exited");
+      }
       assert.equal([flag[0], faults.map((text) => text.split("\n")[0])], [3, ["RangeError: sabotage"]]);
     } finally {
       await worker.terminate();
@@ -56,7 +55,7 @@ test("the worker thread continues to renew after exceptions, and reports the fir
   }));
 
 test("the timer of a deadline continues after an exception", () =>
-  withFake((fake) => {
+  withNode((node) => {
     const body = `
       const { uptime } = process;
       const lock = await client.acquire("a");
@@ -66,7 +65,7 @@ test("the timer of a deadline continues after an exception", () =>
       process.uptime = () => uptime() + 3600;
       await new Promise((resolve) => lock.signal.addEventListener("abort", resolve));
       print(lock.state);`;
-    return withProgram({ endpoints: fake.endpoint, options: { ttlMs: 600_000 }, body }, async ({ next }) =>
+    return withProgram({ endpoints: node.endpoint, options: { ttlMs: 600_000 }, body }, async ({ next }) =>
       assert.is(await next(), "lost"),
     );
   }));

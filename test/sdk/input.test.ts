@@ -2,8 +2,9 @@
 
 import * as assert from "uvu/assert";
 import { type Client, connect, LockError } from "../../src/client/index.ts";
+import { rejection } from "../support/promises.ts";
+import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
-import { rejection, withFake } from "./fake-service.ts";
 import { patient } from "./time.ts";
 
 const test = suite("invalid arguments");
@@ -29,8 +30,8 @@ const mistakes: Readonly<Record<string, (client: Client) => Promise<unknown>>> =
 };
 
 test("errors name the invalid argument, and the locks of the client stay held", () =>
-  withFake(async (fake) => {
-    await using client = await connect(fake.endpoint, patient);
+  withNode(async (node) => {
+    await using client = await connect(node.endpoint, patient);
     await using lock = await client.acquire("held");
     for (const [pattern, call] of Object.entries(mistakes)) {
       const error = await rejection(Promise.resolve(client).then(call));

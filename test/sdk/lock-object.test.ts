@@ -2,8 +2,8 @@
 // created late.
 
 import * as assert from "uvu/assert";
+import { aborted } from "../support/promises.ts";
 import { suite } from "../support/suite.ts";
-import { aborted } from "./fake-service.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("the object of a lock");

@@ -4,47 +4,47 @@ import * as assert from "uvu/assert";
 import { type Client, connect, type DetachedGrant, type LockError } from "../../src/client/index.ts";
 import { Origins, rememberedMin } from "../../src/client/queries/origins.ts";
 import type { FromKeeper } from "../../src/client/threads/messages.ts";
-import { EventKind, Holder, Waiter } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { EventKind, Holder, Lock, Waiter } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { rejection } from "../support/promises.ts";
+import type { ScriptedNode } from "../support/scripted-node/node.ts";
+import { filled, page, Table, unexpected } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { type FakeService, rejection } from "./fake-service.ts";
 import { patient } from "./time.ts";
-import { codeOf, type Use, withClient } from "./with-client.ts";
+import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("ids of another cluster");
 
-const inCluster = (use: Use) => withClient(use, patient, { clusterUid: "first" });
 const detach = (client: Client, name = "a") => client.acquireDetached(name, { ttlMs: 60_000 });
 const first = <Item>(items: AsyncIterable<Item>) => items[Symbol.asyncIterator]().next();
 const reconnected = (client: Client) => new Promise((resolve) => client.on("reconnected", resolve));
 
-async function wipe(client: Client, fake: FakeService, clusterUid = "second"): Promise<void> {
+async function wipe(client: Client, node: ScriptedNode): Promise<void> {
   const isBack = reconnected(client);
-  fake.wipe(clusterUid);
+  node.table = new Table("second");
+  node.endStreams();
   await isBack;
 }
 
 /** Lets `check` report this holder. */
-function report(fake: FakeService, token: bigint, leaseId: bigint): void {
-  const holders = [{ ...Holder.decode(Buffer.of()), token, leaseId }];
-  fake.rule = ({ $case }, reply) => {
-    if ($case !== "check") return false;
-    reply({ $case: "checked", value: { lock: { name: "a", holders, delays: [], queueLength: 0, limit: 0 } } });
-    return true;
-  };
+function report(node: ScriptedNode, token: bigint, leaseId: bigint): void {
+  const lock = filled(Lock, { name: "a", holders: [filled(Holder, { token, leaseId })] });
+  node.on("check", ({ respond }) => respond({ $case: "checked", value: { lock } }));
 }
+
+const grantToOther = ({ table }: ScriptedNode, token: number) =>
+  table.grants.unshift({ requestId: "other", name: "a", holder: filled(Holder, { token: BigInt(token) }) });
 
 const outcomeOf = (call: Promise<unknown>) => call.catch((error: LockError) => error.code);
 
 type Numbers = Pick<DetachedGrant, "token" | "leaseId">;
 
-async function assertAllRefused(client: Client, fake: FakeService, { token, leaseId }: Numbers): Promise<void> {
-  const sent: string[] = [];
-  fake.rule = ({ $case }, reply) => {
-    if ($case === "renew" || $case === "ping") return false;
-    sent.push($case);
-    reply({ $case: "error", value: { code: 13, message: "sent to another cluster", reason: "" } });
-    return true;
-  };
+async function assertAllRefused(client: Client, node: ScriptedNode, { token, leaseId }: Numbers): Promise<void> {
+  const sent = () =>
+    node.streams
+      .flatMap(({ batches }) => batches.flatMap(({ kinds }) => kinds))
+      .filter((kind) => kind !== "renew" && kind !== "ping");
+  const before = sent();
+  node.on("watch", ({ respond }) => respond(unexpected));
   const calls = [
     client.verify("a", token),
     first(client.watch({ leaseId })),
@@ -56,68 +56,66 @@ async function assertAllRefused(client: Client, fake: FakeService, { token, leas
     client.list({ leaseId }),
   ];
   const outcomes = await Promise.all(calls.map(outcomeOf));
-  fake.rule = () => false;
-  assert.equal(sent, []);
+  assert.equal(sent(), before);
   assert.equal(outcomes, [{ current: false, holder: null }, "REVISION_GONE", ...Array(6).fill("NOT_FOUND")]);
 }
 
 test("the numbers of own grants stay foreign, also after the program has seen them on another holder", () =>
-  inCluster(async (client, fake) => {
+  withClient(async (client, node) => {
     const [detached, { token: held, leaseId }] = [await detach(client), await client.acquire("b", { ttlMs: 61_000 })];
-    await wipe(client, fake);
+    await wipe(client, node);
     for (const token of [detached.token, held]) {
-      fake.holders.set("a", token);
-      report(fake, BigInt(token), BigInt(leaseId));
+      grantToOther(node, token);
+      report(node, BigInt(token), BigInt(leaseId));
       await client.check("a");
-      await assertAllRefused(client, fake, { token, leaseId });
+      await assertAllRefused(client, node, { token, leaseId });
     }
   }));
 
 test("the numbers in a report are foreign until the new cluster reports them", () =>
-  inCluster(async (client, fake) => {
-    report(fake, 5n, 6n);
+  withClient(async (client, node) => {
+    report(node, 5n, 6n);
     await client.check("a");
-    await wipe(client, fake);
-    await assertAllRefused(client, fake, { token: 5, leaseId: 6 });
-    report(fake, 5n, 6n);
+    await wipe(client, node);
+    await assertAllRefused(client, node, { token: 5, leaseId: 6 });
+    report(node, 5n, 6n);
     await client.check("a");
     assert.is(await client.releaseGrant({ token: 5, leaseId: 6 }), "released");
   }));
 
 test("a new grant works although it has the numbers of an old one, which no client releases", () =>
-  inCluster(async (client, fake) => {
+  withClient(async (client, node) => {
     const old = await detach(client);
-    await wipe(client, fake);
+    await wipe(client, node);
     const fresh = await detach(client);
     assert.equal(fresh, old);
-    await using other = await connect(fake.endpoint, patient);
+    await using other = await connect(node.endpoint, patient);
     for (const each of [client, other]) assert.is(codeOf(await rejection(each.releaseGrant(old))), "NOT_FOUND");
     assert.ok((await client.verify("a", fresh.token)).current);
     assert.is(await client.releaseGrant({ ...fresh }), "released");
-    assert.is(fake.holders.size, 0);
+    assert.equal(node.table.held, []);
   }));
 
 test("a token from elsewhere belongs to the cluster at the time of the call", () =>
-  inCluster(async (client, fake) => {
-    fake.rule = ({ $case }) => $case === "verify";
+  withClient(async (client, node) => {
+    node.withhold("verify");
     const verdict = client.verify("a", 9);
-    await fake.until(({ $case }) => $case === "verify");
-    fake.rule = () => false;
-    const isBack = wipe(client, fake);
-    fake.holders.set("a", 9);
+    await node.next("verify");
+    node.resume("verify");
+    const isBack = wipe(client, node);
+    grantToOther(node, 9);
     await isBack;
     assert.equal([(await verdict).current, (await client.verify("a", 9)).current], [false, true]);
   }));
 
 test("a watch does not resume after a revision of another cluster", () =>
-  inCluster(async (client, fake) => {
+  withClient(async (client, node) => {
     const events = client.watch({ lock: "a" })[Symbol.asyncIterator]();
     const next = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    fake.sendWatchEvents([{ kind: EventKind.EVENT_KIND_GRANTED, lock: "a", token: 1n, revision: 8n }], 8);
+    (await node.next("watch")).respond(page(18n, { kind: EventKind.EVENT_KIND_GRANTED }));
     const afterRevision = (await next).value.resumeAfter;
     await events.return?.();
-    await wipe(client, fake);
+    await wipe(client, node);
     const stop = new AbortController();
     const options = { afterRevision, signal: stop.signal, onBegun: () => stop.abort() };
     assert.is(await outcomeOf(first(client.watch({ lock: "a" }, options))), "REVISION_GONE");
@@ -125,36 +123,37 @@ test("a watch does not resume after a revision of another cluster", () =>
   }));
 
 test("a watch that has paused for a slow program does not continue in another cluster", () =>
-  inCluster(async (client, fake) => {
+  withClient(async (client, node) => {
     const stop = new AbortController();
     const events = client.watch({ lock: "a" }, { signal: stop.signal })[Symbol.asyncIterator]();
     const next = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    fake.sendWatchEvents(Array(10_001).fill({ kind: EventKind.EVENT_KIND_GRANTED }), 1);
+    const many = Array(10_001).fill({ kind: EventKind.EVENT_KIND_GRANTED });
+    (await node.next("watch")).respond(page(node.table.revision, ...many));
     await next;
-    await fake.until(({ $case }) => $case === "forget");
-    await wipe(client, fake);
+    await node.next("forget");
+    await wipe(client, node);
     // The new cluster reports the same revision to another watch.
     await new Promise((onBegun) => void outcomeOf(first(client.watch({ lock: "b" }, { onBegun }))));
-    fake.rule = ({ $case }) => {
-      if ($case === "watch") stop.abort();
-      return false;
-    };
+    node.on("watch", () => stop.abort());
     for (let count = 0; count < 10_000; count++) await events.next();
     assert.is(await outcomeOf(events.next()), "REVISION_GONE");
   }));
 
 test("a grant of a node that does not name its cluster is released after the upgrade", () =>
-  withClient(async (client, fake) => {
-    const grant = await detach(client);
-    const isBack = reconnected(client);
-    fake.clusterUid = "upgraded";
-    fake.breakStreams();
-    await isBack;
-    assert.is(await client.releaseGrant(grant), "released");
-    await wipe(client, fake);
-    assert.is(codeOf(await rejection(client.releaseGrant(grant))), "NOT_FOUND");
-  }));
+  withClient(
+    async (client, node) => {
+      const grant = await detach(client);
+      const isBack = reconnected(client);
+      node.table.clusterUid = "upgraded";
+      node.endStreams();
+      await isBack;
+      assert.is(await client.releaseGrant(grant), "released");
+      await wipe(client, node);
+      assert.is(codeOf(await rejection(client.releaseGrant(grant))), "NOT_FOUND");
+    },
+    patient,
+    { clusterUid: undefined },
+  ));
 
 const connected = (clusterUid: string): FromKeeper => ({ type: "connected", endpoint: "", leaseId: 1, clusterUid });
 

@@ -3,8 +3,8 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
-import { withFake } from "./fake-service.ts";
 import { type Program, withProgram } from "./program.ts";
 import { newGroup, patient } from "./time.ts";
 
@@ -16,15 +16,14 @@ const ttlMs = 10_000;
 
 /** Runs a program with `lock`, and with `events`, the number of abort events so far. */
 const withLock = (body: string, use: (program: Program & { readonly cut: () => void }) => Promise<void>) =>
-  withFake((fake) => {
+  withNode((node) => {
     const options = { ...patient, ttlMs, renewMs: 500 };
     const beginning = `const lock = await client.acquire("a");
        let events = 0;
        lock.signal.addEventListener("abort", () => events++);`;
-    const cut = () => {
-      fake.rule = ({ $case }) => ["renew", "hello", "ping"].includes($case);
-    };
-    return withProgram({ endpoints: fake.endpoint, options, body: `${beginning}\n${body}` }, (program) =>
+    node.table.usableMs = () => 0.9 * ttlMs;
+    const cut = () => node.withhold("renew", "hello", "ping");
+    return withProgram({ endpoints: node.endpoint, options, body: `${beginning}\n${body}` }, (program) =>
       use({ ...program, cut }),
     );
   });

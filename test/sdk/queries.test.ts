@@ -1,35 +1,33 @@
 // The error codes of calls that do not acquire locks, and messages that cross on the way.
 
+import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import type { LockOptions } from "../../src/client/api/options.ts";
 import { acquire } from "../../src/client/locks/acquire.ts";
 import { HeldLocks } from "../../src/client/locks/held-locks.ts";
 import type { CallMessage } from "../../src/client/threads/worker.ts";
+import { rejection } from "../support/promises.ts";
+import { error } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { rejection } from "./fake-service.ts";
 import { patient } from "./time.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("queries");
 
 test("revoking a lease that has ended fails with NOT_FOUND, and waitGraph limits its size", () =>
-  withClient(async (client, fake) => {
-    fake.rule = ({ $case }, reply) => {
-      if ($case === "revokeLease")
-        reply({ $case: "error", value: { code: 9, message: "over", reason: "lease-ended" } });
-      if ($case === "getWaitGraph") reply({ $case: "waitGraph", value: { waits: [], complete: true } });
-      return $case === "revokeLease" || $case === "getWaitGraph";
-    };
+  withClient(async (client, node) => {
+    node.on("revokeLease", ({ respond }) => respond(error(status.FAILED_PRECONDITION, "lease-ended")));
+    node.on("getWaitGraph", ({ respond }) => respond({ $case: "waitGraph", value: { waits: [], complete: true } }));
     assert.is(codeOf(await rejection(client.revokeLease(7))), "NOT_FOUND");
     await client.waitGraph({ limit: Number.POSITIVE_INFINITY });
-    assert.equal(fake.requestsOf("getWaitGraph"), [{ limit: 10_000, locks: [], pageToken: undefined }]);
-    fake.rule = () => false;
+    assert.equal(node.values("getWaitGraph"), [{ limit: 10_000, locks: [], pageToken: undefined }]);
+    node.resume("revokeLease");
   }));
 
 test("without a response a read fails with NO_QUORUM and a change with UNKNOWN_OUTCOME", () =>
   withClient(
-    async (client, fake) => {
-      fake.rule = ({ $case }) => $case === "check" || $case === "proclaim";
+    async (client, node) => {
+      node.withhold("check", "proclaim");
       assert.is(codeOf(await rejection(client.check("a"))), "NO_QUORUM");
       await using lock = await client.acquire("a");
       assert.is(codeOf(await rejection(lock.proclaim("text"))), "UNKNOWN_OUTCOME");
@@ -97,11 +95,11 @@ test("a listener that throws does not affect the other messages of its batch", a
 });
 
 test("only the requests of elect are marked as an election", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     await client.elect("a", { value: "me" });
     await client.acquire("b");
     assert.equal(
-      fake.requestsOf("acquire").map(({ election }) => election),
+      node.values("acquire").map(({ election }) => election),
       [true, undefined],
     );
   }));

@@ -8,8 +8,9 @@ import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
 import { type Cover, finishWork } from "../../src/client/locks/returned-work.ts";
+import { rejection } from "../support/promises.ts";
+import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
-import { rejection, withFake } from "./fake-service.ts";
 import { patient } from "./time.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
@@ -68,7 +69,7 @@ test("work that runs after the release is returned unstarted, with a warning tha
 });
 
 test("a process warns once for all its clients, with the logger or else on stderr", () =>
-  withFake(async ({ endpoint }) => {
+  withNode(async ({ endpoint }) => {
     const outputWith = (logger: string) => {
       const program = `
         import { connect } from ${JSON.stringify(urlOf(`index.${extension}`))};
@@ -111,7 +112,7 @@ test("after ten seconds, a warning names the unfinished work, the lock and the o
 test("coverReturnedWork of a call overrides that of the client", async () => {
   for (const ofClient of [true, false]) {
     await withClient(
-      async (client, fake) => {
+      async (client, node) => {
         for (const options of [{}, { coverReturnedWork: true }, { coverReturnedWork: false }]) {
           if (options.coverReturnedWork ?? ofClient) {
             const [state] = await client.withLock("a", options, ({ lock }) => [sleep(20).then(() => lock.state)]);
@@ -120,7 +121,7 @@ test("coverReturnedWork of a call overrides that of the client", async () => {
             const job = { done: new Promise(() => undefined) };
             assert.is(await client.withLock("a", options, async () => job), job);
           }
-          assert.is(fake.holders.size, 0);
+          assert.equal(node.table.held, []);
         }
       },
       { ...patient, coverReturnedWork: ofClient },
@@ -129,14 +130,14 @@ test("coverReturnedWork of a call overrides that of the client", async () => {
 });
 
 test("coverReturnedWork must be a boolean", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const options = { coverReturnedWork: "false" as unknown as boolean };
-    for (const call of [() => connect(fake.endpoint, options), () => client.withLock("a", options, () => 1)]) {
+    for (const call of [() => connect(node.endpoint, options), () => client.withLock("a", options, () => 1)]) {
       const error = await rejection(call());
       assert.is(codeOf(error), "INVALID");
       assert.match(String(error), 'coverReturnedWork must be true or false, not "false"');
     }
-    assert.is(fake.requestsOf("acquire").length, 0);
+    assert.is(node.all("acquire").length, 0);
   }));
 
 test.run();

@@ -4,8 +4,8 @@ import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import * as assert from "uvu/assert";
 import { nowMs } from "../../src/client/threads/monotonic.ts";
+import { aborted } from "../support/promises.ts";
 import { suite } from "../support/suite.ts";
-import { aborted } from "./fake-service.ts";
 import { patient } from "./time.ts";
 import { withClient } from "./with-client.ts";
 
@@ -41,10 +41,10 @@ onLinux("the signal is aborted without being read", () =>
 );
 
 onLinux("a renewal that became due is sent after the resume", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const lock = await client.acquire("a");
     suspend(5 * hourMs);
-    await fake.until(({ $case }) => $case === "renew");
+    await node.next("renew");
     assert.is(lock.state, "held");
   }, options),
 );

@@ -3,27 +3,24 @@
 import { trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import * as assert from "uvu/assert";
+import { rejection } from "../support/promises.ts";
+import { denied, noLeader } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { rejection } from "./fake-service.ts";
 import { patient } from "./time.ts";
 import { withClient } from "./with-client.ts";
 
 const test = suite("telemetry");
 
 test("an outage causes one event when it begins and one when it ends, however many attempts fail", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const events: string[] = [];
     client.on("disconnected", ({ code }) => events.push(code));
     client.on("disconnected", () => events.push("removed"))();
-    let hellos = 0;
-    fake.rule = ({ $case }) => {
-      if ($case !== "hello" || ++hellos > 2) return false;
-      fake.breakStreams();
-      return true;
-    };
-    fake.breakStreams();
+    const errors = [noLeader, noLeader];
+    node.on("hello", ({ respond }) => respond(errors.shift()));
+    for (const { socket } of node.dials) socket.destroy();
     events.push(await new Promise((resolve) => client.on("reconnected", resolve)));
-    assert.equal(events, ["UNREACHABLE", fake.endpoint]);
+    assert.equal(events, ["UNREACHABLE", node.endpoint]);
     assert.throws(() => client.on("lost" as never, () => undefined), /use "disconnected" or "reconnected"/);
   }));
 
@@ -57,7 +54,8 @@ test("a logger gets the messages of its levels", async () => {
 });
 
 test("waiting and holding are spans in the trace of the caller, and the work is a part of holding", () =>
-  withClient(async (client) => {
+  withClient(async (client, node) => {
+    node.on("acquire", ({ respond }) => respond(node.table.held.length > 0 ? denied : undefined));
     const exporter = new InMemorySpanExporter();
     new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
     await trace.getTracer("test").startActiveSpan("job", async (job) => {

@@ -1,4 +1,4 @@
-// Acquiring, waiting, aborting and releasing, with a fake service that can misbehave.
+// Acquiring, waiting, aborting and releasing, with a scripted node.
 
 import { spawn } from "node:child_process";
 import { PassThrough, pipeline, Readable, Writable } from "node:stream";
@@ -6,12 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
 import type { LockError } from "../../src/client/index.ts";
-import { connect } from "../../src/client/index.ts";
 import { WaitEnd } from "../../src/transport/generated/lockmgr/v1/lock.ts";
-import { Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
-import { at, withCluster } from "../support/nodes/cluster.ts";
+import { Lock, Mode, Obstacle } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { rejection } from "../support/promises.ts";
+import type { ScriptedNode } from "../support/scripted-node/node.ts";
+import { filled, queued, waitEnded } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { type FakeService, rejection } from "./fake-service.ts";
 import { patient, undisturbed } from "./time.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
@@ -20,10 +20,12 @@ const test = suite("acquiring locks");
 /** How long an aborted call waits for its cancellation, and a call that timed out for the name of the holder. */
 const confirmationMs = 500;
 /** Waits for the cancellation of a call that was aborted at `abortedAt`, in case the call did not wait for it. */
-async function untilCancelled(fake: FakeService, abortedAt: number): Promise<void> {
+async function untilCancelled(node: ScriptedNode, abortedAt: number): Promise<void> {
   if (performance.now() - abortedAt < confirmationMs) return;
-  await fake.until(({ $case }) => $case === "cancel" || $case === "release");
+  await node.until("the client gives up", () => node.all("cancel").length + node.all("release").length > 0);
 }
+
+const grantsOf = ({ table }: ScriptedNode) => table.grants.map(({ name, holder }) => [name, Number(holder.token)]);
 
 test("withLock holds the lock until the promises in a returned array have settled", () =>
   withClient(async (client) => {
@@ -113,61 +115,63 @@ test("withLock returns resources and data as they are, and calls no getter", () 
   }));
 
 test("withLock holds the lock while the function runs, and releases it", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const result = await client.withLock("a", async ({ token, signal, lock }) => {
-      assert.is(fake.holders.get("a"), token);
+      assert.equal(grantsOf(node), [["a", token]]);
       assert.not(signal.aborted);
       assert.is(lock.state, "held");
       return "done";
     });
     assert.is(result, "done");
-    assert.is(fake.holders.size, 0);
+    assert.equal(node.table.held, []);
   }));
 
 test("withLock releases the lock and rethrows the error of its function", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const own = new Error("own");
     assert.is(await rejection(client.withLock("a", () => Promise.reject(own))), own);
-    assert.is(fake.holders.size, 0);
+    assert.equal(node.table.held, []);
   }));
 
 test("`await using` releases a lock at the end of the block", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     {
       await using lock = await client.acquire("a");
-      assert.is(fake.holders.get("a"), lock.token);
+      assert.equal(grantsOf(node), [["a", lock.token]]);
     }
-    assert.is(fake.holders.size, 0);
+    assert.equal(node.table.held, []);
   }));
 
 test("release can be called twice, sends one request, and does not count as a loss", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const lock = await client.acquire("a");
     assert.equal(await Promise.all([lock.release(), lock.release()]), ["released", "released"]);
     assert.is(lock.state, "released");
     assert.not(lock.signal.aborted);
     assert.is(codeOf(await rejection(Promise.resolve().then(() => lock.throwIfLost()))), "NOT_HELD");
-    assert.is(fake.requestsOf("release").length, 1);
+    assert.is(node.all("release").length, 1);
   }));
 
 test("tryAcquire returns what blocks it, and does not wait", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const first = await client.tryAcquire("a");
     assert.ok(first.acquired);
+    const result = { $case: "held", value: filled(Obstacle, { lock: "a" }) } as const;
+    node.on("acquire", ({ respond }) => respond({ $case: "acquired", value: { result } }));
     const second = await client.tryAcquire("a");
     assert.equal(second, { acquired: false, name: "a", holder: null, delay: null, queueLength: 0 });
     assert.equal(
-      fake.requestsOf("acquire").map(({ waitMs }) => waitMs),
+      node.values("acquire").map(({ waitMs }) => waitMs),
       [0n, 0n],
     );
   }));
 
 test("proclaim changes the metadata of each of several locks", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     await using both = await client.acquireMany(["a", "b"]);
     await both.proclaim("half of it is done");
     assert.equal(
-      fake.requestsOf("proclaim").map(({ lock, metadata }) => [lock, metadata]),
+      node.values("proclaim").map(({ lock, metadata }) => [lock, metadata]),
       [
         ["a", "half of it is done"],
         ["b", "half of it is done"],
@@ -175,24 +179,20 @@ test("proclaim changes the metadata of each of several locks", () =>
     );
   }));
 
-test("a burst of large requests is sent in parts that a node accepts", () =>
-  withCluster({ size: 1 }, async ({ sites }) => {
-    await using client = await connect(at(sites, 0).grpc, patient);
-    const options = { metadata: "x".repeat(4_096), waitMs: 0 };
-    await Promise.all(Array.from({ length: 100 }, (_, number) => client.acquire(`lock-${number}`, options)));
-  }));
-
 test("acquireMany sends one request for all locks", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     await using both = await client.acquireMany(["a", { name: "b", mode: "shared" }]);
     assert.equal(both.names, ["a", "b"]);
-    assert.is(fake.requestsOf("acquire").length, 1);
-    assert.equal([fake.holders.get("a"), fake.holders.get("b")], [both.token, both.token]);
+    assert.is(node.all("acquire").length, 1);
+    assert.equal(grantsOf(node), [
+      ["a", both.token],
+      ["b", both.token],
+    ]);
   }));
 
 test("an aborted wait is cancelled on the service, and rejects with the reason of the signal as its cause", () =>
-  withClient(async (client, fake) => {
-    await using _held = await client.acquire("a");
+  withClient(async (client, node) => {
+    node.on("acquire", ({ respond }) => respond(queued));
     const controller = new AbortController();
     const startedAt = performance.now();
     const waiting = rejection(
@@ -200,73 +200,53 @@ test("an aborted wait is cancelled on the service, and rejects with the reason o
     );
     const error = (await waiting) as LockError;
     assert.equal([error.code, error.cause], ["ABORTED", "why"]);
-    await untilCancelled(fake, startedAt);
-    assert.is(fake.waiting("a"), 0);
-    assert.is(fake.requestsOf("cancel")[0]?.requestId, fake.requestsOf("acquire")[1]?.requestId);
+    await untilCancelled(node, startedAt);
+    assert.is(node.values("cancel")[0]?.requestId, (await node.next("acquire")).value.requestId);
   }));
 
 test("a wait that is aborted while its grant is on the way leaves no lock behind", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const controller = new AbortController();
-    fake.rule = (request, _reply, proceed) => {
-      if (request.$case !== "acquire") return false;
+    node.on("acquire", ({ respond }) => {
       controller.abort();
-      proceed();
-      return true;
-    };
+      respond();
+    });
     const startedAt = performance.now();
     const error = (await rejection(client.acquire("a", { signal: controller.signal }))) as LockError;
     assert.is(error.code, "ABORTED");
-    await untilCancelled(fake, startedAt);
-    assert.is(fake.holders.size, 0);
+    await untilCancelled(node, startedAt);
+    assert.equal(node.table.held, []);
   }));
 
 test("an exception in onQueued does not prevent the grant", () =>
-  withClient(async (client) => {
+  withClient(async (client, node) => {
     const mine = new Error("the listener's own");
     const thrown = new Promise((resolve) => process.once("uncaughtException", resolve));
-    const first = await client.acquire("a");
-    const second = client.acquire("a", {
+    node.on("acquire", ({ respond }) => respond(queued));
+    const waiting = client.acquire("a", {
       onQueued: () => {
         throw mine;
       },
     });
     assert.is(await thrown, mine);
-    await first.release();
-    assert.is(await (await second).release(), "released");
+    node.all("acquire").at(-1)?.respond();
+    assert.is(await (await waiting).release(), "released");
   }));
 
 test("with an aborted signal no request is sent", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     assert.is(codeOf(await rejection(client.acquire("a", { signal: AbortSignal.abort() }))), "ABORTED");
-    assert.is(fake.requestsOf("acquire").length, 0);
-  }));
-
-test("the client ends and cancels a wait that the service does not end in time", () =>
-  withClient(async (client, fake) => {
-    await using _held = await client.acquire("a");
-    const waitMs = 50;
-    const endsAt = performance.now() + waitMs;
-    assert.is(codeOf(await rejection(client.acquire("a", { waitMs }))), "WAIT_TIMEOUT");
-    await untilCancelled(fake, endsAt);
-    assert.is(fake.waiting("a"), 0);
+    assert.is(node.all("acquire").length, 0);
   }));
 
 test("the error of a wait that timed out names the holder", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const grant = { owner: "somebody", leaseId: 1n, token: 7n, grantedAtMs: 0n, remainingMs: 5n, ttlMs: 9n };
     const terms = { mode: Mode.MODE_EXCLUSIVE, permits: 1, metadata: "", context: "", lockDelayMs: 0n };
     const holder = { ...grant, ...terms, yielding: undefined };
-    fake.rule = ({ $case }, reply) => {
-      if ($case === "acquire") {
-        const value = { reason: WaitEnd.WAIT_END_TIMEOUT };
-        reply({ $case: "acquired", value: { result: { $case: "waitEnded", value } } });
-      } else if ($case === "check") {
-        const lock = { name: "a", holders: [holder], delays: [], queueLength: 2, limit: 0 };
-        reply({ $case: "checked", value: { lock } });
-      } else return false;
-      return true;
-    };
+    const lock = filled(Lock, { name: "a", holders: [holder], queueLength: 2 });
+    node.on("acquire", ({ respond }) => respond(waitEnded(WaitEnd.WAIT_END_TIMEOUT)));
+    node.on("check", ({ respond }) => respond({ $case: "checked", value: { lock } }));
     const waiting = () => rejection(client.acquire("a", { waitMs: 60_000 }));
     const error = (await undisturbed(confirmationMs, (within) => within(waiting))) as LockError;
     assert.is(error.code, "WAIT_TIMEOUT");
@@ -277,59 +257,23 @@ test("the error of a wait that timed out names the holder", () =>
     );
   }));
 
-test("a waiting request is sent again after a reconnect with the same request id, and granted once", () =>
-  withClient(async (client, fake) => {
-    const first = await client.acquire("a");
-    let breaks = 0;
-    const second = client.acquire("a", {
-      onQueued: () => {
-        breaks += 1;
-        if (breaks === 1) fake.breakStreams();
-        else void first.release();
-      },
-    });
-    const lock = await second;
-    const attempts = fake.requestsOf("acquire").slice(1);
-    assert.is(attempts.length, 2);
-    assert.is(attempts[0]?.requestId, attempts[1]?.requestId);
-    assert.is(lock.token, 2);
-    assert.is(fake.requestsOf("hello").at(-1)?.leaseId, BigInt(client.leaseId));
-  }));
-
-test("a request is retried with the same request id after a transient error", () =>
-  withClient(async (client, fake) => {
-    let refusals = 0;
-    fake.rule = (request, reply) => {
-      if (request.$case !== "acquire" || ++refusals > 2) return false;
-      reply({ $case: "error", value: { code: 14, message: "no leader", reason: "no-leader" } });
-      return true;
-    };
-    await using _lock = await client.acquire("a");
-    const ids = fake.requestsOf("acquire").map(({ requestId }) => requestId);
-    assert.is(ids.length, 3);
-    assert.is(new Set(ids).size, 1);
-  }));
-
 test("tryAcquire without a response fails with NO_QUORUM after the request timeout, and is cancelled", () =>
   withClient(
-    async (client, fake) => {
-      fake.rule = (request) => request.$case === "acquire";
+    async (client, node) => {
+      node.withhold("acquire");
       assert.is(codeOf(await rejection(client.acquire("a", { waitMs: 0 }))), "NO_QUORUM");
-      await fake.until(({ $case }) => $case === "cancel");
-      assert.is(fake.requestsOf("cancel").length, 1);
+      await node.next("cancel");
+      assert.is(node.all("cancel").length, 1);
     },
     { ...patient, requestTimeoutMs: 1_000 },
   ));
 
 test("a deadlock error contains the cycle", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const party = { leaseId: 1n, context: "1", owner: "me" };
-    fake.rule = (request, reply) => {
-      if (request.$case !== "acquire") return false;
-      const cycle = [{ waiter: party, lock: "a", blocker: party, blockerHolds: true }];
-      reply({ $case: "acquired", value: { result: { $case: "deadlock", value: { cycle } } } });
-      return true;
-    };
+    const cycle = [{ waiter: party, lock: "a", blocker: party, blockerHolds: true }];
+    const result = { $case: "deadlock", value: { cycle } } as const;
+    node.on("acquire", ({ respond }) => respond({ $case: "acquired", value: { result } }));
     const error = (await rejection(client.acquire("a"))) as LockError;
     assert.is(error.code, "DEADLOCK");
     assert.equal(error.details.cycle, [
@@ -343,7 +287,7 @@ test("a deadlock error contains the cycle", () =>
   }));
 
 test("every call is a new task, which is nested in a withLock only while that lasts", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     let later: Promise<unknown> = Promise.resolve();
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => {
@@ -356,8 +300,8 @@ test("every call is a new task, which is nested in a withLock only while that la
     release();
     await later;
     await client.withLock("d", () => undefined);
-    const [a] = fake.requestsOf("acquire").map(({ context }) => context);
-    const requests = fake.requestsOf("acquire");
+    const [a] = node.values("acquire").map(({ context }) => context);
+    const requests = node.values("acquire");
     assert.is(new Set(requests.slice(0, 4).map(({ context }) => context)).size, 4);
     assert.equal(
       requests.slice(0, 4).map(({ within }) => within?.parties),
@@ -368,32 +312,32 @@ test("every call is a new task, which is nested in a withLock only while that la
   }));
 
 test("a lock with its own ttl is held under a separate lease", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     await using one = await client.acquire("a", { ttlMs: 90_000 });
     await using two = await client.acquire("b", { ttlMs: 90_000 });
     assert.is.not(one.leaseId, client.leaseId);
     assert.is(one.leaseId, two.leaseId);
     assert.equal(
-      fake.requestsOf("openLease").map(({ ttlMs }) => ttlMs),
+      node.values("openLease").map(({ ttlMs }) => ttlMs),
       [90_000n],
     );
   }));
 
 test("an unused lease with another ttl is used again", () =>
   withClient(
-    async (client, fake) => {
+    async (client, node) => {
       const lock = await client.acquire("a", { ttlMs: 90_000 });
-      await Promise.all([fake.until(({ $case }) => $case === "forget"), lock.release()]);
+      await Promise.all([node.next("forget"), lock.release()]);
       await using next = await client.acquire("a", { ttlMs: 90_000 });
       assert.equal([next.leaseId, next.state], [lock.leaseId, "held"]);
-      assert.equal(fake.requestsOf("revokeLease"), []);
+      assert.equal(node.values("revokeLease"), []);
     },
     { ...patient, renewMs: 200 },
   ));
 
 test("a call names the locks around it that are held, and joins the task of its parent at a depth of 64", () =>
-  withClient(async (client, fake) => {
-    const last = () => fake.requestsOf("acquire").at(-1);
+  withClient(async (client, node) => {
+    const last = () => node.values("acquire").at(-1);
     const around = () => last()?.within?.parties.map(({ context }) => context);
     const descend = (depth: number): Promise<void> =>
       client.withLock(`level/${depth}`, async () => {

@@ -3,10 +3,12 @@
 import * as assert from "uvu/assert";
 import { connect, type LockError } from "../../src/client/index.ts";
 import { type Event, EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { rejection } from "../support/promises.ts";
+import { type ScriptedNode, withNode } from "../support/scripted-node/node.ts";
+import { noLeader, page, queued } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
-import { blank, type FakeService, rejection, withFake } from "./fake-service.ts";
 import { patient } from "./time.ts";
-import { withClient } from "./with-client.ts";
+import { type Use, withClient } from "./with-client.ts";
 
 const test = suite("watching");
 
@@ -19,14 +21,26 @@ const eventOf = (kind: EventKind, token: number, revision: number, text = ""): P
   text,
 });
 const { EVENT_KIND_GRANTED: granted, EVENT_KIND_RELEASED: released, EVENT_KIND_PROCLAIMED: proclaimed } = EventKind;
-const watchesOf = (fake: FakeService) => fake.requestsOf("watch").map(({ afterRevision }) => Number(afterRevision));
+const watchesOf = (node: ScriptedNode) => node.values("watch").map(({ afterRevision }) => Number(afterRevision));
+const untilWatchAfter = (node: ScriptedNode, revision: number) =>
+  node.until(`a watch resumes after ${revision}`, () => watchesOf(node).includes(revision));
+
+/** Sends a page to the latest watch. */
+const sendPage = (node: ScriptedNode, events: readonly Partial<Event>[], revision: number) =>
+  node
+    .all("watch")
+    .at(-1)
+    ?.respond(page(BigInt(revision), ...events));
+
+/** A watch begins at revision 1. */
+const withWatcher = (use: Use) => withClient(use, patient, { revision: 1n });
 
 test("events arrive in order, with the revision to resume after", () =>
-  withClient(async (client, fake) => {
+  withWatcher(async (client, node) => {
     const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
     const first = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    fake.sendWatchEvents([eventOf(granted, 1, 5), eventOf(released, 1, 6), eventOf(granted, 2, 6)], 6);
+    await node.next("watch");
+    sendPage(node, [eventOf(granted, 1, 5), eventOf(released, 1, 6), eventOf(granted, 2, 6)], 6);
     const received = [await first, await events.next(), await events.next()].map(({ value }) => value);
     assert.equal(
       received.map(({ kind, token, resumeAfter }) => [kind, token, resumeAfter]),
@@ -37,18 +51,14 @@ test("events arrive in order, with the revision to resume after", () =>
       ],
     );
     await events.return?.();
-    await fake.until(({ $case }) => $case === "forget");
+    await node.next("forget");
   }));
 
 test("a change between the initial grants is no place to resume", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const present = EventKind.EVENT_KIND_PRESENT;
-    const page = [eventOf(present, 1, 5), eventOf(released, 1, 6), eventOf(present, 2, 7)];
-    fake.rule = (request, reply) => {
-      if (request.$case !== "watch") return false;
-      reply({ $case: "events", value: { events: page.map((event) => ({ ...blank, ...event })), revision: 7n } });
-      return true;
-    };
+    const changes = [eventOf(present, 1, 5), eventOf(released, 1, 6), eventOf(present, 2, 7)];
+    node.on("watch", ({ respond }) => respond(page(7n, ...changes)));
     const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
     const received = [await events.next(), await events.next(), await events.next()];
     assert.equal(
@@ -59,30 +69,14 @@ test("a change between the initial grants is no place to resume", () =>
   }));
 
 test("an event of an incomplete revision is delivered again after a resume", () =>
-  withClient(async (client, fake) => {
+  withWatcher(async (client, node) => {
     const events = client.watch({ lock: "a" }, { afterRevision: 4 })[Symbol.asyncIterator]();
     const first = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    fake.sendWatchEvents([eventOf(granted, 1, 7)], 6);
+    await node.next("watch");
+    sendPage(node, [eventOf(granted, 1, 7)], 6);
     assert.is((await first).value.resumeAfter, 6);
     await events.return?.();
-    assert.equal(watchesOf(fake), [4]);
-  }));
-
-test("after a reconnect a watch resumes after the last event", () =>
-  withClient(async (client, fake) => {
-    const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
-    const first = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    fake.sendWatchEvents([eventOf(granted, 1, 5)], 8);
-    await first;
-    const second = events.next();
-    fake.breakStreams();
-    await fake.until((request) => request.$case === "watch" && request.value.afterRevision === 8n);
-    fake.sendWatchEvents([eventOf(released, 1, 9)], 9);
-    assert.is((await second).value.kind, "released");
-    assert.equal(watchesOf(fake), [0, 8]);
-    await events.return?.();
+    assert.equal(watchesOf(node), [4]);
   }));
 
 const interruptions = {
@@ -110,18 +104,15 @@ const interruptions = {
 };
 for (const [where, { afterRevision, attempts }] of Object.entries(interruptions)) {
   test(`a watch that is interrupted inside ${where} repeats no event`, () =>
-    withClient(async (client, fake) => {
+    withClient(async (client, node) => {
       const kind = afterRevision === 0 ? EventKind.EVENT_KIND_PRESENT : granted;
       let attempt = 0;
-      fake.rule = (request, reply) => {
-        if (request.$case !== "watch") return false;
+      node.on("watch", ({ respond }) => {
         for (const { tokens, revision } of attempts[attempt++] ?? []) {
-          const events = tokens.map((token) => ({ ...blank, ...eventOf(kind, token, 7) }));
-          reply({ $case: "events", value: { events, revision: BigInt(revision) } });
+          respond(page(BigInt(revision), ...tokens.map((token) => eventOf(kind, token, 7))));
         }
-        if (attempt < attempts.length) reply({ $case: "error", value: { code: 14, message: "", reason: "no-leader" } });
-        return true;
-      };
+        if (attempt < attempts.length) respond(noLeader);
+      });
       const tokens: number[] = [];
       for await (const { token } of client.watch({ prefix: "" }, { afterRevision })) {
         tokens.push(token);
@@ -131,77 +122,31 @@ for (const [where, { afterRevision, attempts }] of Object.entries(interruptions)
     }));
 }
 
-test("a watch that the service ended for reading too slowly resumes after the last event", () =>
-  withClient(async (client, fake) => {
-    let times = 0;
-    fake.rule = (request, reply) => {
-      if (request.$case !== "watch" || ++times > 1) return false;
-      reply({ $case: "events", value: { events: [{ ...blank, ...eventOf(granted, 1, 5) }], revision: 5n } });
-      reply({ $case: "error", value: { code: 8, message: "go on behind 5", reason: "unread" } });
-      return true;
-    };
-    const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
-    assert.is((await events.next()).value.token, 1);
-    const second = events.next();
-    await fake.until((request) => request.$case === "watch" && request.value.afterRevision === 5n);
-    fake.sendWatchEvents([eventOf(released, 1, 6)], 6);
-    assert.is((await second).value.kind, "released");
-    await events.return?.();
-  }));
-
-test("a watch fails with REVISION_GONE if the service no longer has the events", () =>
-  withClient(async (client, fake) => {
-    fake.rule = (request, reply) => {
-      if (request.$case !== "watch") return false;
-      reply({ $case: "error", value: { code: 11, message: "start again", reason: "revision-gone" } });
-      return true;
-    };
-    const error = await rejection(client.watch({ prefix: "" }, { afterRevision: 3 })[Symbol.asyncIterator]().next());
-    assert.is((error as LockError).code, "REVISION_GONE");
-  }));
-
-test("a watch stops while the program does not read, and no event is lost", () =>
-  withClient(async (client, fake) => {
-    const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
-    const first = events.next();
-    await fake.until(({ $case }) => $case === "watch");
-    const many = Array.from({ length: 10_002 }, (_, place) => eventOf(granted, place + 1, place + 1));
-    fake.sendWatchEvents(many, 10_002);
-    await first;
-    await fake.until(({ $case }) => $case === "forget");
-    for (let token = 2; token <= 10_002; token += 1) assert.is((await events.next()).value.token, token);
-    const next = events.next();
-    await fake.until((request) => request.$case === "watch" && request.value.afterRevision === 10_002n);
-    fake.sendWatchEvents([eventOf(released, 10_002, 10_003)], 10_003);
-    assert.is((await next).value.kind, "released");
-    await events.return?.();
-  }));
-
 test("the current holders are delivered once, even if they exceed the buffer", () =>
-  withClient(async (client, fake) => {
+  withWatcher(async (client, node) => {
     const events = client.watch({ prefix: "" })[Symbol.asyncIterator]();
     const first = events.next();
-    await fake.until(({ $case }) => $case === "watch");
+    await node.next("watch");
     const present = (from: number) =>
       Array.from({ length: 6_000 }, (_, place) => eventOf(EventKind.EVENT_KIND_PRESENT, from + place, 9));
-    fake.sendWatchEvents(present(1), 0);
+    sendPage(node, present(1), 0);
     await first;
-    fake.sendWatchEvents(present(6_001), 0);
-    fake.sendWatchEvents(present(12_001), 9);
+    sendPage(node, present(6_001), 0);
+    sendPage(node, present(12_001), 9);
     // The response to this call arrives after the events, so all of them are buffered now.
     await client.check("a");
     for (let token = 2; token <= 18_000; token += 1) assert.is((await events.next()).value.token, token);
     const next = events.next();
-    await fake.until((request) => request.$case === "watch" && request.value.afterRevision === 9n);
-    fake.sendWatchEvents([eventOf(released, 18_000, 10)], 10);
+    await untilWatchAfter(node, 9);
+    sendPage(node, [eventOf(released, 18_000, 10)], 10);
     assert.is((await next).value.kind, "released");
-    assert.equal(watchesOf(fake), [0, 9]);
+    assert.equal(watchesOf(node), [0, 9]);
     await events.return?.();
   }));
 
 test("a watch ends with ABORTED by its signal, and without an error when the client is closed", () =>
-  withFake(async (fake) => {
-    const client = await connect(fake.endpoint, patient);
+  withNode(async (node) => {
+    const client = await connect(node.endpoint, patient);
     const controller = new AbortController();
     const first = rejection(client.watch({ prefix: "" }, { signal: controller.signal })[Symbol.asyncIterator]().next());
     const second = client.watch({ prefix: "" })[Symbol.asyncIterator]().next();
@@ -213,30 +158,30 @@ test("a watch ends with ABORTED by its signal, and without an error when the cli
   }));
 
 test("onBegun is called once, with the revision at which the watch starts", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const begun: number[] = [];
     const received = new Promise<void>((resolve) => {
       const onBegun = (revision: number) => resolve(void begun.push(revision));
       void client.watch({ prefix: "" }, { afterRevision: 7, onBegun })[Symbol.asyncIterator]().next();
     });
     await received;
-    fake.breakStreams();
-    await fake.until((request) => request.$case === "watch" && fake.requestsOf("watch").length === 2);
+    node.endStreams();
+    await node.until("the watch is sent again", () => node.all("watch").length === 2);
     await client.check("a");
     assert.equal(begun, [7]);
   }));
 
 test("`return` ends a loop that waits for an event", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     for (const loop of [client.watch({ prefix: "" }), client.observe("b", { afterRevision: 1 })]) {
       const events = loop[Symbol.asyncIterator]();
       const next = events.next();
-      await fake.until(({ $case }) => $case === "watch");
+      await node.next("watch");
       assert.equal(await events.return?.(), { done: true, value: undefined });
       assert.is((await next).done, true);
     }
     await client.check("a");
-    assert.is(fake.requestsOf("forget").length, 2);
+    assert.is(node.all("forget").length, 2);
   }));
 
 test("an invalid filter is rejected, and does not affect held locks", () =>
@@ -251,15 +196,15 @@ test("an invalid filter is rejected, and does not affect held locks", () =>
   }));
 
 test("watch throws CLOSED on a closed client", () =>
-  withFake(async (fake) => {
-    const client = await connect(fake.endpoint, patient);
+  withNode(async (node) => {
+    const client = await connect(node.endpoint, patient);
     await client.close();
     const error = await rejection(Promise.resolve().then(() => client.watch({ prefix: "" })));
     assert.is((error as LockError).code, "CLOSED");
   }));
 
 test("observe yields the current leader first, and then every change", () =>
-  withClient(async (client, fake) => {
+  withWatcher(async (client, node) => {
     const leaders = client.observe("a")[Symbol.asyncIterator]();
     const next = async () => {
       const { value } = await leaders.next();
@@ -267,40 +212,39 @@ test("observe yields the current leader first, and then every change", () =>
     };
     assert.is(await next(), null);
     const received = [next(), next(), next(), next()];
-    fake.sendWatchEvents([eventOf(granted, 1, 2, "one")], 2);
-    fake.sendWatchEvents([eventOf(proclaimed, 1, 3, "uno")], 3);
+    sendPage(node, [eventOf(granted, 1, 2, "one")], 2);
+    sendPage(node, [eventOf(proclaimed, 1, 3, "uno")], 3);
     // Events of one revision are reported as one change.
-    fake.sendWatchEvents([eventOf(released, 1, 4), eventOf(granted, 2, 4, "two")], 4);
-    fake.sendWatchEvents([eventOf(released, 2, 5)], 5);
+    sendPage(node, [eventOf(released, 1, 4), eventOf(granted, 2, 4, "two")], 4);
+    sendPage(node, [eventOf(released, 2, 5)], 5);
     assert.equal(await Promise.all(received), ["one", "uno", "two", null]);
     await leaders.return?.();
   }));
 
 test("observe yields no vacancy if a page ends inside a handover, and asks again if the rest does not come", () =>
-  withClient(async (client, fake) => {
+  withWatcher(async (client, node) => {
     const leaders = client.observe("a")[Symbol.asyncIterator]();
     const next = async () => (await leaders.next()).value?.value;
     assert.is(await next(), undefined);
-    fake.sendWatchEvents([eventOf(granted, 1, 2, "one"), eventOf(released, 1, 4)], 3);
-    fake.sendWatchEvents([eventOf(granted, 2, 4, "two"), eventOf(released, 2, 5)], 4);
+    sendPage(node, [eventOf(granted, 1, 2, "one"), eventOf(released, 1, 4)], 3);
+    sendPage(node, [eventOf(granted, 2, 4, "two"), eventOf(released, 2, 5)], 4);
     assert.equal([await next(), await next()], ["one", "two"]);
     const last = leaders.next();
-    await fake.until((request) => request.$case === "watch" && request.value.afterRevision === 4n);
-    fake.sendWatchEvents([eventOf(released, 2, 5)], 5);
+    await untilWatchAfter(node, 4);
+    sendPage(node, [eventOf(released, 2, 5)], 5);
     assert.is((await last).value, null);
     await leaders.return?.();
   }));
 
 test("an observer that waits for the current leader outlasts the request timeout, and `return` ends it", () =>
   withClient(
-    async (client, fake) => {
-      let isStalled = true;
-      const stalled: (() => void)[] = [];
-      fake.rule = ({ $case }, _reply, proceed) => $case === "check" && isStalled && stalled.push(proceed) > 0;
+    async (client, node) => {
+      node.withhold("check");
       const start = async (lock: string) => {
         const leaders = client.observe(lock)[Symbol.asyncIterator]();
         const first = leaders.next();
-        await Promise.race([first, fake.until((request) => request.$case === "check" && request.value.lock === lock)]);
+        const isAsked = () => node.values("check").some((check) => check.lock === lock);
+        await Promise.race([first, node.until("the observer asks for the leader", isAsked)]);
         return { leaders, first };
       };
       const [kept, ended] = [await start("a"), await start("b")];
@@ -308,8 +252,8 @@ test("an observer that waits for the current leader outlasts the request timeout
       // This call has begun later, so its timeout shows that the time has passed for the observers, too.
       await Promise.race([outcomes, rejection(client.check("later"))]);
       await ended.leaders.return?.();
-      isStalled = false;
-      for (const proceed of stalled) proceed();
+      node.resume("check");
+      for (const { respond } of node.all("check")) respond();
       assert.equal(await outcomes, [
         { done: false, value: null },
         { done: true, value: undefined },
@@ -319,27 +263,29 @@ test("an observer that waits for the current leader outlasts the request timeout
   ));
 
 test("a leader can change its value, and resign", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const leadership = await client.elect("a", { value: "one" });
-    assert.is(fake.requestsOf("acquire")[0]?.metadata, "one");
+    assert.is(node.values("acquire")[0]?.metadata, "one");
     await leadership.proclaim("two");
-    assert.equal([leadership.value, fake.requestsOf("proclaim")[0]?.metadata], ["two", "two"]);
+    assert.equal([leadership.value, node.values("proclaim")[0]?.metadata], ["two", "two"]);
     assert.is(await leadership.resign(), "released");
-    assert.is(fake.holders.size, 0);
+    assert.equal(node.table.held, []);
   }));
 
 test("elect calls onQueued, and passes priority and context on", () =>
-  withClient(async (client, fake) => {
+  withClient(async (client, node) => {
     const leadership = await client.elect("a");
+    node.on("acquire", ({ respond }) => respond(queued));
     let onQueued: () => void = () => undefined;
     const started = new Promise<void>((resolve) => {
       onQueued = resolve;
     });
     const second = client.elect("a", { priority: 3, context: "second", onQueued: () => onQueued() });
     await started;
-    const { priority, context } = fake.requestsOf("acquire")[1] ?? {};
+    const { priority, context } = node.values("acquire")[1] ?? {};
     assert.equal([priority, context], [3, "second"]);
     await leadership.resign();
+    node.all("acquire").at(-1)?.respond();
     assert.is(await (await second).resign(), "released");
   }));
 

@@ -3,8 +3,8 @@
 
 import * as assert from "uvu/assert";
 import type { Client, Lock } from "../../../src/client/index.ts";
-import { aborted } from "../../sdk/fake-service.ts";
 import { at, until } from "../../support/nodes/cluster.ts";
+import { aborted } from "../../support/promises.ts";
 import {
   codeOf,
   collectEvents,

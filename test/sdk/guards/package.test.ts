@@ -2,7 +2,7 @@ import { createRequire } from "node:module";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { LockError } from "../../../src/client/errors.cts";
-import { rejection } from "../fake-service.ts";
+import { rejection } from "../../support/promises.ts";
 
 /** The name by which other programs import the guards. */
 const guards: string = "lockmgr/guards";

@@ -6,7 +6,7 @@ import {
   type PostgresResult,
   raisePostgresFence,
 } from "../../../src/client/guards/index.cts";
-import { rejection } from "../fake-service.ts";
+import { rejection } from "../../support/promises.ts";
 
 const fence = { resource: "report:7", token: 34 };
 const rows = (...found: unknown[]): PostgresResult => ({ rows: found, rowCount: found.length });

@@ -1,7 +1,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fencedRedisCommands } from "../../../src/client/guards/index.cts";
-import { rejection } from "../fake-service.ts";
+import { rejection } from "../../support/promises.ts";
 
 /** A client that records its calls and returns a fixed reply. The interop tests run the script on a real server. */
 function replying(result: unknown) {

@@ -1,7 +1,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { checkS3Conditions, fencedS3Update, readFencedS3, type S3Write } from "../../../src/client/guards/index.cts";
-import { rejection } from "../fake-service.ts";
+import { rejection } from "../../support/promises.ts";
 
 const place = { bucket: "b", key: "report-7" };
 

@@ -1,6 +1,7 @@
 // A gRPC server whose ports stand for the nodes of a cluster. It records what a client sends, and responds from its
 // table, unless a script takes over. It can also stay silent on the transport, as a stopped process does.
 
+import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { createServer, type Server as Listener, type Socket } from "node:net";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
@@ -13,6 +14,7 @@ import {
 } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../../src/transport/generated/lockmgr/v1/types.ts";
 import { freePort } from "../nodes/ports.ts";
+import { patienceMs } from "../patience.ts";
 import { noLeader, page, Table } from "./table.ts";
 
 export type Kind = ClientPayload["$case"];
@@ -28,6 +30,7 @@ export interface Dial {
 export interface Stream {
   /** The name of the node. */
   readonly node: string;
+  readonly authorization: string;
   isOpen: boolean;
   /** Its messages get no response, unless a script gives one. */
   isSilent: boolean;
@@ -80,14 +83,19 @@ export class ScriptedNode {
   }
 
   /** Adds a node. They are named n0, n1 and so on. */
-  async listen(): Promise<void> {
+  async listen(credentials = ServerCredentials.createInsecure()): Promise<void> {
     const port = await freePort();
     const name = `n${this.endpoints.length}`;
-    const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    const injector = this.#server.createConnectionInjector(credentials);
     const listener = createServer((socket) => this.#dialled(name, socket, () => injector.injectConnection(socket)));
     this.#listeners.push(listener);
     this.endpoints.push(`127.0.0.1:${port}`);
     await once(listener.listen(port, "127.0.0.1"), "listening");
+  }
+
+  /** The endpoint of n0. */
+  get endpoint(): string {
+    return this.endpoints[0] ?? "";
   }
 
   close(): void {
@@ -118,11 +126,24 @@ export class ScriptedNode {
     this.#handlers.clear();
     this.delayMs = 0;
     this.silentDials = 0;
-    if (mayHaveOpenCalls) for (const stream of this.streams) stream.end();
+    if (mayHaveOpenCalls) this.endStreams();
+  }
+
+  endStreams(): void {
+    for (const stream of this.streams) stream.end();
+  }
+
+  /** Sends events of the lease on all open streams. */
+  tell(...events: readonly Partial<Event>[]): void {
+    for (const stream of this.streams) if (stream.isOpen) stream.tell(...events);
   }
 
   all<Of extends Kind>(kind: Of): Call<Of>[] {
     return this.#calls.filter((call) => call.kind === kind) as unknown as Call<Of>[];
+  }
+
+  values<Of extends Kind>(kind: Of): Call<Of>["value"][] {
+    return this.all(kind).map(({ value }) => value);
   }
 
   /** Waits for the next message of this kind. */
@@ -134,8 +155,12 @@ export class ScriptedNode {
   }
 
   async until(what: string, isTrue: () => boolean): Promise<void> {
-    if (!isTrue()) this.#note(`the script waits until ${what}`);
-    while (!isTrue()) await once(this.#changes, "change");
+    if (isTrue()) return;
+    this.#note(`the script waits until ${what}`);
+    const signal = AbortSignal.timeout(patienceMs);
+    do {
+      await once(this.#changes, "change", { signal }).catch(() => assert.fail(`timed out waiting until ${what}`));
+    } while (!isTrue());
   }
 
   untilClosed(stream: Stream): Promise<void> {
@@ -185,6 +210,7 @@ export class ScriptedNode {
     };
     const stream: Stream = {
       node,
+      authorization: wire.metadata.get("authorization").join(),
       isOpen: true,
       isSilent: false,
       batches: [],
@@ -220,5 +246,19 @@ export class ScriptedNode {
     if (handle !== undefined) handle(call as never);
     else if (this.delayMs > 0) setTimeout(call.respond, this.delayMs);
     else call.respond();
+  }
+}
+
+/** Runs `use` with a new scripted node that has one endpoint. */
+export async function withNode(
+  use: (node: ScriptedNode) => Promise<void>,
+  credentials?: ServerCredentials,
+): Promise<void> {
+  const node = new ScriptedNode(() => undefined);
+  try {
+    await node.listen(credentials);
+    await use(node);
+  } finally {
+    node.close();
   }
 }

@@ -59,13 +59,19 @@ export class Table {
   /** Undefined: the welcome announces no limit. */
   requestBytesMax: number | undefined = 64 * 1024;
   grants: Grant[] = [];
-  readonly clusterUid: string;
-  /** The request ids that have opened leases. The first has the lease 1. */
-  readonly #openings: string[] = [];
-  #times = { ttlMs: 0n, usableMs: 0n };
+  /** Undefined: the welcome names no cluster. */
+  clusterUid: string | undefined;
+  usableMs = usableMs;
+  /** The first has the id 1. */
+  readonly #leases: { readonly requestId: string; readonly ttlMs: bigint }[] = [];
 
   constructor(clusterUid: string) {
     this.clusterUid = clusterUid;
+  }
+
+  /** The names of the granted locks. */
+  get held(): string[] {
+    return this.grants.map(({ name }) => name);
   }
 
   /** Executes a message of a stream with this lease at this node. Null: there is no response. */
@@ -73,10 +79,12 @@ export class Table {
     switch ($case) {
       case "hello":
         return this.#welcome(value, nodeId);
+      case "openLease":
+        return { $case: "leaseOpened", value: this.#lease(this.#open(value)) };
       case "renew":
-        return { $case: "renewed", value: { ...this.#times, ...this.#leadership(nodeId) } };
+        return { $case: "renewed", value: { ...this.#lease(value.leaseId), ...this.#leadership(nodeId) } };
       case "acquire":
-        return this.#grant(value, value.under?.value || lease);
+        return this.#grant(value, lease);
       case "release":
         this.grants = this.grants.filter(({ holder }) => holder.token !== value.token);
         return { $case: "released", value: { how: Ending.ENDING_RELEASED } };
@@ -115,6 +123,17 @@ export class Table {
     }
   }
 
+  /** Returns the id of the lease, which a retry gets again. */
+  #open({ requestId, ttlMs }: { requestId: string; ttlMs: bigint }): bigint {
+    const known = this.#leases.findIndex((lease) => lease.requestId === requestId) + 1;
+    return BigInt(known || this.#leases.push({ requestId, ttlMs }));
+  }
+
+  #lease(leaseId: bigint) {
+    const ttlMs = this.#leases[Number(leaseId) - 1]?.ttlMs ?? 0n;
+    return { leaseId, ttlMs, usableMs: BigInt(this.usableMs(Number(ttlMs))) };
+  }
+
   #leadership(nodeId: string) {
     return { term: this.term, leaderId: this.leader === nodeId ? undefined : this.leader };
   }
@@ -122,11 +141,7 @@ export class Table {
   #welcome({ leaseId, open, afterRevision, clusterUid: expected }: Hello, nodeId: string): ServerPayload {
     const { clusterUid, requestBytesMax } = this;
     if (leaseId !== 0n && expected && expected !== clusterUid) return leaseUnknown;
-    if (leaseId === 0n && open !== undefined) {
-      this.#times = { ttlMs: open.ttlMs, usableMs: BigInt(usableMs(Number(open.ttlMs))) };
-      if (!this.#openings.includes(open.requestId)) this.#openings.push(open.requestId);
-    }
-    const lease = { ...this.#times, leaseId: leaseId || BigInt(this.#openings.indexOf(open?.requestId ?? "") + 1) };
+    const lease = this.#lease(leaseId || (open === undefined ? 0n : this.#open(open)));
     const revision = afterRevision || this.revision;
     return {
       $case: "welcome",
@@ -134,11 +149,12 @@ export class Table {
     };
   }
 
-  #grant({ requestId, demands, context }: AcquireRequest, leaseId: bigint): ServerPayload {
+  #grant({ requestId, demands, context, under }: AcquireRequest, ofStream: bigint): ServerPayload {
+    const leaseId = under?.$case === "ttlMs" ? this.#open({ requestId, ttlMs: under.value }) : under?.value || ofStream;
     const known = this.grants.find((grant) => grant.requestId === requestId);
     const holder = known?.holder ?? filled(Holder, { leaseId, context, token: ++this.lastToken });
     if (known === undefined) this.grants.push(...demands.map(({ lock }) => ({ requestId, name: lock, holder })));
-    const value = { ...this.#times, leaseId, token: holder.token };
+    const value = { ...this.#lease(leaseId), token: holder.token };
     return { $case: "acquired", value: { result: { $case: "granted", value } } };
   }
 }
