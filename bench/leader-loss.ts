@@ -5,14 +5,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connectClients, runPair } from "./load.ts";
 import type { System } from "./system.ts";
 
-export interface LeaderLoss {
-  readonly system: string;
+interface LeaderLoss {
   /** The longest time in which no client acquired and released its lock. */
   readonly outageMs: number;
   /** The slowest pair of acquire and release. */
   readonly slowestMs: number;
-  /** For each client: when it began, in seconds since the leader was killed, and the latency of its pair in ms. */
-  readonly latencies: readonly (readonly [number, number])[];
 }
 
 const nodes = 3;
@@ -34,20 +31,14 @@ export async function loseLeader(system: System): Promise<LeaderLoss> {
   });
   await pause(beforeMs);
   const isLeader = (await running.leader()) === leader;
-  const killedAt = performance.now();
   leader.kill();
   const ended = await Promise.all(pairs);
   await running.stop();
   // On a busy machine, another node can become the leader earlier.
   if (!isLeader) return loseLeader(system);
   const ends = ended.map(({ endedAt }) => endedAt).sort((one, other) => one - other);
-  const latencies = ended.map(
-    ({ startedAt, endedAt }) => [(startedAt - killedAt) / 1_000, endedAt - startedAt] as const,
-  );
   return {
-    system: system.name,
     outageMs: Math.max(...ends.slice(1).map((end, place) => end - (ends[place] ?? end))),
-    slowestMs: Math.max(...latencies.map(([, latency]) => latency)),
-    latencies,
+    slowestMs: Math.max(...ended.map(({ startedAt, endedAt }) => endedAt - startedAt)),
   };
 }

@@ -1,13 +1,11 @@
 // Describes the machine, and measures how busy it is: the measured servers, this program, and everything else.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { availableParallelism, cpus, loadavg, release, totalmem } from "node:os";
+import { availableParallelism, cpus, loadavg } from "node:os";
 
 export const machine = () => ({
   cores: availableParallelism(),
   cpu: cpus()[0]?.model ?? "unknown",
-  memoryBytes: totalmem(),
-  kernel: release(),
   node: process.version,
   /** The load average of the last minute. */
   load: loadavg()[0] ?? 0,

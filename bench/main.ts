@@ -1,11 +1,9 @@
-// `npm run bench`: starts lockmgr and the systems to compare with, measures them, prints tables and writes a report.
+// `npm run bench`: starts lockmgr and the systems to compare with, measures them, and prints tables.
 
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { intervalMs, type LeaderLoss, loseLeader } from "./leader-loss.ts";
+import { existsSync } from "node:fs";
+import { intervalMs, loseLeader } from "./leader-loss.ts";
 import { machine } from "./machine.ts";
 import { help, parsed, readOptions } from "./options.ts";
-import { picturesOf, reportPage } from "./report/page.ts";
 import { comparisonsOf, measureRounds, mediansOf, type Row } from "./rounds.ts";
 import { lockmgr } from "./systems/lockmgr.ts";
 import { findPeers } from "./systems/peers.ts";
@@ -20,7 +18,6 @@ const systems = [...own, ...found];
 const warnings = [...missing];
 if (before.load > 0.3 * before.cores) warnings.push("The machine is busy, so the figures are too low and vary.");
 const rows: Row[] = [];
-const losses: LeaderLoss[] = [];
 
 console.log(`${before.cores} cores (${before.cpu}), load average ${before.load.toFixed(1)}`);
 for (const warning of warnings) console.log(`WARNING: ${warning}`);
@@ -53,7 +50,6 @@ async function loseLeaders(): Promise<void> {
   console.log(`\nThe leader of three nodes is killed, and every ${intervalMs} ms a client uses one of the other two`);
   for (const system of systems.filter(({ nodesMax }) => nodesMax === 3)) {
     const loss = await loseLeader(system);
-    losses.push(loss);
     console.log(`${system.name}: no grant for ${span(loss.outageMs)}, slowest pair ${span(loss.slowestMs)}`);
   }
 }
@@ -75,15 +71,5 @@ function summarize(): void {
   const limits = new Set(medians.flatMap(({ limit }) => limit ?? []));
   if (limits.size > 0) warnings.push(`Some rows show a limit other than the system: ${[...limits].join(", ")}.`);
   if (!existsSync("/proc/stat")) warnings.push("This system has no /proc, so the CPU times of servers are unknown.");
-  console.log(`\n${warnings.map((warning) => `WARNING: ${warning}\n`).join("")}`);
-  const at = new Date().toISOString();
-  const file = resolve(options.report ?? join("bench", "results", `${at.replaceAll(":", "-")}.html`));
-  mkdirSync(dirname(file), { recursive: true });
-  const page = reportPage({ at, machine: before, options, medians, comparisons, losses, warnings });
-  writeFileSync(file, page);
-  if (options.pictures !== null) {
-    mkdirSync(options.pictures, { recursive: true });
-    for (const [name, picture] of picturesOf(page)) writeFileSync(join(options.pictures, name), picture);
-  }
-  console.log(file);
+  for (const warning of warnings) console.log(`WARNING: ${warning}`);
 }

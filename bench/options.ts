@@ -19,10 +19,6 @@ export interface Options {
   readonly latencyMs: number;
   /** The setting THREADS of the nodes. */
   readonly threads: "separate" | "shared";
-  /** The directory for the charts of the report as SVG files; null for none. */
-  readonly pictures: string | null;
-  /** The file for the report; null for a file named after the current time. */
-  readonly report: string | null;
   /** The directory for the CPU profiles of the nodes, one per thread. */
   readonly profile: string | null;
 }
@@ -48,11 +44,9 @@ export const help = `npm run bench [-- OPTIONS]
   --warm-up S        how long each load runs before the first round (default: as long as a measurement)
   --rate N           pairs per second of all clients together (default: as many as possible), to compare latencies
   --quick            one round with a second for each measurement
-  --report FILE      HTML file for the results (default: a new file in bench/results/)
-  --pictures DIR     directory for the charts of the report as SVG files
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
-Other benchmarks: npm run bench -- libraries | small | crowd | waiting | snapshots | history | abuse`;
+Other benchmarks: npm run bench -- libraries | small | crowd | waiting | snapshots`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {
@@ -71,8 +65,6 @@ export function readOptions(args: readonly string[]): Options | "help" {
       rate: { type: "string" },
       "keep-leader": { type: "boolean", default: false },
       quick: { type: "boolean", default: false },
-      report: { type: "string" },
-      pictures: { type: "string" },
       profile: { type: "string" },
       help: { type: "boolean" },
     },
@@ -94,8 +86,6 @@ export function readOptions(args: readonly string[]): Options | "help" {
     rate: values.rate === undefined ? null : wholeNumber("--rate", values.rate, { min: 1, max: 1_000_000 }),
     latencyMs: wholeNumber("--latency", values.latency, { min: 0, max: 10_000 }),
     threads: named(["separate", "shared"], values.threads),
-    report: values.report ?? null,
-    pictures: values.pictures ?? null,
     profile: values.profile ?? null,
   };
 }

@@ -1,4 +1,4 @@
-// The results as tables, for the terminal and for the report.
+// The results as tables for the terminal.
 
 import type { Comparison, Row } from "./rounds.ts";
 import { median, type Ratio, ratioOf } from "./statistics.ts";

@@ -9,9 +9,7 @@ import { root, setUp } from "./setup.mjs";
 const [name, ...args] = process.argv.slice(2);
 
 const benchmarks = new Map([
-  ["abuse", "bench/abuse/main.js"],
   ["crowd", "bench/crowd.js"],
-  ["history", "bench/history/main.js"],
   ["libraries", "bench/libraries/main.js"],
   ["small", "bench/small/main.js"],
   ["snapshots", "bench/snapshots.js"],

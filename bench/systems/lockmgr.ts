@@ -28,8 +28,6 @@ interface NodeOptions {
   readonly latencyMs: number;
   /** The setting THREADS. */
   readonly threads: string;
-  /** Further settings. */
-  readonly env?: Readonly<Record<string, string>>;
   /** Runs a release with this Node.js. Default: the checkout, with the Node.js of this process. */
   readonly release?: { readonly name: Release; readonly executable: string };
 }
@@ -103,13 +101,13 @@ export async function openUnaryClient(address: string, number: number): Promise<
   };
 }
 
-async function startNodes(size: number, { profile, latencyMs, threads, env, release }: NodeOptions): Promise<Running> {
+async function startNodes(size: number, { profile, latencyMs, threads, release }: NodeOptions): Promise<Running> {
   const nodeArgs = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`];
   const build = release && {
     program: join(await buildRelease(release.name), "dist/src/main.js"),
     executable: release.executable,
   };
-  const options = { ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads, ...env } };
+  const options = { ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
   const isSpread = latencyMs > 0 && size > 1;
   const cluster = isSpread
     ? (await startLinked({ ...options, size: 1, regions: size, latencyMs })).cluster

@@ -1,28 +1,24 @@
 // Runs `npm run bench` with small numbers. This shows that it works, and says nothing about the speed.
 
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { findPeers } from "../../../bench/systems/peers.ts";
-import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { isInstalled } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench");
 const program = fileURLToPath(new URL("../../../bench/main.js", import.meta.url));
 
-async function runBench(...options: readonly string[]): Promise<{ output: string; page: string }> {
-  const report = join(temporaryDirectory(), "report.html");
+async function runBench(...options: readonly string[]): Promise<string> {
   const load = ["--clients", "2", "--rounds", "1", "--seconds", "0.2"];
-  const { stdout } = await promisify(execFile)(process.execPath, [program, ...load, ...options, "--report", report]);
-  return { output: stdout, page: readFileSync(report, "utf8") };
+  const { stdout } = await promisify(execFile)(process.execPath, [program, ...load, ...options]);
+  return stdout;
 }
 
-test("a run measures every installed system, reports the others, and writes a page that loads nothing", async () => {
-  const { output, page } = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
+test("a run measures every installed system, and reports the others", async () => {
+  const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
   for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+", "grpc-js, unary"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
@@ -31,19 +27,16 @@ test("a run measures every installed system, reports the others, and writes a pa
     if (missing !== null) console.log(`\nNOT TESTED: ${missing[0]}`);
     else assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
-  assert.is(page.match(/<svg /g)?.length, 3);
-  assert.not.match(page, /<script|<link|<img|@import|url\(|src=/);
 });
 
 test("a run with three nodes measures the outage after the leader was killed", async () => {
-  const { output, page } = await runBench("--nodes", "3");
+  const output = await runBench("--nodes", "3");
   const outages = [...output.matchAll(/no grant for ([\d. ]+) ms/g)].map(([, ms = ""]) => Number(ms.replace(" ", "")));
   assert.is(outages.length, 3);
   assert.ok(
     outages.every((ms) => ms > 100 && ms < 60_000),
     output,
   );
-  assert.is(page.match(/<svg /g)?.length, 4);
 });
 
 test("small prints a figure for every row, and a ratio if the peer is installed", async () => {
@@ -71,13 +64,6 @@ test("libraries compares every row with the last release, and with its peer if t
   const args = [libraries, "--against", against.join(), "--rounds", "1", "--seconds", "0.1", "--warm-up", "0.1"];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, ratios, stdout);
-});
-
-test("history prints a ratio for every row", async () => {
-  const history = fileURLToPath(new URL("../../../bench/history/main.js", import.meta.url));
-  const args = [history, "--rounds", "1", "--seconds", "0.2", "--idle", "1", "--mebibytes", "8"];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, 5, stdout);
 });
 
 test("crowd counts the clients that the death of the leader disconnects", async () => {
