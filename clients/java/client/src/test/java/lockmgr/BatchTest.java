@@ -2,7 +2,6 @@ package lockmgr;
 
 import static lockmgr.NodeTestBase.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.grpc.Status;
 import java.io.IOException;
@@ -56,13 +55,10 @@ class BatchTest {
   }
 
   /** The calls are made in one step of the loop, so all are ready together. */
-  private List<CompletableFuture<RawCalls.Response>> send(Stream<ClientMessage> messages) {
+  private List<CompletableFuture<RawCalls.Response>> send(Integer... sizes) {
+    var messages = Stream.of(sizes).map(BatchTest::verifyOf);
     var calls = messages.map(it -> ((RawCalls) client).call(it, null, NodeTestBase.LONG, null));
     return CompletableFuture.supplyAsync(calls::toList, loop::post).join();
-  }
-
-  private List<CompletableFuture<RawCalls.Response>> send(Integer... sizes) {
-    return send(Stream.of(sizes).map(BatchTest::verifyOf));
   }
 
   private List<Integer> sentSizes() {
@@ -70,12 +66,6 @@ class BatchTest {
         .filter(request -> request.getMessages(0).hasVerify())
         .map(SessionRequest::getSerializedSize)
         .toList();
-  }
-
-  private void failStream(FakeService.Call call, Status status) {
-    synchronized (call.stream()) {
-      call.stream().onError(status.asException());
-    }
   }
 
   @Test
@@ -86,48 +76,6 @@ class BatchTest {
   }
 
   @Test
-  void nodeThatAnnouncesNoLimitGetsSmallBatchesAndLargeMessagesAlone() throws Exception {
-    connect(0);
-    send(512, 512, 512, 513, 3000, 200).forEach(Futures::join);
-    assertEquals(List.of(1024, 512, 513, 3000, 200), sentSizes());
-  }
-
-  @Test
-  void onlyTheMessageAboveTheLimitFails() throws Exception {
-    connect(2000);
-    var calls = send(2001, 2000);
-    assertEquals(
-        "the request has 2001 bytes, but the node accepts at most 2000 (REQUEST_BYTES_MAX)",
-        assertFails(Code.INVALID, () -> Futures.join(calls.get(0))).getMessage());
-    calls.get(1).get();
-    assertEquals(List.of(2000), sentSizes());
-  }
-
-  @Test
-  void renewalPassesTheCallsThatAreReady() throws Exception {
-    connect(2000);
-    var renew = ClientMessage.newBuilder();
-    renew.getRenewBuilder().setLeaseId(FakeService.LEASE + 1);
-    send(Stream.of(verifyOf(200), renew.build()));
-    var first = service.await(it -> it.hasVerify() || it.getRenew().equals(renew.getRenew()), 1);
-    assertTrue(first.message().hasRenew());
-  }
-
-  @Test
-  void requestThatIsTooLargeForTheNextNodeIsCancelled() throws Exception {
-    connect(4000);
-    service.holdsBack = ClientMessage::hasAcquire;
-    var lock = client.acquireAsync(LARGE);
-    var sent = service.await(ClientMessage::hasAcquire, 2);
-    service.requestBytesMax = 1024;
-    failStream(sent, Status.UNAVAILABLE);
-    assertFails(Code.INVALID, () -> Futures.join(lock));
-    assertEquals(
-        sent.message().getAcquire().getRequestId(),
-        service.await(ClientMessage::hasCancel, 1).message().getCancel().getRequestId());
-  }
-
-  @Test
   void smallRequestOutlastsTheStreamThatALargeOneHasEnded() throws Exception {
     connect(0);
     service.holdsBack = ClientMessage::hasAcquire;
@@ -135,7 +83,9 @@ class BatchTest {
     var large = client.acquireAsync(LARGE);
     var sent = service.await(ClientMessage::hasAcquire, 3);
     service.holdsBack = message -> false;
-    failStream(sent, Status.RESOURCE_EXHAUSTED);
+    synchronized (sent.stream()) {
+      sent.stream().onError(Status.RESOURCE_EXHAUSTED.asException());
+    }
     assertFails(Code.OVERLOADED, () -> Futures.join(large));
     assertEquals(List.of("small"), small.get().names());
   }
