@@ -16,6 +16,7 @@ import { until } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { withNode } from "../support/scripted-node/node.ts";
 import { unauthenticated } from "../support/scripted-node/table.ts";
+import { despiteStalls } from "../support/stalls.ts";
 import { command, startCommand } from "./commands.ts";
 
 const test = suite("cli/security");
@@ -105,9 +106,7 @@ test("problems with files and tokens exit with 64, and name the option", async (
 });
 
 test("run says that it has lost its lock because its token was revoked", () =>
-  // After a long pause of a process, the lease can end before the token is rejected. Then the test tries again.
-  until("run names the token", async () => {
-    let isNamed = false;
+  despiteStalls("the token is rejected before the lease ends", async () => {
     await withNode(async (node) => {
       const words = ["run", "a", "--ttl", "3s", "--grace", "0", "--", "sh", "-c", "echo started; exec sleep 600"];
       const run = startCommand(words, { LOCKMGR_ENDPOINTS: node.endpoint, LOCKMGR_TOKEN: "revoked" });
@@ -115,9 +114,9 @@ test("run says that it has lost its lock because its token was revoked", () =>
       node.on("hello", ({ respond }) => respond(unauthenticated));
       node.endStreams();
       const { code, stderr } = await run.ended;
-      isNamed = code === 20 && stderr.includes("; the service no longer accepts the token or the certificate: ");
+      assert.match(stderr, "; the service no longer accepts the token or the certificate: ");
+      assert.is(code, 20);
     });
-    return isNamed;
   }));
 
 const program = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));

@@ -8,16 +8,14 @@ import { patienceMs } from "../support/patience.ts";
 import { rejection } from "../support/promises.ts";
 import { withNode } from "../support/scripted-node/node.ts";
 import { error, overloaded, unexpected } from "../support/scripted-node/table.ts";
+import { despiteStalls } from "../support/stalls.ts";
 import { suite } from "../support/suite.ts";
-import { patient, undisturbed } from "./time.ts";
+import { patient } from "./time.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("connecting and closing");
 
 const unserved = error(status.UNIMPLEMENTED, "unserved");
-
-/** How long closing waits for a service that does not respond. */
-const closeMsMax = 3_000;
 
 /** No process listens on this port. The connection attempt takes its full timeout while the other tests run. */
 const closedPort = "127.0.0.1:9";
@@ -30,26 +28,20 @@ const withoutQuorumDone = withNode(async (node) => {
   withoutQuorum = await rejection(connect([node.endpoint, closedPort], { ttlMs: 1_600, connectTimeoutMs: 8_000 }));
 });
 
-test("a client that is closed without a session still releases its locks if it can reconnect quickly", async () => {
-  const left = await undisturbed(closeMsMax, async (within) => {
-    const counts: number[] = [];
-    await withClient(async (client, node) => {
+test("a client that is closed without a session still releases its locks if it can reconnect quickly", () =>
+  despiteStalls("closing waits 3 s for a session", () =>
+    withClient(async (client, node) => {
       await client.acquire("a");
       node.withhold("hello");
       node.endStreams();
       const hello = await node.next("hello");
-      await within(async () => {
-        const closing = client.close();
-        // The worker thread receives `close` before it handles the welcome.
-        hello.respond();
-        await closing;
-      });
-      counts.push(node.all("release").length, node.all("revokeLease").length, node.table.held.length);
-    });
-    return counts;
-  });
-  assert.equal(left, [1, 1, 0]);
-});
+      const closing = client.close();
+      // The worker thread receives `close` before it handles the welcome.
+      hello.respond();
+      await closing;
+      assert.equal([node.all("release").length, node.all("revokeLease").length, node.table.held.length], [1, 1, 0]);
+    }),
+  ));
 
 test("renewals continue if one became due while there was no session", () =>
   withClient(

@@ -20,6 +20,7 @@ import {
 } from "../support/nodes/node-process.ts";
 import { freePort } from "../support/nodes/ports.ts";
 import { patienceMs } from "../support/patience.ts";
+import { despiteStalls } from "../support/stalls.ts";
 import { suite } from "../support/suite.ts";
 
 const test = suite("networks");
@@ -89,15 +90,13 @@ async function reaches(endpoint: string, env: Record<string, string>): Promise<v
   assert.equal([session.code, session.stderr, call.code, call.stderr], [0, "", 0, ""]);
 }
 
-/** Repeats a command that has missed its own time limit, as a paused process can. */
-async function inTime(name: string, env: Record<string, string>): ReturnType<typeof command> {
-  const giveUpAt = performance.now() + patienceMs;
-  for (;;) {
+/** Runs a command that must end before its own time limit. */
+const inTime = (name: string, env: Record<string, string>): ReturnType<typeof command> =>
+  despiteStalls(`lockmgr ${name}`, async () => {
     const ended = await command([name], env);
-    const isLate = ended.code !== 0 && /no response in time|gave up after/.test(ended.stdout + ended.stderr);
-    if (!isLate || performance.now() > giveUpAt) return ended;
-  }
-}
+    if (ended.code !== 0) assert.not.match(ended.stdout + ended.stderr, /no response in time|gave up after/);
+    return ended;
+  });
 const statusWith = (env: Record<string, string>): ReturnType<typeof command> => inTime("status", env);
 
 test("TLS to an IP address trusts the authorities of the system, and loopback uses no proxy", async () => {

@@ -5,33 +5,6 @@ import { patienceMs } from "../support/patience.ts";
 /** Options of a client whose lease and calls do not time out, for tests that are not about time. */
 export const patient = { ttlMs: 60_000, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
 
-/** Runs `act` and measures how long it takes. */
-type Within = <Result>(act: () => Promise<Result>) => Promise<Result>;
-
-/**
- * Returns the result of an attempt in which everything `within` took less than `limitMs`, a timeout of the client. A
- * slower attempt proves nothing, because the machine may have paused, and is repeated. Errors are never ignored.
- */
-export async function undisturbed<Result>(
-  limitMs: number,
-  attempt: (within: Within) => Promise<Result>,
-): Promise<Result> {
-  const giveUpAt = performance.now() + patienceMs;
-  for (;;) {
-    let spentMs = 0;
-    const result = await attempt(async (act) => {
-      const startedAt = performance.now();
-      try {
-        return await act();
-      } finally {
-        spentMs = Math.max(spentMs, performance.now() - startedAt);
-      }
-    });
-    if (spentMs < limitMs) return result;
-    if (performance.now() > giveUpAt) throw new Error(`no attempt took less than ${limitMs} ms`);
-  }
-}
-
 /**
  * Runs a group of slow tests at the same time: `const concurrent = newGroup()`, then `test(name, concurrent(run))`. All
  * of them start when the first one is run.

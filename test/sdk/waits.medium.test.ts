@@ -11,8 +11,9 @@ import { Lock, Mode, Obstacle } from "../../src/transport/generated/lockmgr/v1/t
 import { rejection } from "../support/promises.ts";
 import type { ScriptedNode } from "../support/scripted-node/node.ts";
 import { filled, queued, waitEnded } from "../support/scripted-node/table.ts";
+import { despiteStalls } from "../support/stalls.ts";
 import { suite } from "../support/suite.ts";
-import { patient, undisturbed } from "./time.ts";
+import { patient } from "./time.ts";
 import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("acquiring locks");
@@ -247,14 +248,15 @@ test("the error of a wait that timed out names the holder", () =>
     const lock = filled(Lock, { name: "a", holders: [holder], queueLength: 2 });
     node.on("acquire", ({ respond }) => respond(waitEnded(WaitEnd.WAIT_END_TIMEOUT)));
     node.on("check", ({ respond }) => respond({ $case: "checked", value: { lock } }));
-    const waiting = () => rejection(client.acquire("a", { waitMs: 60_000 }));
-    const error = (await undisturbed(confirmationMs, (within) => within(waiting))) as LockError;
-    assert.is(error.code, "WAIT_TIMEOUT");
-    assert.equal([error.details.holder?.owner, error.details.queueLength], ["somebody", 2]);
-    assert.match(
-      error.message,
-      /^timed out after 1m waiting for "a" \(held by somebody for \d+d\w*; lease expires in 5ms\)$/,
-    );
+    await despiteStalls(`the client looks for the holder for ${confirmationMs} ms`, async () => {
+      const error = (await rejection(client.acquire("a", { waitMs: 60_000 }))) as LockError;
+      assert.is(error.code, "WAIT_TIMEOUT");
+      assert.equal([error.details.holder?.owner, error.details.queueLength], ["somebody", 2]);
+      assert.match(
+        error.message,
+        /^timed out after 1m waiting for "a" \(held by somebody for \d+d\w*; lease expires in 5ms\)$/,
+      );
+    });
   }));
 
 test("tryAcquire without a response fails with NO_QUORUM after the request timeout, and is cancelled", () =>
