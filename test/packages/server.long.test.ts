@@ -166,6 +166,12 @@ test("the archive has a checksum, the systemd units and all licences, and below 
   for (const library of Object.keys(dependencies)) assert.ok(licenses.includes(`=== ${library} `), library);
 });
 
+test("pip and uv install both wheels, which take a lock without Node.js", async () => {
+  const release = temporaryDirectory();
+  await must(folder, `cp ${name}.tar.gz* *.whl* "${release}"`);
+  assert.is((await must(root, `scripts/release/trial.sh "${release}"`)).match(/^\d+ passed/gm)?.length, 2);
+});
+
 test("the launcher works through symbolic links, and ignores another Node.js", async () => {
   await must(folder, `ln -s "read only/${name}/bin" bin && ln -s bin/lockmgr first && ln -s "$PWD/first" second`);
   await must(folder, "printf '#!/bin/sh\\nexit 9' > node && chmod 755 node");

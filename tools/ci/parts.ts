@@ -76,15 +76,18 @@ const check = (name: string, command: string, inputs: readonly string[] = []): P
   tools: [],
 });
 
-/** The medium and long tests of the folder test/NAME. */
-const folder = (name: string, inputs: readonly string[], tools: readonly Tool[] = []): Part => ({
+/** The medium and long tests in a folder of test/, or in one file. */
+const suite = (name: string, path: string, inputs: readonly string[], tools: readonly Tool[] = []): Part => ({
   name,
   when: "changed",
-  commands: [`npm test -- --medium --long test/${name}/`],
-  tests: [`test/${name}/`],
+  commands: [`npm test -- --medium --long test/${path}`],
+  tests: [`test/${path}`],
   inputs,
   tools,
 });
+
+const folder = (name: string, inputs: readonly string[], tools: readonly Tool[] = []): Part =>
+  suite(name, `${name}/`, inputs, tools);
 
 /** `runs` are the arguments of `npm run interop`. */
 const interop = (
@@ -155,7 +158,7 @@ export const parts: readonly Part[] = [
   check("proto", "buf lint", ["buf.yaml"]),
   check("generated", "bash .ci/generated", ["buf.gen.yaml"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
-  { ...check("test", "npm test"), tests: ["test/tooling/"] },
+  { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
 
   ...(["java", "python", "go", "typescript"] as const).flatMap(partsOf),
   folder("cluster", commandLine),
@@ -165,7 +168,17 @@ export const parts: readonly Part[] = [
   folder("sdk", commandLine),
   folder("tooling", sdk),
   folder("released", [...commandLine, "tools/migrate/"]),
-  folder("packages", [...product, ...allClients, "packages/", "helm/", "*.md"], ["python"]),
+  suite(
+    "server-package",
+    "packages/server.long.test.ts",
+    [...product, ...clients.python.sources, "packages/", "packages/lockmgr-server/README.md", "deploy/systemd/"],
+    ["python"],
+  ),
+  suite("sdk-package", "packages/client.long.test.ts", [
+    ...commandLine,
+    ...["packages/", "packages/lockmgr/README.md", "docs/use/SDK.md", "docs/use/TESTING.md"],
+  ]),
+  suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
   folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal"]),
   folder("deploy", [...commandLine, "deploy/", "docs/operate/DEPLOYMENT.md"], ["terminal"]),
   {

@@ -32,8 +32,8 @@ for (const [index, part] of remembered.entries()) {
 }
 
 const effects: Readonly<Record<string, readonly string[]>> = {
-  "clients/go/lock.go": ["go", "go-protocol", "go-pages", "go-released", "packages", "together"],
-  "docs/use/PYTHON.md": ["python-pages", "packages", "docs"],
+  "clients/go/lock.go": ["go", "go-protocol", "go-pages", "go-released", "versions", "together"],
+  "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/storage/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
   "test/cli/terminal.ts": ["cli"],
   ".github/dependabot.yml": [],

@@ -1,12 +1,10 @@
-// The wheel `lockmgr-server`: its platform tag, and the trial that the release workflow runs.
+// The wheel `lockmgr-server`: its platform tag. server.long.test.ts installs it.
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
-import { must } from "./projects.ts";
 
 const test = suite("packages/wheel");
 
@@ -30,11 +28,5 @@ for (const [tag, platform, arch, files] of [
   test(`the most demanding binary decides the tag: ${tag}`, () =>
     assert.is(platformTag(files, { platform, arch }), tag));
 }
-
-test("pip and uv install both wheels, which take a lock without Node.js", async () => {
-  const folder = temporaryDirectory();
-  await must(root, `npm run archive -- "${folder}"`);
-  assert.is((await must(root, `scripts/release/trial.sh "${folder}"`)).match(/^\d+ passed/gm)?.length, 2);
-});
 
 test.run();

@@ -6,10 +6,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
-import { Player, scripts } from "../interop/clients/protocol/suite.ts";
-import { needing } from "../support/needs.ts";
-import { spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
-import { despiteStalls, signalChild } from "../support/stalls.ts";
+import { Player, scripts } from "../../interop/clients/protocol/suite.ts";
+import { needing } from "../../support/needs.ts";
+import { spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { despiteStalls, signalChild } from "../../support/stalls.ts";
 
 const test = suite("stalls");
 
@@ -83,7 +83,7 @@ async function play(rule: string, isFaulty: string, fault: string): Promise<void
     const write = process.stdout.write.bind(process.stdout);
     let tokens = 0;
     if (${isFaulty}) process.stdout.write = (text) => { ${fault} };
-    await import("${new URL("../interop/clients/typescript-driver.js", import.meta.url)}");`,
+    await import("${new URL("../../interop/clients/typescript-driver.js", import.meta.url)}");`,
   );
   const player = new Player([process.execPath, shim]);
   const script = scripts.find((each) => each.rule.startsWith(rule)) ?? assert.fail(rule);
