@@ -15,6 +15,7 @@ export const releases = {
   "9e4d005c": "9e4d005c5391d43fbf75809b4dc5940dc8563a9f",
   a8c864a7: "a8c864a7af1f9661a1a58470a45e65b7c29119d6",
   cfb76f88: "cfb76f88f90e15a18f1c1dd037dd80b52369aa28",
+  "05462bb5": "05462bb545f1fa615ad090e51e4c466a483bb11b",
 } as const;
 export type Release = keyof typeof releases;
 

@@ -15,7 +15,7 @@ export const program: string = join(root, "dist", "src", "cli", "main.js");
 
 export interface SecureCluster extends AsyncDisposable {
   /** Returns the output of a command that must succeed. `serve` continues in the background. */
-  readonly type: (line: string) => Promise<string>;
+  readonly type: (line: string, commandLine?: string) => Promise<string>;
   readonly path: (...parts: string[]) => string;
   /** The path that a variable in the settings of a folder names. */
   readonly file: (folder: string, variable: string) => string;
@@ -40,11 +40,11 @@ export function secureCluster(): SecureCluster {
     path,
     file,
     kill,
-    type: async (line) => {
+    type: async (line, commandLine = program) => {
       let local = line.replace("lockmgr ", 'exec "$0" "$1" ');
       for (const host of line.match(/\w+\.example/g) ?? [])
         local = local.replace(host, `localhost:${await freeRange()}`);
-      const args = (flags = "") => ["-c", local + flags, process.execPath, program];
+      const args = (flags = "") => ["-c", local + flags, process.execPath, commandLine];
       const name = /serve --dir \S+\/(\w+)/.exec(line)?.[1];
       if (name === undefined) {
         const { code, output } = await run("sh", args(), { cwd });

@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { blocksOf } from "../docs/page.ts";
 import {
   kill,
   launch,
@@ -15,6 +16,7 @@ import {
 import { patienceMs } from "../support/patience.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
+import { leasesUnderVite } from "./development.ts";
 import { checkTestingPage, loaders } from "./loaders.ts";
 import { bytesUnder, checkTypes, must, projectWith } from "./projects.ts";
 
@@ -50,6 +52,23 @@ for (const [file, beginning] of [
         await client.close();
       });`;
     assert.is(await outputOf(file, program), "held true LOCKED");
+  });
+}
+
+test("under the development server of Vite, the examples of SDK.md keep one client, and new code leads", async () =>
+  assert.is(await leasesUnderVite(), 1));
+
+for (const signal of ["SIGINT", "SIGTERM"]) {
+  test(`the handler of SDK.md releases the lock at ${signal}, and then ends the other resources`, async () => {
+    const blocks = blocksOf(readFileSync(join(root, "docs/use/SDK.md"), "utf8"));
+    const program = `import { createClient } from "lockmgr";
+      const connect = () => createClient("${node.site.grpc}", { ttlMs: 300_000, requestTimeoutMs: ${patienceMs} });
+      const [client, other] = [connect(), connect()];
+      const pool = { end: () => other.withLock("${signal}", () => console.log("${signal}")).then(() => other.close()) };
+      ${blocks.find(({ text }) => text.includes("pool.end()"))?.text}
+      await client.acquire("${signal}");
+      process.kill(process.pid, "${signal}");`;
+    assert.is(await outputOf("signal.mjs", program), signal);
   });
 }
 

@@ -44,7 +44,7 @@ const program = `
 const expected = "true WAIT_TIMEOUT DEADLOCK";
 
 /** Installs exact versions of npm packages into the cache, and returns their `node_modules`. */
-async function installed(name: string, ...packages: readonly string[]): Promise<string> {
+export async function installed(name: string, ...packages: readonly string[]): Promise<string> {
   const folder = cachedFolder(name, ...packages);
   const problem = await installOnce(folder, (target) =>
     fetchStep("npm", ["install", "--prefix", target, "--ignore-scripts", "--no-audit", ...packages], { cwd: target }),
@@ -89,7 +89,7 @@ const underJest =
   };
 
 /** Later versions of both need a newer Node.js than the SDK does. */
-const installedVitest = (): Promise<string> => installed("vitest", "vitest@3.2.7", "vite@6.4.6");
+export const installedVitest = (): Promise<string> => installed("vitest", "vitest@3.2.7", "vite@6.4.6");
 
 const underVitest =
   (pool: string): Check =>

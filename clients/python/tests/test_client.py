@@ -439,6 +439,51 @@ class Blocks(Case):
         block.__exit__(None, None, None)
         self.assertFalse(self.is_held())
 
+    def test_every_with_on_a_lock_is_a_block_for_deadlocks(self) -> None:
+        client = self.connect()
+        takers: list[Callable[[str], Any]] = [client.acquire, client.try_acquire, client.campaign]
+        for take in takers:
+            with self.subTest(take), take(self.name), self.raises("DEADLOCK"):
+                client.acquire(self.name, wait=5)
+        first, second = client.acquire(self.name, shared=True), client.acquire(f"{self.name}/second")
+        with client.lock(f"{self.name}/outer") as outer, first, second, client.lock(f"{self.name}/inner") as inner:
+            for lock in outer, first, second, inner:
+                with self.subTest(lock.name), self.raises("DEADLOCK"):
+                    client.acquire(lock.name, wait=5)
+
+    def test_a_lock_is_a_block_of_the_thread_that_enters_it_and_not_of_the_one_that_acquired_it(self) -> None:
+        client = self.connect()
+        with ThreadPoolExecutor(1) as pool, pool.submit(client.acquire, self.name).result():
+            with self.raises("DEADLOCK"):
+                client.acquire(self.name, wait=5)
+            with self.raises("WAIT_TIMEOUT"):
+                pool.submit(client.acquire, self.name, wait=0.01).result()
+            with self.raises("WAIT_TIMEOUT"):
+                self.connect().acquire(self.name, wait=0.01)
+
+    def test_a_leader_may_wait_for_a_permit_that_it_has_passed_to_a_worker(self) -> None:
+        client = self.connect()
+        with client.campaign(f"{self.name}/election"), ThreadPoolExecutor(1) as pool:
+            permit = client.acquire(self.name, limit=1)
+
+            def work() -> None:
+                with permit:
+                    until(lambda: self.waiters() == 1)
+
+            worker = pool.submit(work)
+            client.acquire(self.name, limit=1, wait=PATIENCE).release()
+            worker.result()
+
+    def test_a_worker_may_wait_for_another_lock_of_the_block_that_has_passed_it_one(self) -> None:
+        client = self.connect()
+
+        def work(passed: lockmgr.Lock) -> None:
+            with passed:
+                client.acquire(self.name, wait=0.01)
+
+        with client.lock(self.name), ThreadPoolExecutor(1) as pool, self.raises("WAIT_TIMEOUT"):
+            pool.submit(work, client.acquire(f"{self.name}/passed")).result()
+
     def test_an_error_can_be_sent_to_another_process(self) -> None:
         error = pickle.loads(pickle.dumps(lockmgr.LockError("LOST", "text", {"reason": "forced"})))
         self.assertEqual((error.code, error.message, error.details), ("LOST", "text", {"reason": "forced"}))
@@ -510,6 +555,13 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await asyncio.to_thread(until, lambda: others.done() or self.waiters() == 2)
         first, second = await others
         self.assertTrue(lock.token < first < second)
+
+    async def test_the_block_of_a_leader_deadlocks_with_itself_but_not_with_its_tasks(self) -> None:
+        async with lockmgr.connect_async(ENDPOINTS, ttl=LONG_TTL) as client, client.campaign(self.name):
+            with self.raises("DEADLOCK"):
+                await client.acquire(self.name, wait=5)
+            with self.raises("WAIT_TIMEOUT"):
+                await asyncio.ensure_future(client.acquire(self.name, wait=0.01))
 
     async def test_a_cancelled_task_leaves_no_waiter(self) -> None:
         client = self.connect()

@@ -14,6 +14,7 @@ import { protect } from "../../support/protection.ts";
 import { type RunOptions, type RunResult, root, run } from "../../support/run.ts";
 import { pythonEnvironment, requirementsIn, type Toolchain } from "../../support/toolchains.ts";
 import { kitEnvironment, kitExample } from "./kits.ts";
+import { checkReloading } from "./python-reloading.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
 
@@ -151,6 +152,8 @@ export const pythonChecks = {
 };
 
 export const pythonPageChecks = {
+  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON.md says": async () =>
+    checkReloading(installed.client, await declared("project", "dependencies")),
   "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (

@@ -112,15 +112,40 @@ async function checkLevel4(http: Http, { aliases, ttls, beside }: Level4): Promi
   }
 }
 
+/** What level 5 adds: the file of the history, and how long each holder has waited. */
+interface Level5 {
+  readonly history: readonly { readonly path: string; readonly response: object }[];
+  readonly flood: { readonly path: string; readonly records: number; readonly counted: number };
+  readonly waited: readonly { readonly lock: string }[];
+}
+
+/** The log lacks the entries of the older records, so only the file can have them. */
+async function checkHistory(http: Http, { history, flood }: Level5): Promise<void> {
+  for (const { path, response } of history) assertHas(await http(path), { body: response }, path);
+  const { records, gaps } = (await http(flood.path)).body as { records: object[]; gaps: { holds?: number }[] };
+  const counted = gaps.reduce((sum, { holds = 0 }) => sum + holds, 0);
+  assert.equal({ path: flood.path, records: records.length, counted }, flood);
+}
+
+/** That time is stored with the lock, so a backup has it too. */
+async function checkWaited(http: Http, { waited }: Level5): Promise<void> {
+  for (const record of waited) {
+    const { body } = await http(`/v1/history?lock=${encodeURIComponent(record.lock)}`);
+    assertHas((body as { records: object[] }).records[0], record, `holder of ${record.lock}`);
+  }
+}
+
 for (const name of testedReleases) {
   const fixture = `data-${name}`;
   const contents = expectationOf<Contents>(fixture);
   const level3 = name === "9e4d005c" ? null : expectationOf<Level3>(fixture);
   const level4 = isSince("cfb76f88", name) ? expectationOf<Level4>(fixture) : null;
+  const level5 = isSince("05462bb5", name) ? expectationOf<Level5>(fixture) : null;
 
   async function checkBackup(directory: string, file: string): Promise<void> {
     const check = async (http: Http) => {
       await checkContents(http, withoutWaiters(contents));
+      if (level5 !== null) await checkWaited(http, level5);
       await checkBehaviour(http, withoutWaiters(contents));
     };
     await withNode(await restore(directory, file), check, contents);
@@ -131,6 +156,7 @@ for (const name of testedReleases) {
     const look = async (http: Http) => {
       await checkContents(http, contents);
       if (level3 !== null) await checkUsageAndElections(http, level3);
+      if (level5 !== null) await checkHistory(http, level5);
     };
     const use = async (http: Http) => {
       await look(http);

@@ -88,7 +88,8 @@ export async function withNode(
   { access, tokens }: Access = {},
 ): Promise<void> {
   const site = at(await planSites(1, dataDir), 0);
-  const env: Record<string, string> = { DATA_DIR: dataDir };
+  // With the default age, a stored history would be removed a week after its release.
+  const env: Record<string, string> = { DATA_DIR: dataDir, HISTORY_AGE_MAX: "3650d" };
   if (access !== undefined) {
     env.ACCESS_FILE = join(temporaryDirectory(), "access.json");
     writeFileSync(env.ACCESS_FILE, JSON.stringify(access));

@@ -69,7 +69,7 @@ const varying = [
   // Texts for people, and what identifies a process or a build.
   /^(message|version|request|cancelled|endpoint|grpc_port|.*address)$/,
   // Times.
-  /(^|_)(at|(at|remaining|usable|waited|stalled|uptime|age|for|contact|estimate)_ms)$/,
+  /(^|_)(at|(at|remaining|usable|waited|stalled|uptime|age|for|contact|estimate|since|until|held)_ms)$/,
   // Positions in the log, and sizes on disk.
   /^(term|revision|resume_after|.*index|data_bytes|disk_.*)$/,
 ];

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import * as assert from "uvu/assert";
+import { isSince, type Release } from "../../../tools/releases.ts";
 import { type NodeProcess, spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { freePort } from "../../support/nodes/ports.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -151,11 +152,21 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("completion bash", [], { values: false });
   await call("acquire a --ttl soon");
   await call("check a --endpoints", [`127.0.0.1:${await freePort()}`]);
-  if (build === released["9e4d005c"]) return results;
+  const release = Object.keys(released).find((name) => released[name] === build);
+  const lacks = (first: Release) => release !== undefined && !isSince(first, release);
+  if (lacks("a8c864a7")) return results;
 
   await call("usage", [], { values: false });
   await call("health");
   await call("leader transfer node-9");
+  if (lacks("05462bb5")) return results;
+
+  await call("history pool", [], { values: false });
+  const cluster = join(folder, "cluster");
+  await call("init --nodes n1=n1.example", [cluster], { values: false });
+  await call("add-node", [cluster, "n2=n2.example"], { values: false });
+  await call("add-principal --hold billing/ --", [cluster, "billing"], { values: false });
+  await call("renew-certificates", [cluster], { values: false });
   return results;
 }
 

@@ -95,6 +95,9 @@ const laterRequests: readonly (readonly [Release, Request])[] = [
   ["a8c864a7", ["POST /v1/leader:transfer", { node_id: "node-9" }]],
   ["cfb76f88", ["POST /v1/leases/3:setTtl", { ttl_ms: 200_000 }]],
   ["cfb76f88", ["POST /v1/leases/99:setTtl", ttl]],
+  ["05462bb5", ["GET /v1/history?lock=a%2Fb"]],
+  ["05462bb5", ["GET /v1/history?since_ms=2&until_ms=1"]],
+  ["05462bb5", ["GET /v1/ranking?prefix=a"]],
 ];
 
 async function send({ site }: NodeProcess, [route, body, headers = {}]: Request) {

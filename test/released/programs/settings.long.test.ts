@@ -26,6 +26,7 @@ const parsers = {
   "9e4d005c": await parserOf(await buildRelease("9e4d005c"), "transport/config/table.js", "transport/config/parse.js"),
   a8c864a7: await parserOf(await buildRelease("a8c864a7"), "config/table.js", "config/parse.js"),
   cfb76f88: await parserOf(await buildRelease("cfb76f88"), "config/table.js", "config/parse.js"),
+  "05462bb5": await parserOf(await buildRelease("05462bb5"), "config/table.js", "config/parse.js"),
   b606a57: await parserOf(b606a57, "transport/settings-table.js", "transport/read-settings.js"),
 };
 
@@ -141,6 +142,7 @@ const unreachable: Readonly<Record<string, readonly string[]>> = {
   "9e4d005c": ["INFLIGHT_BYTES_MAX=1024", "IO_THREADS=8"],
   a8c864a7: ["IO_THREADS=8"],
   cfb76f88: ["IO_THREADS=8"],
+  "05462bb5": ["IO_THREADS=8"],
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 

@@ -32,13 +32,13 @@ class BaseClient:
     def _waits_for_release(self, of_call: bool | None) -> bool:
         return self._settings.wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
-    def _request(self, names: Names, wait: float | None, options: LockOptions) -> Request:
-        return Request(self._new_call, names, wait, options)
+    def _request(self, names: Names, wait: float | None, options: LockOptions, *, is_block: bool = False) -> Request:
+        return Request(id(self), self._new_call, names, wait, options, is_block=is_block)
 
     def _candidacy(self, name: str, value: Metadata, wait: float | None, options: CampaignOptions) -> Request:
         check.require_known(options, CampaignOptions)
         terms = cast(LockOptions, {**options, "metadata": check.metadata_in(value, "value")})
-        return Request(self._new_call, check.name_in(name), wait, terms, is_election=True)
+        return Request(id(self), self._new_call, check.name_in(name), wait, terms, is_election=True)
 
     @asynccontextmanager
     async def _async_block(
@@ -50,10 +50,9 @@ class BaseClient:
         wait_for_release: bool | None,
     ) -> AsyncIterator[AnyLock]:
         waits = self._waits_for_release(wait_for_release)
-        with self._request(names, wait, options) as request:
-            call = await request.wait_async(is_block=True)
-            async with AsyncLock(call, waits) as lock:
-                request.enter_block(lock)
+        with self._request(names, wait, options, is_block=True) as request:
+            call = await request.wait_async()
+            async with AsyncLock(call, waits):
                 yield view(call)
 
     def _last_link(self) -> Link | None:

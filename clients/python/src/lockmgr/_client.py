@@ -169,6 +169,5 @@ class Client(BaseClient):
         self, names: Names, wait: float | None, options: LockOptions, wait_for_release: bool | None
     ) -> Iterator[Lock]:
         waits = self._waits_for_release(wait_for_release)
-        with self._request(names, wait, options) as request, Lock(request.wait(is_block=True), waits) as lock:
-            request.enter_block(lock)
+        with self._request(names, wait, options, is_block=True) as request, Lock(request.wait(), waits) as lock:
             yield lock

@@ -21,6 +21,7 @@ from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn, Self, TypeVar
 
+from ._blocks import Party
 from ._clock import now
 from ._deadlines import Cause
 from ._errors import Ending, LockError
@@ -57,6 +58,8 @@ class Call:
         self.link, self.number = link, next(_numbers)
         self.granted, self.asked, self.ended, self.sent, self.done = Stage(), Stage(), Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
+        self.party: Party
+        """Set before the program gets the grant."""
         self.is_detached = False
         """Whether the program has released the grant without waiting for the response."""
         self.is_seen = False

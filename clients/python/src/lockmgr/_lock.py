@@ -7,6 +7,7 @@ from contextlib import suppress
 from types import TracebackType
 from typing import Any, Literal, Self
 
+from ._blocks import enter
 from ._clock import RESUME_CHECK, now
 from ._errors import Ending, LockError, LossReason
 from ._link import Call
@@ -108,6 +109,7 @@ class BaseLock:
         self._call.enter_block()
         was_seen, self._call.is_seen = self._call.is_seen, True
         if self.remaining:
+            enter(self, self._call.party)
             return True
         self._call.is_seen = was_seen or self.loss_reason != "closed"
         return False

@@ -37,6 +37,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "9e4d005c": ["apply", "apply-context", "table"],
   a8c864a7: ["rules/apply", "rules/apply-context", "table/table"],
   cfb76f88: ["rules/apply", "rules/apply-context", "table/table"],
+  "05462bb5": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {

@@ -1,0 +1,38 @@
+// The examples of PYTHON.md for development servers, under those of Flask and Django.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { exampleOf, leasesAfterReloads } from "../../support/reloading.ts";
+import { root } from "../../support/run.ts";
+import { pythonEnvironment } from "../../support/toolchains.ts";
+
+const jobs = (version: string) => `import contextlib, lockmgr
+client = lockmgr.create_client("localhost:9090", ttl=300)
+def lead():
+    with contextlib.suppress(lockmgr.LostError), client.campaign("scheduler", "${version}") as leadership:
+        leadership.wait_lost()
+`;
+
+const django = {
+  "settings.py": 'DEBUG, SECRET_KEY, ROOT_URLCONF, WSGI_APPLICATION = True, "test", "urls", "wsgi.application"',
+  "urls.py": "urlpatterns = []",
+};
+
+/** `dependencies` are those of the client, which is in the folder `client`. */
+export async function checkReloading(client: string, dependencies: readonly string[]): Promise<void> {
+  const { folder, reason } = await pythonEnvironment("python-web", ["flask==3.1.3", "django==5.2.20", ...dependencies]);
+  assert.ok(folder !== null, reason);
+  const page = readFileSync(join(root, "docs/use/PYTHON.md"), "utf8");
+  const files = { ...django, "app.py": exampleOf(page, "app.py"), "wsgi.py": exampleOf(page, "wsgi.py") };
+  const env = { PYTHONPATH: client, DJANGO_SETTINGS_MODULE: "settings" };
+  const servers = [
+    (port: number) => `-m flask run --debug --port ${port}`,
+    (port: number) => `-m django runserver 127.0.0.1:${port}`,
+  ].map(async (argsFor) => {
+    const command = (port: number) => [join(folder, "python"), ...argsFor(port).split(" ")];
+    return leasesAfterReloads({ cwd: temporaryDirectory(), files, command, env, saved: ["jobs.py", jobs] });
+  });
+  assert.deepEqual(await Promise.all(servers), [1, 1]);
+}

@@ -1,0 +1,49 @@
+// The folders that `init` of a release has written stay usable. They contain keys, so the release writes them here.
+
+import { equal, ok } from "node:assert/strict";
+import { join } from "node:path";
+import { connect } from "../../../src/client/index.ts";
+import { buildRelease, isSince, testedReleases } from "../../../tools/releases.ts";
+import { eventually } from "../../deploy/live.ts";
+import { type SecureCluster, secureCluster } from "../../deploy/secure-cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { suite } from "../../support/suite.ts";
+
+const test = suite("released/data/init");
+
+function connectAs(cluster: SecureCluster, name: string) {
+  const { endpoints, caFile, tokenFile } = cluster.profile(name);
+  const times = { ttlMs: 600_000, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
+  return connect(endpoints, { ...times, tls: { caFile }, tokenFile });
+}
+
+for (const release of testedReleases.filter((name) => isSince("05462bb5", name))) {
+  test(`a cluster of ${release} keeps its lock in today's node, and today's commands change it`, async () => {
+    const old = join(await buildRelease(release), "dist/src/cli/main.js");
+    await using cluster = secureCluster();
+    await cluster.type("lockmgr init cluster --nodes n1=n1.example", old);
+    await cluster.type("lockmgr add-principal cluster billing --hold billing/", old);
+    await cluster.type("lockmgr serve --dir cluster/n1", old);
+    await cluster.untilServing("n1");
+    await using billing = await connectAs(cluster, "billing");
+    const { token } = await billing.acquire("billing/kept");
+
+    await cluster.kill("n1");
+    await cluster.type("lockmgr add-principal cluster mail --hold mail/");
+    await cluster.type("lockmgr renew-certificates cluster");
+    await cluster.type("lockmgr serve --dir cluster/n1");
+    await cluster.untilServing("n1");
+    await cluster.type("lockmgr add-node cluster n2=n2.example");
+    await cluster.type("lockmgr serve --dir cluster/n2");
+    await eventually("both nodes vote", async () => {
+      const members = await cluster.type("lockmgr --profile cluster/operator member list");
+      return members.match(/ (leader|follower) /g)?.length === 2;
+    });
+
+    equal((await billing.verify("billing/kept", token)).current, true);
+    await using mail = await connectAs(cluster, "mail");
+    ok((await mail.acquire("mail/new")).token > token);
+  });
+}
+
+test.run();
