@@ -1,12 +1,16 @@
 // Package guards checks fencing tokens in PostgreSQL: a transaction with a stale token is rolled back. It uses the
 // program's driver for database/sql, and shares its table with the guards of the other languages.
+// The numbers in comments are rules of docs/internals/GUARDS.md.
 package guards
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"lockmgr"
@@ -22,6 +26,14 @@ const (
 	// The row stays locked until the transaction ends, so other holders wait here.
 	raise = `INSERT INTO lock_fences AS fence (resource, token) VALUES ($1, $2)
 		ON CONFLICT (resource) DO UPDATE SET token = GREATEST(fence.token, EXCLUDED.token) RETURNING token`
+	// NULL outside a transaction, and before its first write.
+	transactionID = "SELECT txid_current_if_assigned()::text"
+
+	// G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
+	noCommit     = "lockmgr: only the guard may commit a fenced transaction"
+	forbidCommit = "DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('" + noCommit + "')"
+
+	inFailedTransaction = "25P02" // The SQLSTATE of every statement after one has failed.
 )
 
 // A Fence names a protected resource and the fencing token of the caller.
@@ -38,46 +50,95 @@ type Fence struct {
 // FencedPostgresTransaction runs change in a new transaction, unless a greater token has been used: then it returns
 // [lockmgr.ErrStaleToken]. It protects what change reads and writes through its argument, and nothing that uses db.
 //
-// It rolls back if change fails or panics. If the connection breaks or ctx ends during the commit, only the database
-// knows whether the change was made.
+// It rolls back if change fails or panics. It returns [lockmgr.ErrInvalid] if change commits or rolls back. If the
+// connection breaks or ctx ends during the commit, only the database knows whether the change was made.
 func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, change func(*sql.Tx) error) error {
+	// G3, G4: the connection belongs to tx alone, and the driver hands out none that is in a transaction.
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback()
-	if err := RaisePostgresFence(ctx, tx, fence); err != nil {
+	id, err := raiseFence(ctx, tx, fence)
+	if err != nil {
+		return err
+	}
+	if _, err := tx.ExecContext(ctx, forbidCommit); err != nil {
 		return err
 	}
 	if err := change(tx); err != nil {
+		// The end of ctx also ends tx.
+		isDone := errors.Is(tx.Rollback(), sql.ErrTxDone) && ctx.Err() == nil
+		if strings.Contains(err.Error(), noCommit) || isDone && errors.Is(err, sql.ErrTxDone) {
+			return ended(err)
+		}
 		return err
 	}
-	// If change has ignored a failed statement, both pgx and lib/pq report the rollback as an error.
-	return tx.Commit()
+	var failure interface{ SQLState() string }
+	switch err := allowCommit(ctx, tx, id); {
+	case err == nil:
+		return tx.Commit()
+	case errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil:
+		return ended(err)
+	case errors.As(err, &failure) && failure.SQLState() == inFailedTransaction:
+		// This rolls back. Programs compare the result with the error that their driver has for that.
+		return cmp.Or(tx.Commit(), err)
+	default:
+		return err
+	}
+}
+
+// allowCommit checks that tx is still in the transaction with this id, and closes the cursor of forbidCommit.
+func allowCommit(ctx context.Context, tx *sql.Tx, id string) error {
+	var current sql.NullString
+	err := tx.QueryRowContext(ctx, transactionID+" FROM pg_cursors WHERE name = 'lockmgr_guard'").Scan(&current)
+	switch {
+	case err == nil:
+		_, err = tx.ExecContext(ctx, "CLOSE lockmgr_guard")
+	case errors.Is(err, sql.ErrNoRows): // The cursor is also gone after CLOSE ALL.
+		err = tx.QueryRowContext(ctx, transactionID).Scan(&current)
+	}
+	if err == nil && current.String != id {
+		return ended(nil)
+	}
+	return err
 }
 
 // RaisePostgresFence records the token in a transaction of the caller. Call it before the first read, and roll back
 // after an error. It returns [lockmgr.ErrStaleToken] if a greater token has been used.
 func RaisePostgresFence(ctx context.Context, tx *sql.Tx, fence Fence) error {
+	_, err := raiseFence(ctx, tx, fence)
+	return err
+}
+
+// raiseFence returns the id of the transaction.
+func raiseFence(ctx context.Context, tx *sql.Tx, fence Fence) (string, error) {
 	if err := fence.check(); err != nil {
-		return err
+		return "", err
 	}
 	if fence.IdleMax > 0 {
 		// Rounded up, because 0 would turn the limit off.
 		idleMs := (fence.IdleMax + time.Millisecond - 1).Milliseconds()
 		if _, err := tx.ExecContext(ctx, limitIdle, fmt.Sprint(idleMs)); err != nil {
-			return err
+			return "", err
 		}
 	}
 	var latest uint64
 	if err := tx.QueryRowContext(ctx, raise, fence.Resource, int64(fence.Token)).Scan(&latest); err != nil {
-		return err
+		return "", err
 	}
 	if latest != fence.Token {
-		return newError(lockmgr.ErrStaleToken, "fencing token %d for %q is stale: the store has already accepted token %d",
-			fence.Token, fence.Resource, latest)
+		return "", newError(lockmgr.ErrStaleToken,
+			"fencing token %d for %q is stale: the store has already accepted token %d", fence.Token, fence.Resource, latest)
 	}
-	return nil
+	var id sql.NullString
+	if err := tx.QueryRowContext(ctx, transactionID).Scan(&id); err != nil {
+		return "", err
+	}
+	if !id.Valid {
+		return "", newError(lockmgr.ErrInvalid, "the fence must be raised inside a transaction, but a statement has ended it")
+	}
+	return id.String, nil
 }
 
 func (f Fence) check() error {
@@ -90,6 +151,11 @@ func (f Fence) check() error {
 		return newError(lockmgr.ErrInvalid, "invalid IdleMax: %v (expected 0 to 24 days)", f.IdleMax)
 	}
 	return nil
+}
+
+func ended(cause error) error {
+	const message = "the change has ended the fenced transaction: it must not commit or roll back"
+	return errors.Join(newError(lockmgr.ErrInvalid, message), cause)
 }
 
 func newError(code lockmgr.Code, format string, args ...any) error {

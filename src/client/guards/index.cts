@@ -6,11 +6,15 @@ export {
   checkFencedPostgresUpdate,
   type FencedTransactionOptions,
   fencedPostgresTransaction,
-  type PostgresConnection,
-  type PostgresResult,
   postgresFenceTable,
   raisePostgresFence,
 } from "./postgres.cts";
+export type {
+  PooledPostgresConnection,
+  PostgresConnection,
+  PostgresPool,
+  PostgresResult,
+} from "./postgres-connection.cts";
 export { type FencedCommandsOptions, fencedRedisCommands, type RedisClient, type RedisCommand } from "./redis.cts";
 export {
   checkS3Conditions,

@@ -1,23 +1,21 @@
 // Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back. Works with every driver that has the
-// `query` method of node-postgres.
+// `query` method of node-postgres. The numbers in comments are rules of docs/internals/GUARDS.md.
 
 import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
-
-/**
- * One connection, such as `Client` and `PoolClient` of node-postgres. A `Pool` does not work, because each of its
- * queries may use another connection.
- */
-export interface PostgresConnection {
-  query(text: string, values?: unknown[]): Promise<PostgresResult>;
-}
-
-/** The part of a query result that the guards use. */
-export interface PostgresResult {
-  readonly rows: readonly unknown[];
-  readonly rowCount: number | null;
-  readonly command?: string;
-}
+import {
+  forbidWritesAfterEnd,
+  hasSqlState,
+  inFailedTransaction,
+  isInTransaction,
+  lend,
+  type PooledPostgresConnection,
+  type PostgresConnection,
+  type PostgresPool,
+  type PostgresResult,
+  rowOf,
+  surviveErrors,
+} from "./postgres-connection.cts";
 
 /**
  * Creates the table with the highest token of each resource. Run it once. Never delete its rows: without its row, a
@@ -34,11 +32,34 @@ export interface FencedTransactionOptions extends FencedBy {
   readonly idleMsMax?: number;
 }
 
+const noCommit = "lockmgr: only the guard may commit a fenced transaction";
+
+/** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name. */
+const forbidCommit = `DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('${noCommit}')`;
+
+/** G4: two wrappers of one connection can both send BEGIN. The transaction belongs to the first that gets here. */
+const claim = `SELECT txid_current()::text AS id, current_setting('lockmgr.claimed', true) = 'on' AS taken,
+  set_config('lockmgr.claimed', 'on', true)`;
+
+const inspect = `SELECT txid_current()::text AS id,
+  EXISTS (SELECT FROM pg_cursors WHERE name = 'lockmgr_guard') AS declared`;
+
+/** The SQLSTATE of a write in a read-only transaction. */
+const readOnly = "25006";
+
+/** The connections that a guard is using. */
+const inUse = new WeakSet<PostgresConnection>();
+
+/** The connections whose ROLLBACK has failed. */
+const broken = new WeakSet<PostgresConnection>();
+
 /**
- * Runs `change` in a new transaction, which only commits if no greater fencing token has been used.
+ * Takes a connection from the pool, and runs `change` with it in a new transaction, which only commits if no greater
+ * fencing token has been used. `change` must not commit or roll back.
  *
- * Protects everything that `change` reads and writes on this connection. Fenced transactions of one resource run one
- * after the other. After one with a greater token, none with a smaller token can write.
+ * Protects everything that `change` reads and writes through its argument, and nothing that uses the pool. Fenced
+ * transactions of one resource run one after the other. After one with a greater token, none with a smaller token can
+ * write.
  *
  * Does not protect writes without a fence, on other connections or outside this database (such as emails and files), or
  * data that was read before the transaction. Always protect a resource with the same lock: tokens of different locks
@@ -47,31 +68,109 @@ export interface FencedTransactionOptions extends FencedBy {
  * If the connection breaks during COMMIT, check in the database whether the change was made. The lock cannot tell.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. Nothing has been written then.
+ * @throws LockError `INVALID` if `change` has no parameter, or has ended the transaction.
  */
+export function fencedPostgresTransaction<Result, Connection extends PooledPostgresConnection>(
+  pool: PostgresPool<Connection>,
+  options: FencedTransactionOptions,
+  change: (connection: Connection) => Promise<Result>,
+): Promise<Result>;
+/**
+ * Runs `change` in a fenced transaction on one connection, which no other job may use meanwhile. Prefer a pool.
+ *
+ * @throws LockError `STALE_TOKEN` if a greater token has been used. Nothing has been written then.
+ * @throws LockError `INVALID` if the connection is already in a transaction, or if `change` has ended the fenced one.
+ */
+export function fencedPostgresTransaction<Result>(
+  connection: PostgresConnection,
+  options: FencedTransactionOptions,
+  change: () => Promise<Result>,
+): Promise<Result>;
 export async function fencedPostgresTransaction<Result>(
+  database: PostgresPool | PostgresConnection,
+  options: FencedTransactionOptions,
+  change: (...connection: PooledPostgresConnection[]) => Promise<Result>,
+): Promise<Result> {
+  tokenText(options.token);
+  if (!isPool(database)) return useAlone(database, options, change);
+  if (change.length === 0) {
+    const remedy = "declare a parameter for the connection, and send all statements through it";
+    throw new LockError("INVALID", `the function has no parameter, and queries of a pool have no fence: ${remedy}`);
+  }
+  const connection = await database.connect();
+  try {
+    return await useAlone(connection, options, () => lend(connection, change));
+  } finally {
+    connection.release(broken.has(connection));
+  }
+}
+
+async function useAlone<Result>(
   connection: PostgresConnection,
   options: FencedTransactionOptions,
   change: () => Promise<Result>,
 ): Promise<Result> {
-  refusePool(connection);
-  await connection.query("BEGIN");
+  if (inUse.has(connection)) throw alreadyOpen();
+  inUse.add(connection);
+  const stopListening = surviveErrors(connection);
+  try {
+    if (await isInTransaction(connection)) throw alreadyOpen();
+    const result = await runTransaction(connection, options, change);
+    // G9: after a failure the listener stays, because a broken connection emits again when its socket closes.
+    stopListening();
+    return result;
+  } finally {
+    inUse.delete(connection);
+  }
+}
+
+async function runTransaction<Result>(
+  connection: PostgresConnection,
+  options: FencedTransactionOptions,
+  change: () => Promise<Result>,
+): Promise<Result> {
+  // If this fails too, the connection is broken, and PostgreSQL rolls back.
+  const rollBack = () => connection.query("ROLLBACK").catch(() => broken.add(connection));
+  const { id, taken } = await connection
+    .query("BEGIN")
+    .then(async () => rowOf(await connection.query(claim)))
+    .catch(async (error: unknown) => {
+      await rollBack();
+      throw error;
+    });
+  if (taken === true) throw alreadyOpen();
+  const watch = forbidWritesAfterEnd(connection);
   let result: Result;
   try {
-    if (options.idleMsMax !== undefined) {
-      const milliseconds = String(Math.ceil(options.idleMsMax));
-      await connection.query("SELECT set_config('idle_in_transaction_session_timeout', $1, true)", [milliseconds]);
-    }
     await raisePostgresFence(connection, options);
+    await connection.query(forbidCommit);
     result = await change();
+    if (watch.hasEnded()) throw ended();
+    await allowCommit(connection, id);
   } catch (error) {
-    // If this fails too, the connection is broken, and PostgreSQL rolls back.
-    await connection.query("ROLLBACK").catch(() => undefined);
-    throw error;
+    watch.stop();
+    await rollBack();
+    const isTrapped = error instanceof Error && error.message.includes(noCommit);
+    throw isTrapped || (watch.hasEnded() && hasSqlState(error, readOnly)) ? ended(error) : error;
   }
+  watch.stop();
   const { command } = await connection.query("COMMIT");
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
-  if (command === "ROLLBACK") throw new Error("the transaction was rolled back because one of its statements failed");
+  if (command === "ROLLBACK") throw rolledBack();
+  // G7: after a ROLLBACK of another job, COMMIT succeeds too.
+  const { status } = rowOf(await connection.query("SELECT txid_status($1) AS status", [id]));
+  if (status === "aborted") throw ended();
   return result;
+}
+
+/** Checks that the connection is still in the transaction `id`, and closes the cursor of `forbidCommit`. */
+async function allowCommit(connection: PostgresConnection, id: unknown): Promise<void> {
+  const now = await connection.query(inspect).then(rowOf, (error: unknown) => {
+    throw hasSqlState(error, inFailedTransaction) ? rolledBack() : error;
+  });
+  if (now.id !== id) throw ended();
+  // The change may have sent CLOSE ALL.
+  if (now.declared === true) await connection.query("CLOSE lockmgr_guard");
 }
 
 /**
@@ -79,13 +178,26 @@ export async function fencedPostgresTransaction<Result>(
  * rejected.
  *
  * Call it before the first read of the transaction, because an earlier holder could still change what was read before.
+ * The connection needs a listener for `error`, as in every transaction of node-postgres. With `idleMsMax`, this
+ * function adds one.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. Roll back then.
- * @throws Error if there is no transaction, because a pause could then separate the check from the write.
+ * @throws LockError `INVALID` if there is no transaction, because a pause could then separate the check from the write.
  */
-export async function raisePostgresFence(connection: PostgresConnection, { resource, token }: FencedBy): Promise<void> {
-  refusePool(connection);
+export async function raisePostgresFence(
+  connection: PostgresConnection,
+  options: FencedTransactionOptions,
+): Promise<void> {
+  if (isPool(connection)) {
+    throw new LockError("INVALID", "a pool cannot run a transaction: pass a connection from pool.connect()");
+  }
+  const { resource, token, idleMsMax } = options;
   const text = tokenText(token);
+  if (idleMsMax !== undefined) {
+    surviveErrors(connection);
+    const milliseconds = String(Math.ceil(idleMsMax));
+    await connection.query("SELECT set_config('idle_in_transaction_session_timeout', $1, true)", [milliseconds]);
+  }
   // The row stays locked until the transaction ends, so other holders wait here.
   const { rows } = await connection.query(
     `INSERT INTO lock_fences AS fence (resource, token) VALUES ($1, $2)
@@ -97,13 +209,11 @@ export async function raisePostgresFence(connection: PostgresConnection, { resou
     const latest = await connection.query("SELECT token::text AS token FROM lock_fences WHERE resource = $1", [
       resource,
     ]);
-    throw staleToken({ resource, token }, (latest.rows[0] as { token: string } | undefined)?.token);
+    throw staleToken({ resource, token }, rowOf(latest).token as string | undefined);
   }
   // Without an explicit transaction, the INSERT was its own transaction, and there is no transaction id now.
-  const { rows: state } = await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside");
-  if ((state[0] as { inside: boolean }).inside !== true) {
-    throw new Error("raisePostgresFence must run inside a transaction: BEGIN first");
-  }
+  const { inside } = rowOf(await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside"));
+  if (inside !== true) throw new LockError("INVALID", "raisePostgresFence must run inside a transaction: BEGIN first");
 }
 
 /**
@@ -124,8 +234,15 @@ export function checkFencedPostgresUpdate(result: Pick<PostgresResult, "rowCount
   if (result.rowCount === null || result.rowCount === 0) throw staleToken(fence);
 }
 
-/** A pool runs each query on any of its connections, so it cannot run a transaction. */
-function refusePool(connection: PostgresConnection): void {
-  if ("totalCount" in connection)
-    throw new LockError("INVALID", "a pool cannot run a transaction: pass a connection from pool.connect()");
-}
+const isPool = (database: object): database is PostgresPool => "totalCount" in database;
+
+const alreadyOpen = (): LockError =>
+  new LockError(
+    "INVALID",
+    "the connection is already in a transaction: give each job its own connection, or call raisePostgresFence in it",
+  );
+
+const ended = (cause?: unknown): LockError =>
+  new LockError("INVALID", "the change has ended the fenced transaction: it must not commit or roll back", { cause });
+
+const rolledBack = (): Error => new Error("the transaction was rolled back because one of its statements failed");

@@ -69,16 +69,24 @@ return replies`;
  * undone, as always in Redis.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. No command has run then.
- * @throws LockError `INVALID` if a command has too many words. No command has run then.
+ * @throws LockError `INVALID` if a command has too many words, or `client` is a `multi()`. No command has run then.
+ * @throws LockError `UNKNOWN_OUTCOME` if the script was only queued, by MULTI or a pipeline. It may still run, with its
+ * check of the token.
  */
 export async function fencedRedisCommands(client: RedisClient, options: FencedCommandsOptions): Promise<unknown[]> {
   const { fenceKey, token, commands } = options;
+  if ("execAsPipeline" in client) {
+    throw new LockError("INVALID", "the guard cannot run in multi(): pass the client, and all commands in one call");
+  }
   const encoded = commands.map(encode);
   const result = await client.eval(script, {
     keys: [fenceKey, ...encoded.flatMap(({ keys }) => keys)],
     arguments: [tokenText(token), ...encoded.flatMap(({ args }) => args)],
   });
-  if (!Array.isArray(result)) throw new Error("unexpected reply from Redis: the script must return an array");
+  if (!Array.isArray(result)) {
+    const why = "the script has returned no array. Inside MULTI or a pipeline it is only queued, and may still run";
+    throw new LockError("UNKNOWN_OUTCOME", `unexpected reply from Redis: ${why}`);
+  }
   const [accepted, ...replies] = result as unknown[];
   if (Number(accepted) !== 1) throw staleToken({ resource: fenceKey, token }, String(replies[0]));
   return replies;

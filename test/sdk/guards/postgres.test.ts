@@ -1,3 +1,4 @@
+import { EventEmitter } from "node:events";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -29,6 +30,16 @@ function scripted(results: Readonly<Record<string, PostgresResult | Error>>) {
   };
 }
 
+const working = (more: Readonly<Record<string, Error>> = {}) =>
+  scripted({ "INSERT INTO lock_fences": raised, "SELECT txid": inside, ...more });
+
+/** A pool with one connection. It records for each release whether the connection was destroyed. */
+function poolOf(connection: ReturnType<typeof scripted>) {
+  const releases: (boolean | undefined)[] = [];
+  const release = (destroy?: boolean) => void releases.push(destroy);
+  return { ...scripted({}), releases, totalCount: 1, connect: async () => ({ ...connection, release }) };
+}
+
 const test = suite("client/guards/postgres");
 
 test("the token is recorded before the change, in the same transaction", async () => {
@@ -38,13 +49,10 @@ test("the token is recorded before the change, in the same transaction", async (
     return "written";
   });
   assert.is(result, "written");
-  assert.equal(connection.statements, [
-    "BEGIN",
-    "INSERT INTO lock_fences report:7 34",
-    "SELECT txid",
-    "UPDATE reports",
-    "COMMIT",
-  ]);
+  assert.equal(
+    connection.statements.filter((statement) => !/^(SELECT|DECLARE)/.test(statement)),
+    ["BEGIN", "INSERT INTO lock_fences report:7 34", "UPDATE reports", "COMMIT"],
+  );
 });
 
 test("a stale token rolls back before the change, and the error names the latest token", async () => {
@@ -88,10 +96,28 @@ test("a COMMIT that ends in a rollback is an error", async () => {
   assert.match(error.message, /was rolled back/);
 });
 
-test("idleMsMax applies only to the transaction", async () => {
-  const connection = scripted({ "INSERT INTO lock_fences": raised, "SELECT txid": inside, "SELECT set_config": done });
-  await fencedPostgresTransaction(connection, { ...fence, idleMsMax: 2_500 }, async () => undefined);
-  assert.equal(connection.statements.slice(0, 2), ["BEGIN", "SELECT set_config 2500"]);
+test("a second guard on the same connection is refused before it sends a statement", async () => {
+  const alone = working();
+  await fencedPostgresTransaction(alone, fence, async () => undefined);
+  const shared = working();
+  const first = fencedPostgresTransaction(shared, fence, async () => undefined);
+  const error = await rejection(fencedPostgresTransaction(shared, fence, async () => undefined));
+  await first;
+  assert.equal([error.code, shared.statements], ["INVALID", alone.statements]);
+});
+
+test("with a connection, the change gets no argument that could replace a default", async () => {
+  assert.is(await fencedPostgresTransaction(working(), fence, async (limit = 10) => limit), 10);
+});
+
+test("the listener for errors is removed after a success, and only one stays after failures", async () => {
+  const connection = Object.assign(new EventEmitter(), working());
+  await fencedPostgresTransaction(connection, fence, async () => connection.emit("error", new Error("closed")));
+  assert.is(connection.listenerCount("error"), 0);
+  for (const message of ["closed", "still closed"]) {
+    await rejection(fencedPostgresTransaction(connection, fence, () => Promise.reject(new Error(message))));
+  }
+  assert.is(connection.listenerCount("error"), 1);
 });
 
 test("raisePostgresFence fails outside a transaction", async () => {
@@ -100,11 +126,23 @@ test("raisePostgresFence fails outside a transaction", async () => {
   assert.match(error.message, /BEGIN first/);
 });
 
-test("a pool is rejected", async () => {
-  const pool = { ...scripted({}), totalCount: 3 };
-  const error = await rejection(fencedPostgresTransaction(pool, fence, async () => undefined));
-  assert.equal([error.code, pool.statements], ["INVALID", []]);
+test("with a pool, a change without a parameter is refused, and so is raisePostgresFence", async () => {
+  const pool = poolOf(working());
+  const transaction = await rejection(fencedPostgresTransaction(pool, fence, () => pool.query("UPDATE reports")));
+  const raise = await rejection(raisePostgresFence(pool, fence));
+  assert.equal([transaction.code, raise.code, pool.statements, pool.releases], ["INVALID", "INVALID", [], []]);
 });
+
+for (const [what, results, isDestroyed] of [
+  ["returns to the pool after a rollback", {}, false],
+  ["is destroyed if its rollback fails", { ROLLBACK: new Error("timed out") }, true],
+] as const) {
+  test(`the connection of a change ${what}`, async () => {
+    const pool = poolOf(working({ ...results, UPDATE: new Error("no room") }));
+    const error = await rejection(fencedPostgresTransaction(pool, fence, (lent) => lent.query("UPDATE reports")));
+    assert.equal([error.message, pool.statements, pool.releases], ["no room", [], [isDestroyed]]);
+  });
+}
 
 test("an UPDATE that changed no row means a stale token", () => {
   checkFencedPostgresUpdate({ rowCount: 1 }, fence);

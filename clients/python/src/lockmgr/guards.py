@@ -1,11 +1,13 @@
 """Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back.
 
-The guard uses the driver of the program, and shares its table with the guards of the other languages.
+The guard uses the driver of the program, and shares its table with the guards of the other languages. The numbers
+in comments are rules of docs/internals/GUARDS.md.
 """
 
 import importlib
 import json
 import math
+import threading
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Any, Protocol
@@ -21,13 +23,22 @@ _TOKEN_MAX = 2**63 - 1
 _IDLE_SECONDS_MAX = 24 * 24 * 3600  # PostgreSQL counts milliseconds in 31 bits.
 _STATUSES_IN_TRANSACTION = (1, 2, 3)  # PQTRANS_ACTIVE, PQTRANS_INTRANS and PQTRANS_INERROR of libpq.
 _ALREADY_OPEN = "the connection is already in a transaction: end it first, or call raise_postgres_fence in it"
+_ENDED = "the block has ended the fenced transaction: it must not commit or roll back"
 _TRANSACTION_ID = "SELECT txid_current()::text"
+
+# G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
+_NO_COMMIT = "lockmgr: only the guard may commit a fenced transaction"
+_FORBID_COMMIT = f"DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('{_NO_COMMIT}')"
 
 # The row stays locked until the transaction ends, so other holders wait here.
 _RAISE = """
     INSERT INTO lock_fences AS fence (resource, token) SELECT %s::text, %s::bigint WHERE txid_current()::text = %s
     ON CONFLICT (resource) DO UPDATE SET token = GREATEST(fence.token, EXCLUDED.token) RETURNING token::text
 """
+
+# The ids of the connections that a guard is using.
+_in_use: set[int] = set()
+_in_use_lock = threading.Lock()
 
 
 class PostgresConnection(Protocol):
@@ -49,13 +60,23 @@ def fenced_postgres_transaction(
     that is paused in the block blocks the next one.
     """
     _check(connection, resource, token, idle_max)
-    begin = _django_transaction if hasattr(connection, "in_atomic_block") else _psycopg_transaction
-    with begin(connection):
-        transaction_id = _raise_fence(connection, resource, token, idle_max)
-        yield
-        # After a failed statement this query fails, whereas a commit would roll back without an error.
-        if _query(connection, _TRANSACTION_ID) != transaction_id:
-            raise LockError("INVALID", "the block has ended the fenced transaction: it must not commit or roll back")
+    is_django = hasattr(connection, "in_atomic_block")
+    with ExitStack() as stack:
+        # Django gives each thread its own connection behind the same object.
+        if not is_django:
+            stack.enter_context(_use_alone(connection))
+        with _django_transaction(connection) if is_django else _psycopg_transaction(connection):
+            transaction_id = _raise_fence(connection, resource, token, idle_max)
+            _execute(connection, _FORBID_COMMIT)
+            try:
+                yield
+            except Exception as error:
+                if _NO_COMMIT in str(error):
+                    raise LockError("INVALID", _ENDED) from error
+                raise
+            _allow_commit(connection, transaction_id)
+        if not is_django:
+            _confirm_commit(connection, transaction_id)
 
 
 def raise_postgres_fence(
@@ -98,6 +119,33 @@ def _raise_fence(connection: PostgresConnection, resource: str, token: int, idle
     return transaction_id
 
 
+def _allow_commit(connection: PostgresConnection, transaction_id: str | None) -> None:
+    """After a failed statement these queries fail, whereas a commit would roll back without an error."""
+    if _query(connection, f"{_TRANSACTION_ID} FROM pg_cursors WHERE name = 'lockmgr_guard'") == transaction_id:
+        _execute(connection, "CLOSE lockmgr_guard")
+    # The cursor is also gone after CLOSE ALL.
+    elif _query(connection, _TRANSACTION_ID) != transaction_id:
+        raise LockError("INVALID", _ENDED)
+
+
+def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
+    """G7: after a rollback by another thread, a commit succeeds too."""
+    autocommit, connection.autocommit = connection.autocommit, True
+    try:
+        status = _query(connection, "SELECT txid_status(%s::bigint)", transaction_id)
+    finally:
+        # This fails only if the connection is broken.
+        with suppress(connection.Error):
+            connection.autocommit = autocommit
+    if status == "aborted":
+        raise LockError("INVALID", _ENDED)
+
+
+def _execute(connection: PostgresConnection, statement: str) -> None:
+    with closing(connection.cursor()) as cursor:
+        cursor.execute(statement, ())
+
+
 def _query(connection: PostgresConnection, statement: str, *values: object) -> str | None:
     """Returns the only value of the result. The program decides whether rows are tuples, dicts or scalars."""
     with closing(connection.cursor()) as cursor:
@@ -109,9 +157,26 @@ def _query(connection: PostgresConnection, statement: str, *values: object) -> s
     return str(value)
 
 
+def _status_of(connection: object) -> object:
+    return getattr(getattr(connection, "info", None), "transaction_status", None)
+
+
+@contextmanager
+def _use_alone(connection: object) -> Iterator[None]:
+    """G4: psycopg begins a transaction only with its first statement, so two threads can both find none."""
+    with _in_use_lock:
+        if id(connection) in _in_use:
+            raise LockError("INVALID", _ALREADY_OPEN)
+        _in_use.add(id(connection))
+    try:
+        yield
+    finally:
+        _in_use.remove(id(connection))
+
+
 @contextmanager
 def _psycopg_transaction(connection: Any) -> Iterator[None]:
-    status = getattr(getattr(connection, "info", None), "transaction_status", None)
+    status = _status_of(connection)
     if status is None:
         message = "only psycopg and Django show whether a transaction is open: begin one, and call raise_postgres_fence"
         raise LockError("UNSUPPORTED", message)
@@ -133,8 +198,11 @@ def _psycopg_transaction(connection: Any) -> Iterator[None]:
 
 @contextmanager
 def _django_transaction(connection: Any) -> Iterator[None]:
-    # With manual transaction management, `atomic` only makes a savepoint, and never commits.
-    if not connection.in_atomic_block and not connection.get_autocommit():
+    # With manual transaction management, `atomic` only makes a savepoint, and never commits. Django does not notice a
+    # BEGIN statement, but its driver does.
+    if not connection.in_atomic_block and (
+        not connection.get_autocommit() or _status_of(connection.connection) in _STATUSES_IN_TRANSACTION
+    ):
         raise LockError("INVALID", _ALREADY_OPEN)
     # A durable block refuses to be nested, except in the transaction of a TestCase.
     atomic = importlib.import_module("django.db.transaction").atomic(using=connection.alias, durable=True)

@@ -5,6 +5,9 @@ import static lockmgr.Checks.invalid;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.IdentityHashMap;
+import java.util.Set;
 
 /**
  * Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back. The guard uses
@@ -12,6 +15,8 @@ import java.time.Duration;
  * Instances are immutable.
  */
 public final class PostgresFence {
+  // The numbers in comments are rules of docs/internals/GUARDS.md.
+
   /**
    * Creates the table with the highest token of each resource. Run it once. Never delete its rows:
    * without its row, a resource accepts any token.
@@ -27,6 +32,18 @@ public final class PostgresFence {
   private static final String LIMIT_IDLE =
       "SELECT set_config('idle_in_transaction_session_timeout', ?, true)";
   private static final String TRANSACTION_ID = "SELECT txid_current()";
+  private static final String NO_COMMIT = "lockmgr: only the guard may commit a fenced transaction";
+
+  /** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails: no such setting. */
+  private static final String FORBID_COMMIT =
+      "DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('" + NO_COMMIT + "')";
+
+  /** The SQLSTATE of a call that is not allowed in a transaction. */
+  private static final String ACTIVE_TRANSACTION = "25001";
+
+  /** G4: two threads can both find auto-commit on. So a guard claims its connection here. */
+  private static final Set<Connection> IN_USE =
+      Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
 
   /** PostgreSQL counts milliseconds in 31 bits. */
   private static final Duration IDLE_LIMIT = Duration.ofDays(24);
@@ -71,24 +88,48 @@ public final class PostgresFence {
    * change has caught.
    *
    * @throws LockException {@code STALE_TOKEN} if a greater token has been used. {@code INVALID} if
-   *     auto-commit is off: the transaction then belongs to the caller, who uses {@link #raise}.
+   *     the change commits or rolls back, or if the connection is in a transaction or has
+   *     auto-commit off: the transaction then belongs to the caller, who uses {@link #raise}.
    */
   public <T, E extends Exception> T transaction(Connection connection, Change<T, E> change)
       throws SQLException, E {
-    if (!connection.getAutoCommit()) {
-      throw invalid("the connection is already in a transaction (auto-commit is off): use raise");
+    if (!IN_USE.add(connection)) {
+      throw alreadyOpen("another guard is using it");
     }
+    try {
+      refuseTransaction(connection);
+      return run(connection, change);
+    } finally {
+      IN_USE.remove(connection);
+    }
+  }
+
+  private static void refuseTransaction(Connection connection) throws SQLException {
+    if (!connection.getAutoCommit()) {
+      throw alreadyOpen("auto-commit is off");
+    }
+    try {
+      // This changes nothing and sends nothing, but JDBC forbids it in a transaction.
+      connection.setReadOnly(connection.isReadOnly());
+    } catch (SQLException error) {
+      if (ACTIVE_TRANSACTION.equals(error.getSQLState())) {
+        throw alreadyOpen("a statement has begun it");
+      }
+      throw error;
+    }
+  }
+
+  private <T, E extends Exception> T run(Connection connection, Change<T, E> change)
+      throws SQLException, E {
     connection.setAutoCommit(false);
     T result;
+    String transactionId;
     try {
       raise(connection);
-      var transactionId = query(connection, TRANSACTION_ID);
+      transactionId = query(connection, TRANSACTION_ID);
+      execute(connection, FORBID_COMMIT);
       result = change.apply();
-      // After a failed statement this query fails, whereas a commit may roll back without an error.
-      if (!query(connection, TRANSACTION_ID).equals(transactionId)) {
-        throw invalid(
-            "the change has ended the fenced transaction: it must not commit or roll back");
-      }
+      allowCommit(connection, transactionId);
       connection.commit();
     } catch (Throwable error) {
       try {
@@ -98,14 +139,35 @@ public final class PostgresFence {
       } catch (SQLException broken) {
         error.addSuppressed(broken);
       }
+      if (String.valueOf(error.getMessage()).contains(NO_COMMIT)) {
+        throw ended(error);
+      }
       throw error;
     }
     connection.setAutoCommit(true);
+    // G7: after a rollback by another thread, a commit succeeds too.
+    if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
+      throw ended(null);
+    }
     return result;
   }
 
+  /** After a failed statement these queries fail, whereas a commit may roll back without error. */
+  private static void allowCommit(Connection connection, String transactionId) throws SQLException {
+    var withCursor = "SELECT max(txid_current()) FROM pg_cursors WHERE name = 'lockmgr_guard'";
+    if (transactionId.equals(query(connection, withCursor))) {
+      execute(connection, "CLOSE lockmgr_guard");
+      return;
+    }
+    // The cursor is also gone after CLOSE ALL.
+    if (!transactionId.equals(query(connection, TRANSACTION_ID))) {
+      throw ended(null);
+    }
+  }
+
   /**
-   * Records the token in a transaction of the caller. Call it before the first read.
+   * Records the token in a transaction of the caller. Call it before the first read. With
+   * auto-commit off, the call itself can begin that transaction, and the caller must end it.
    *
    * @throws LockException {@code STALE_TOKEN} if a greater token has been used: roll back then.
    *     {@code INVALID} with auto-commit, because a pause could separate the check from the write.
@@ -123,6 +185,23 @@ public final class PostgresFence {
           LockException.Code.STALE_TOKEN,
           "fencing token %s for %s is stale: the store has already accepted token %s"
               .formatted(token, Checks.quote(resource), latest));
+    }
+  }
+
+  private static LockException alreadyOpen(String why) {
+    return invalid("the connection is already in a transaction (" + why + "): use raise");
+  }
+
+  private static LockException ended(Throwable cause) {
+    return new LockException(
+        LockException.Code.INVALID,
+        "the change has ended the fenced transaction: it must not commit or roll back",
+        cause);
+  }
+
+  private static void execute(Connection connection, String sql) throws SQLException {
+    try (var statement = connection.prepareStatement(sql)) {
+      statement.execute();
     }
   }
 
