@@ -22,6 +22,7 @@ import { runConsole } from "./console/rules.ts";
 import { runSchemathesis } from "./foreign/schemathesis.ts";
 import { runStubs } from "./foreign/stubs.ts";
 import { runGuards } from "./guards/main.ts";
+import { runGuardBugs } from "./guards/postgres/planting.ts";
 import { runNodeVersions } from "./node/versions.ts";
 import { runProxies } from "./proxies/rules.ts";
 import { runSpring } from "./spring/main.ts";
@@ -44,12 +45,13 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   together: () => runAllLanguages(report),
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
-  guards: () => withNode(({ grpc }) => runGuards(report, grpc)),
+  guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),
   grpcurl: runGrpcurl,
 };
 const allParts: typeof usualParts = {
   ...usualParts,
   bugs: () => runBugs(report, word),
+  "guard-bugs": () => runGuardBugs(report, word),
   schemathesis: () => withNode(async ({ http }) => runSchemathesis(report, await installSchemathesis(), http)),
 };
 

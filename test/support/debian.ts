@@ -31,6 +31,8 @@ export const postgres: Wanted = {
   },
 };
 
+export const pgbouncer: Wanted = { program: "pgbouncer", package: "pgbouncer", folders: () => ["/usr/sbin"] };
+
 export const redis: Wanted = { program: "redis-server", package: "redis-server", folders: () => [] };
 
 export const chromium: Wanted = { program: "chromium", package: "chromium", folders: () => [] };

@@ -1,8 +1,8 @@
-// Runs PostgreSQL, Redis, an S3 server or a proxy, each as a child process with its own data and a free port on
-// loopback. They end at the latest with this process.
+// Runs PostgreSQL, PgBouncer, Redis, an S3 server or a proxy, each as a child process with its own data and a free port
+// on loopback. They end at the latest with this process.
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { chownSync, mkdirSync } from "node:fs";
+import { chownSync, mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -20,7 +20,7 @@ export interface Server {
   readonly stop: () => Promise<void>;
 }
 
-/** PostgreSQL does not run as root. This is the id of the user "nobody" on Linux. */
+/** PostgreSQL and PgBouncer do not run as root. This is the id of the user "nobody" on Linux. */
 const nobody = 65_534;
 
 const children = new Set<ChildProcess>();
@@ -53,6 +53,38 @@ export async function startPostgres(folder: string): Promise<Server> {
       return result.code === 0;
     },
     env: { PGHOST: "127.0.0.1", PGPORT: String(port), PGUSER: "postgres", PGDATABASE: "postgres" },
+    ...user,
+  });
+}
+
+/** `folder` contains `pgbouncer`. It runs in transaction mode, and gives each transaction the next connection. */
+export async function startPgBouncer(folder: string, { env }: Server): Promise<Server> {
+  const directory = temporaryDirectory();
+  const user = process.getuid?.() === 0 ? { uid: nobody } : {};
+  if ("uid" in user) chownSync(directory, nobody, nobody);
+  const port = await freePort();
+  const settings = [
+    "[databases]",
+    `${env.PGDATABASE} = host=${env.PGHOST} port=${env.PGPORT} user=${env.PGUSER}`,
+    "[pgbouncer]",
+    "listen_addr = 127.0.0.1",
+    `listen_port = ${port}`,
+    "unix_socket_dir =",
+    "auth_type = any",
+    "pool_mode = transaction",
+    "server_round_robin = 1",
+    "min_pool_size = 3",
+    // The JDBC driver sends it.
+    "ignore_startup_parameters = extra_float_digits",
+  ];
+  writeFileSync(join(directory, "pgbouncer.ini"), settings.join("\n"));
+  return startServer(directory, {
+    program: join(folder, "pgbouncer"),
+    args: ["pgbouncer.ini"],
+    port,
+    // Newer versions wait for their clients after SIGTERM.
+    signal: "SIGKILL",
+    env: { ...env, PGPORT: String(port) },
     ...user,
   });
 }

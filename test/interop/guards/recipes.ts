@@ -9,8 +9,7 @@ import { connect } from "../../../src/client/index.ts";
 import { until } from "../../support/nodes/cluster.ts";
 import { children, root } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
-
-export type Environment = Readonly<Record<string, string>>;
+import type { Environment } from "./packages.ts";
 
 function start([program = "", ...args]: readonly string[], env: Environment) {
   const child = spawn(program, args, { env: { ...process.env, ...env } });

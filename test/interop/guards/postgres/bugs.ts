@@ -1,0 +1,107 @@
+// The bugs that are planted in the guards for PostgreSQL. Each language has one for every rule that its guard enforces.
+
+import type { Bug } from "../../clients/protocol/bugs/bug.ts";
+import type { Language } from "./languages.ts";
+
+type Row = readonly [rule: string, name: string, search: string, replace: string];
+
+const inFile = (file: string, rows: readonly Row[]): Bug[] =>
+  rows.map(([rule, name, search, replace]) => ({ rule, name, file, search, replace }));
+
+const unchecked = "a smaller token is accepted";
+const ownSnapshot = "the token is compared with the fence from before the wait";
+const openAccepted = "an open transaction is accepted";
+const noClaim = "two guards share a transaction";
+const errorCommits = "an error of the block commits";
+const commitAllowed = "the block can commit";
+const endUnnoticed = "the end of the transaction is not noticed";
+const lateRollback = "a rollback just before the commit is not noticed";
+const idleLasts = "the idle limit outlasts the transaction";
+const outside = "a fence is raised outside a transaction";
+
+/** A subquery sees the row as it was when the statement began. */
+const greatest = "GREATEST(fence.token, EXCLUDED.token)";
+const earlierFence = "(SELECT max(token) FROM lock_fences WHERE resource = fence.resource)";
+const earlierGreatest = `GREATEST(${earlierFence}, EXCLUDED.token)`;
+
+export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
+  typescript: [
+    ...inFile("src/client/guards/postgres.cts", [
+      ["G1", unchecked, " WHERE fence.token <= EXCLUDED.token", ""],
+      ["G2", ownSnapshot, "WHERE fence.token <=", `WHERE COALESCE(${earlierFence}, 0) <=`],
+      ["G3", openAccepted, "if (await isInTransaction(connection))", "if (false)"],
+      ["G4", noClaim, "if (taken === true)", "if (false)"],
+      ["G5", errorCommits, 'connection.query("ROLLBACK")', 'connection.query("CLOSE ALL; COMMIT")'],
+      ["G6", commitAllowed, "await connection.query(forbidCommit);", ""],
+      ["G7", endUnnoticed, "if (now.id !== id)", "if (false)"],
+      ["G7", lateRollback, 'if (status === "aborted")', "if (false)"],
+      ["G8", "the connection stays claimed", "inUse.delete(connection);", ""],
+      ["G9", idleLasts, "$1, true)", "$1, false)"],
+      ["G9", "a closed connection ends the process", "= surviveErrors(connection);", "= () => undefined;"],
+      ["G9", "the limit in the caller's transaction ends the process", "    surviveErrors(connection);", ""],
+      ["G10", outside, "if (inside !== true)", "if (false)"],
+    ]),
+    ...inFile("src/client/guards/postgres-connection.cts", [
+      ["G3", "a wrapper in a transaction is accepted", ".open === true", ".open === null"],
+      ["G7", "a write after a rollback commits by itself", 'if (status !== "I") return;', "return;"],
+    ]),
+  ],
+  python: inFile("clients/python/src/lockmgr/guards.py", [
+    ["G1", unchecked, "if int(latest) != token:", "if False:"],
+    ["G2", ownSnapshot, greatest, earlierGreatest],
+    ["G3", openAccepted, "if status in _STATUSES_IN_TRANSACTION:", "if False:"],
+    ["G3", "a BEGIN statement in Django is accepted", "_status_of(connection.connection)", "None"],
+    ["G4", noClaim, "if id(connection) in _in_use:", "if False:"],
+    ["G5", errorCommits, "connection.rollback()", '_execute(connection, "CLOSE ALL"); connection.commit()'],
+    ["G6", commitAllowed, "_execute(connection, _FORBID_COMMIT)", "pass"],
+    ["G7", endUnnoticed, "elif _query(connection, _TRANSACTION_ID) != transaction_id:", "elif False:"],
+    ["G7", lateRollback, 'if status == "aborted":', "if False:"],
+    ["G8", "autocommit stays off", "        raise\n    connection.autocommit = autocommit", "        raise"],
+    ["G9", idleLasts, "%s, true)", "%s, false)"],
+    ["G10", outside, "WHERE txid_current()::text = %s", "WHERE %s::text IS NOT NULL"],
+  ]),
+  go: inFile("clients/go/guards/postgres.go", [
+    ["G1", unchecked, "latest != fence.Token", "latest == 0"],
+    ["G2", ownSnapshot, greatest, earlierGreatest],
+    [
+      "G5",
+      errorCommits,
+      "errors.Is(tx.Rollback(), sql.ErrTxDone)",
+      "allowCommit(ctx, tx, id) == nil && tx.Commit() != nil",
+    ],
+    ["G6", commitAllowed, "tx.ExecContext(ctx, forbidCommit)", 'tx.ExecContext(ctx, "SELECT")'],
+    ["G7", endUnnoticed, "current.String != id", "false"],
+    [
+      "G8",
+      "the cursor outlasts the transaction",
+      '"CLOSE lockmgr_guard"',
+      `"CLOSE ALL; DECLARE c CURSOR WITH HOLD FOR SELECT"`,
+    ],
+    ["G9", idleLasts, "$1, true)", "$1, false)"],
+    ["G10", outside, "if !id.Valid {", "if false {"],
+  ]),
+  java: inFile("clients/java/client/src/main/java/lockmgr/PostgresFence.java", [
+    ["G1", unchecked, "Long.parseLong(latest) != token", "latest.isEmpty()"],
+    ["G2", ownSnapshot, greatest, earlierGreatest],
+    [
+      "G3",
+      openAccepted,
+      "if (!connection.getAutoCommit()) {",
+      "if (!connection.getAutoCommit()) { connection.setAutoCommit(true); } else if (false) {",
+    ],
+    [
+      "G3",
+      "a BEGIN statement is accepted",
+      "connection.setReadOnly(connection.isReadOnly());",
+      "connection.isReadOnly();",
+    ],
+    ["G4", noClaim, "!IN_USE.add(connection)", "false"],
+    ["G5", errorCommits, "connection.rollback();", 'execute(connection, "CLOSE ALL");'],
+    ["G6", commitAllowed, "execute(connection, FORBID_COMMIT);", ""],
+    ["G7", endUnnoticed, "!transactionId.equals(query(connection, TRANSACTION_ID))", "false"],
+    ["G7", lateRollback, '"aborted".equals(', '"".equals('],
+    ["G8", "auto-commit stays off", "    connection.setAutoCommit(true);\n    // G7", "    // G7"],
+    ["G9", idleLasts, "?, true)", "?, false)"],
+    ["G10", outside, "if (connection.getAutoCommit()) {", "if (false) {"],
+  ]),
+};

@@ -1,0 +1,164 @@
+"""The driver for Python's guard, as ../driver.ts describes it."""
+
+import os
+import queue
+import sys
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from typing import Any
+from urllib.parse import parse_qs, urlsplit
+
+import django.db
+import psycopg
+import psycopg2.extras
+from django.conf import settings
+from django.utils.connection import ConnectionProxy
+
+from lockmgr import LockError
+from lockmgr.guards import POSTGRES_FENCE_TABLE, fenced_postgres_transaction, raise_postgres_fence
+
+settings.configure()
+django.setup()
+
+
+class Pausable:
+    """Calls `pauses[point]` once, before the first statement or before the commit."""
+
+    pauses: dict[str, Callable[[], None]]
+
+    def cursor(self, *args: Any, **options: Any) -> Any:
+        self.pauses.pop("begin", lambda: None)()
+        return super().cursor(*args, **options)  # type: ignore[misc]
+
+    def commit(self) -> None:
+        self.pauses.pop("commit", lambda: None)()
+        super().commit()  # type: ignore[misc]
+
+
+class Psycopg(Pausable, psycopg.Connection[Any]):
+    pass
+
+
+class Psycopg2(Pausable, psycopg2.extensions.connection):  # type: ignore[misc]
+    pass
+
+
+def connect(name: str, library: str, url: str, route: str) -> Any:
+    if library == "django":
+        address = urlsplit(url)
+        database = {
+            "ENGINE": "django.db.backends.postgresql",
+            "HOST": address.hostname,
+            "PORT": address.port,
+            "NAME": address.path[1:],
+            "USER": parse_qs(address.query)["user"][0],
+        }
+        alias = f"{name} {route}"
+        django.db.connections.settings[alias] = django.db.connections.configure_settings({"default": database})[
+            "default"
+        ]
+        return ConnectionProxy(django.db.connections, alias)
+    has_autocommit = library.endswith("autocommit")
+    connection: Any
+    if library.startswith("psycopg2"):
+        cursors = psycopg2.extras.RealDictCursor if has_autocommit else None
+        connection = psycopg2.connect(url, connection_factory=Psycopg2, cursor_factory=cursors)
+    else:
+        connection = Psycopg.connect(url, prepare_threshold=0 if route == "direct" else None)
+    connection.pauses = {}
+    connection.autocommit = has_autocommit
+    return connection
+
+
+def query(connection: Any, statement: str) -> object:
+    with closing(connection.cursor()) as cursor:
+        cursor.execute(statement)
+        row = cursor.fetchone() if cursor.description else [""]
+    return next(iter(row.values() if isinstance(row, Mapping) else row))
+
+
+def set_autocommit(connection: Any, value: bool) -> None:
+    if isinstance(connection, ConnectionProxy):
+        connection.set_autocommit(value)
+    else:
+        connection.autocommit = value
+
+
+connections: dict[str, Any] = {}
+
+
+class Job:
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.commands: queue.Queue[list[str]] = queue.Queue()
+        self.last_error: Exception | None = None
+        self.has_suspended_autocommit = False
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self) -> None:
+        """Runs commands until one ends the block."""
+        while (command := self.commands.get())[0] != "leave":
+            if command[0] == "throw":
+                raise self.last_error or RuntimeError("thrown")
+            try:
+                self.respond("ok", self.run(*command))
+            except Exception as error:
+                self.last_error = error
+                self.respond(error.code if isinstance(error, LockError) else "error", error)
+
+    def respond(self, outcome: str, text: object) -> None:
+        os.write(1, f"{self.name}\t{outcome}\t{' '.join(str(text).split())}\n".encode())
+
+    def block(self, outcome: str) -> None:
+        self.last_error = None
+        self.respond(outcome, "")
+        self.serve()
+
+    def run(self, operation: str, name: str, *args: str) -> object:
+        if operation == "open":
+            connections[name] = connect(name, *args)
+            self.has_suspended_autocommit = False
+            return ""
+        connection = connections[name]
+        is_django = isinstance(connection, ConnectionProxy)
+        match operation, args:
+            case "close", _:
+                connection.close()
+                if is_django:
+                    del django.db.connections[connection.alias]
+            case "sql", [statement]:
+                return query(connection, statement)
+            case "begin", _:
+                self.has_suspended_autocommit = is_django or connection.autocommit
+                set_autocommit(connection, False)
+            case "commit" | "rollback", _:
+                # Django itself refuses both in an atomic block.
+                getattr(connection.connection if is_django else connection, operation)()
+                if self.has_suspended_autocommit:
+                    self.has_suspended_autocommit = False
+                    set_autocommit(connection, True)
+            case "raise", [resource, token, idle]:
+                raise_postgres_fence(connection, resource, int(token), idle_max=seconds(idle))
+            case "guard", [resource, token, idle]:
+                with fenced_postgres_transaction(connection, resource, int(token), idle_max=seconds(idle)):
+                    self.block("inside")
+            case "pause", [point]:
+                connection.pauses[point] = lambda: self.block("paused")
+            case "table", _:
+                return POSTGRES_FENCE_TABLE
+            case _:
+                raise ValueError(f"unknown operation: {operation}")
+        return ""
+
+
+def seconds(microseconds: str) -> float | None:
+    return int(microseconds) / 1e6 if microseconds else None
+
+
+jobs: dict[str, Job] = {}
+for line in sys.stdin:
+    job, *words = line.rstrip("\n").split("\t")
+    if job not in jobs:
+        jobs[job] = Job(job)
+    jobs[job].commands.put(words)

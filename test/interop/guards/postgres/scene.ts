@@ -1,0 +1,137 @@
+// What a script works with: connections and jobs of a driver, and its own view of what PostgreSQL has committed.
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import type { PostgresConnection } from "../../../../src/client/guards/index.cts";
+import { until } from "../../../support/nodes/cluster.ts";
+import type { Driver, Response } from "./driver.ts";
+
+/** A database library in one configuration. */
+export interface Library {
+  readonly name: string;
+  /** What the program passes to the guard: one connection, a pool, or an object with one connection per thread. */
+  readonly kind: "connection" | "pool" | "thread";
+  /** A statement outside a transaction begins one. */
+  readonly isManual?: boolean;
+  /** G7: the library commits each statement by itself after a ROLLBACK statement, or after every rollback. */
+  readonly missesRollback?: "statement" | "always";
+}
+
+export interface Route {
+  readonly name: "direct" | "pgbouncer";
+  readonly url: string;
+}
+
+export const writesTable = "CREATE TABLE writes (id serial, scene text, word text)";
+
+export class Scene {
+  readonly id: string = randomUUID();
+  /** Has characters that a guard must not take for SQL or for a placeholder. */
+  readonly resource: string = `it's 100%s $1 ? ${this.id}`;
+  readonly driver: Driver;
+  readonly library: Library;
+  readonly #route: Route;
+  readonly #observer: PostgresConnection;
+  readonly #owners: Job[] = [];
+
+  constructor(driver: Driver, library: Library, route: Route, observer: PostgresConnection) {
+    this.driver = driver;
+    this.library = library;
+    this.#route = route;
+    this.#observer = observer;
+  }
+
+  /** A job with a new connection. */
+  async connect(): Promise<Job> {
+    const name = `job${this.#owners.length}`;
+    const job = new Job(this, name, name);
+    await job.does("open", this.library.name, this.#route.url, this.#route.name);
+    this.#owners.push(job);
+    return job;
+  }
+
+  async close(): Promise<void> {
+    for (const job of this.#owners) await job.does("close");
+  }
+
+  /** Checks the committed writes, in the order in which they were made. */
+  async hasCommitted(...words: readonly string[]): Promise<void> {
+    const { rows } = await this.#observer.query("SELECT word FROM writes WHERE scene = $1 ORDER BY id", [this.id]);
+    assert.deepEqual(
+      rows,
+      words.map((word) => ({ word })),
+    );
+  }
+
+  /** Waits until another transaction waits for that of `job`. */
+  async untilBlockedBy(job: Job): Promise<void> {
+    const pid = await job.does("sql", "SELECT pg_backend_pid()::text");
+    const blocked = "SELECT FROM pg_locks WHERE NOT granted AND $1 = ANY (pg_blocking_pids(pid))";
+    await until("a transaction waits", async () => (await this.#observer.query(blocked, [pid])).rows.length > 0);
+  }
+}
+
+/** Checks the outcome of a command, and returns its text. */
+export async function expect(response: Promise<Response>, outcome: string, text = /(?:)/): Promise<string> {
+  const actual = await response;
+  assert.ok(
+    actual.outcome === outcome && text.test(actual.text),
+    `expected ${outcome} ${text}, got ${actual.outcome} ${actual.text}`,
+  );
+  return actual.text;
+}
+
+interface Fence {
+  readonly resource?: string;
+  readonly idleMicroseconds?: number;
+}
+
+/** The methods that return a `Response` leave its check to the script. The others must succeed. */
+export class Job {
+  readonly #scene: Scene;
+  readonly #name: string;
+  readonly #connection: string;
+
+  constructor(scene: Scene, name: string, connection: string) {
+    this.#scene = scene;
+    this.#name = name;
+    this.#connection = connection;
+  }
+
+  /** Another job with the same connection or pool. */
+  sharer(): Job {
+    return new Job(this.#scene, `${this.#name}-sharer`, this.#connection);
+  }
+
+  tries(operation: string, ...args: readonly string[]): Promise<Response> {
+    return this.#scene.driver.send(this.#name, operation, this.#connection, ...args);
+  }
+
+  does(operation: string, ...args: readonly string[]): Promise<string> {
+    return expect(this.tries(operation, ...args), "ok");
+  }
+
+  triesFence(operation: "guard" | "raise", token: bigint | number, fence: Fence = {}): Promise<Response> {
+    const { resource = this.#scene.resource, idleMicroseconds = "" } = fence;
+    return this.tries(operation, resource, String(token), String(idleMicroseconds));
+  }
+
+  triesWrite(word: string): Promise<Response> {
+    return this.tries("sql", `INSERT INTO writes (scene, word) VALUES ('${this.#scene.id}', '${word}')`);
+  }
+
+  async writes(word: string): Promise<void> {
+    await expect(this.triesWrite(word), "ok");
+  }
+
+  async enters(token: bigint | number, fence: Fence = {}): Promise<void> {
+    await expect(this.triesFence("guard", token, fence), "inside");
+  }
+
+  /** A whole fenced transaction. */
+  async commits(token: bigint | number, word: string, fence: Fence = {}): Promise<void> {
+    await this.enters(token, fence);
+    await this.writes(word);
+    await this.does("leave");
+  }
+}

@@ -1,0 +1,138 @@
+// The driver for TypeScript's guard, as ../driver.ts describes it. The argument is the module of the guards.
+
+import { EventEmitter, on } from "node:events";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import type * as Guards from "../../../../../src/client/guards/index.cts";
+import { load, type Pool, type Postgres } from "../../packages.ts";
+
+const guards: typeof Guards = createRequire(import.meta.url)(process.argv[2] ?? "");
+const pg = load("pg");
+
+type Database =
+  | { readonly library: "pool"; readonly pool: Pool; own: Guards.PooledPostgresConnection | null }
+  | { readonly library: "client" | "only query"; readonly client: Postgres };
+
+const databases = new Map<string, Database>();
+const jobs = new Map<string, Job>();
+
+class Job {
+  readonly inbox = new EventEmitter();
+  readonly #commands = on(this.inbox, "command");
+  readonly #name: string;
+  /** The connection that the guard has passed to the block. */
+  #lent: Guards.PostgresConnection | null = null;
+  #lastError: unknown = null;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  /** Runs commands until one ends the block. */
+  async serve(): Promise<void> {
+    for (;;) {
+      const [operation = "", name = "", ...args] = (await this.#commands.next()).value as string[];
+      if (operation === "leave") return;
+      if (operation === "throw") throw this.#lastError ?? new Error("thrown");
+      try {
+        this.#respond("ok", await this.#run(operation, name, args));
+      } catch (error) {
+        this.#lastError = error;
+        const { name: type, code, message } = error as Error & { readonly code: string };
+        this.#respond(type === "LockError" ? code : "error", message);
+      }
+    }
+  }
+
+  #respond(outcome: string, text: unknown): void {
+    console.log([this.#name, outcome, String(text ?? "").replace(/\s+/g, " ")].join("\t"));
+  }
+
+  #block(outcome: string): Promise<void> {
+    this.#lastError = null;
+    this.#respond(outcome, "");
+    return this.serve();
+  }
+
+  async #run(operation: string, name: string, [first = "", second = "", idle = ""]: string[]): Promise<unknown> {
+    if (operation === "open") return void databases.set(name, await open(first, second));
+    const database = databases.get(name) as Database;
+    const connection = this.#lent ?? connectionOf(database);
+    const fence = () => ({ resource: first, token: BigInt(second), ...(idle && { idleMsMax: Number(idle) / 1_000 }) });
+    switch (operation) {
+      case "close":
+        if (database.library !== "pool") return database.client.end();
+        database.own?.release();
+        return database.pool.end();
+      case "sql":
+        return Object.values((await connection.query(first)).rows?.[0] ?? {})[0];
+      case "begin":
+        if (database.library === "pool") database.own = await database.pool.connect();
+        return connectionOf(database).query("BEGIN");
+      case "commit":
+      case "rollback":
+        await connection.query(operation);
+        if (database.library === "pool") {
+          database.own?.release();
+          database.own = null;
+        }
+        return "";
+      case "raise":
+        return guards.raisePostgresFence(connection, fence());
+      case "guard":
+        if (database.library !== "pool") {
+          return guards.fencedPostgresTransaction(connection, fence(), () => this.#block("inside"));
+        }
+        return guards.fencedPostgresTransaction(database.pool, fence(), (lent) => {
+          this.#lent = lent;
+          return this.#block("inside").finally(() => (this.#lent = null));
+        });
+      case "pause":
+        return this.#pauseBefore((database as { client: Postgres }).client, first.toUpperCase());
+      case "table":
+        return guards.postgresFenceTable;
+      default:
+        throw new Error(`unknown operation: ${operation}`);
+    }
+  }
+
+  #pauseBefore(client: Postgres, statement: string): void {
+    const { query } = client;
+    client.query = async (text, values) => {
+      if (text === statement) {
+        client.query = query;
+        await this.#block("paused");
+      }
+      return query.call(client, text, values);
+    };
+  }
+}
+
+async function open(library: string, url: string): Promise<Database> {
+  if (library === "pool") return { library, pool: new pg.Pool({ connectionString: url }), own: null };
+  const client = new pg.Client(url);
+  await client.connect();
+  if (library === "client") return { library, client };
+  // The guard cannot reach the events of a wrapper.
+  client.on("error", () => undefined);
+  return { library: "only query", client };
+}
+
+/** A wrapper is new for each command, so that the guard cannot recognise the connection. */
+function connectionOf(database: Database): Guards.PostgresConnection {
+  if (database.library === "pool") return database.own ?? database.pool;
+  const { library, client } = database;
+  return library === "client" ? client : { query: (text, values) => client.query(text, values) };
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const [name = "", ...command] = line.split("\t");
+  let job = jobs.get(name);
+  if (job === undefined) {
+    job = new Job(name);
+    jobs.set(name, job);
+    void job.serve();
+  }
+  job.inbox.emit("command", ...command);
+}
+process.exit(0);

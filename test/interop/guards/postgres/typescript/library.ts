@@ -1,0 +1,60 @@
+// What concerns only TypeScript's guard and node-postgres. ../scripts.ts has the rules of all languages.
+
+import { deepEqual, equal, rejects, throws } from "node:assert/strict";
+import { checkFencedPostgresUpdate, fencedPostgresTransaction } from "../../../../../src/client/guards/index.cts";
+import type { Report } from "../../../../support/report.ts";
+import { errorCodeOf, load, postgresUrl } from "../../packages.ts";
+import type { Database } from "../suite.ts";
+
+export async function checkNodePostgres(report: Report, { env, observer }: Database): Promise<void> {
+  const { Client, Pool } = load("pg");
+  const [client, pool] = [new Client(postgresUrl(env)), new Pool({ connectionString: postgresUrl(env) })];
+  await client.connect();
+  const fence = { resource: "node-postgres", token: 1 };
+  const insert = "INSERT INTO writes (scene) VALUES ($1)";
+  const writesOf = async (scene: string) =>
+    (await observer.query("SELECT FROM writes WHERE scene = $1", [scene])).rowCount;
+
+  await report.rule("typescript: a BEGIN that another job has only queued is refused, and stays as it is", async () => {
+    const begun = client.query("BEGIN");
+    equal(await errorCodeOf(fencedPostgresTransaction(client, fence, async () => undefined)), "INVALID");
+    await begun;
+    // This fails outside a transaction, and after a query in it.
+    await client.query("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SAVEPOINT inside; ROLLBACK");
+  });
+
+  await report.rule("typescript: a COMMIT that another job has only queued is awaited", async () => {
+    await client.query("BEGIN");
+    const committed = client.query("COMMIT");
+    await fencedPostgresTransaction(client, fence, () => client.query(insert, ["after a commit"]));
+    await committed;
+    equal(await writesOf("after a commit"), 1);
+  });
+
+  await report.rule("typescript: a write that is queued behind a ROLLBACK is not committed", async () => {
+    const change = () => Promise.all([client.query("ROLLBACK"), client.query(insert, ["queued"])]);
+    equal(await errorCodeOf(fencedPostgresTransaction(client, fence, change)), "INVALID");
+    equal(await writesOf("queued"), 0);
+  });
+
+  await report.rule(
+    "typescript: a task that outlives the block cannot write, and the block cannot release",
+    async () => {
+      const kept = await fencedPostgresTransaction(pool, fence, async (connection) => {
+        throws(() => connection.release(), { code: "INVALID" });
+        await connection.query(insert, ["lent"]);
+        return connection;
+      });
+      await rejects(kept.query(insert, ["lent"]), { code: "INVALID" });
+      deepEqual([await writesOf("lent"), pool.totalCount, pool.idleCount], [1, 1, 1]);
+    },
+  );
+
+  await report.rule("typescript: a fence in the row itself rejects a smaller token", async () => {
+    await client.query("CREATE TEMP TABLE jobs AS SELECT 5 AS fence");
+    const update = async (token: number) =>
+      checkFencedPostgresUpdate(await client.query("UPDATE jobs SET fence = $1 WHERE fence <= $1", [token]), fence);
+    deepEqual([await errorCodeOf(update(6)), await errorCodeOf(update(5))], ["no error", "STALE_TOKEN"]);
+  });
+  await Promise.all([client.end(), pool.end()]);
+}
