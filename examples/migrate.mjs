@@ -10,30 +10,31 @@ import pg from "pg";
 const resource = "shop/schema";
 const steps = ["CREATE TABLE shop_orders (id int PRIMARY KEY)", "ALTER TABLE shop_orders ADD COLUMN total numeric"];
 
-const database = new pg.Client();
-await database.connect();
+const pool = new pg.Pool();
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
 try {
   await client.withLock(resource, { waitMs: 10 * 60_000 }, async ({ token, signal }) => {
-    await database.query(postgresFenceTable);
-    await database.query("CREATE TABLE IF NOT EXISTS shop_migrations (step int PRIMARY KEY)");
+    await pool.query(postgresFenceTable);
+    await pool.query("CREATE TABLE IF NOT EXISTS shop_migrations (step int PRIMARY KEY)");
     const fence = { resource, token, idleMsMax: 60_000 };
     for (const [index, statement] of steps.entries()) {
       signal.throwIfAborted();
-      const isNew = await fencedPostgresTransaction(database, fence, () => applyOnce(index + 1, statement));
+      const isNew = await fencedPostgresTransaction(pool, fence, (connection) =>
+        applyOnce(connection, index + 1, statement),
+      );
       if (isNew) console.log(`applied step ${index + 1}`);
     }
   });
 } finally {
   await client.close();
-  await database.end();
+  await pool.end();
 }
 console.log("the schema is ready");
 
 /** Runs inside a transaction, so a crash leaves either the step with its record, or neither. */
-async function applyOnce(step, statement) {
-  const { rowCount } = await database.query("INSERT INTO shop_migrations VALUES ($1) ON CONFLICT DO NOTHING", [step]);
+async function applyOnce(connection, step, statement) {
+  const { rowCount } = await connection.query("INSERT INTO shop_migrations VALUES ($1) ON CONFLICT DO NOTHING", [step]);
   if (rowCount === 0) return false;
-  await database.query(statement);
+  await connection.query(statement);
   return true;
 }

@@ -12,13 +12,13 @@ const resource = "report:7";
 
 await runScenario(import.meta.filename, {
   before: () =>
-    withDatabase(async (database) => {
-      await database.query(postgresFenceTable);
-      await database.query("CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, author text)");
+    withPool(async (pool) => {
+      await pool.query(postgresFenceTable);
+      await pool.query("CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, author text)");
     }),
 
   holder: ({ who, print, pause }) =>
-    withDatabase(async (database) => {
+    withPool(async (pool) => {
       const client = await connect(endpoints, { owner: who });
       try {
         await client.withLock(resource, async ({ token, signal }) => {
@@ -26,8 +26,8 @@ await runScenario(import.meta.filename, {
           // The lock is held now, but that can change before the write.
           signal.throwIfAborted();
           await pause();
-          await fencedPostgresTransaction(database, { resource, token, idleMsMax: 10_000 }, () =>
-            database.query(
+          await fencedPostgresTransaction(pool, { resource, token, idleMsMax: 10_000 }, (connection) =>
+            connection.query(
               "INSERT INTO reports (id, author) VALUES (7, $1) ON CONFLICT (id) DO UPDATE SET author = EXCLUDED.author",
               [who],
             ),
@@ -43,18 +43,17 @@ await runScenario(import.meta.filename, {
     }),
 
   after: () =>
-    withDatabase(async (database) => {
-      const { rows } = await database.query("SELECT author FROM reports WHERE id = 7");
+    withPool(async (pool) => {
+      const { rows } = await pool.query("SELECT author FROM reports WHERE id = 7");
       console.log(`the report was written by ${rows[0].author}`);
     }),
 });
 
-async function withDatabase(use) {
-  const database = new pg.Client();
-  await database.connect();
+async function withPool(use) {
+  const pool = new pg.Pool();
   try {
-    return await use(database);
+    return await use(pool);
   } finally {
-    await database.end();
+    await pool.end();
   }
 }

@@ -9,9 +9,7 @@ import pg from "pg";
 const store = "INSERT INTO notes VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body";
 const name = process.argv[2];
 
-// One connection. From a pool, take one with pool.connect().
-const database = new pg.Client();
-await database.connect();
+const pool = new pg.Pool();
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
 try {
   await client.withLock(name, async ({ token }) => {
@@ -19,8 +17,8 @@ try {
     const input = createInterface({ input: process.stdin });
     const [body] = await once(input, "line");
     input.close();
-    await fencedPostgresTransaction(database, { resource: name, token, idleMsMax: 60_000 }, () =>
-      database.query(store, [name, body]),
+    await fencedPostgresTransaction(pool, { resource: name, token, idleMsMax: 60_000 }, (connection) =>
+      connection.query(store, [name, body]),
     );
     console.log("stored");
   });
@@ -29,5 +27,5 @@ try {
   console.log("rejected: a later holder has written");
 } finally {
   await client.close();
-  await database.end();
+  await pool.end();
 }
