@@ -1,5 +1,5 @@
 // What the guard for PostgreSQL needs from a driver, and how it watches a connection while it uses it. Only `query` is
-// required. With node-postgres it also uses the events and the transaction status of the client.
+// required. With node-postgres it also uses the events of the client, and its queue of statements.
 
 import { LockError } from "../errors.cts";
 
@@ -34,7 +34,6 @@ type StatusListener = (message: { readonly status: string }) => void;
 interface NodePostgresClient extends PostgresConnection {
   on?(event: "error", listener: () => void): unknown;
   off?(event: "error", listener: () => void): unknown;
-  getTransactionStatus?(): string | null;
   readonly connection?: {
     prependListener?(event: "readyForQuery", listener: StatusListener): unknown;
     off?(event: "readyForQuery", listener: StatusListener): unknown;
@@ -56,9 +55,17 @@ export const inFailedTransaction = "25P02";
 
 /** Sends at least one statement, so that a BEGIN which another job has only queued counts too. */
 export async function isInTransaction(client: NodePostgresClient): Promise<boolean> {
-  if (client.getTransactionStatus !== undefined) {
-    await client.query("");
-    return client.getTransactionStatus() !== "I";
+  const { connection } = client;
+  if (connection?.prependListener !== undefined) {
+    // Unlike a query, an empty statement lets the other job still choose its isolation level.
+    let isOpen: boolean | undefined;
+    const listener: StatusListener = ({ status }) => {
+      isOpen = status !== "I";
+    };
+    connection.prependListener("readyForQuery", listener);
+    await client.query("").finally(() => connection.off?.("readyForQuery", listener));
+    // In a wrapper, `connection` can be something else.
+    if (isOpen !== undefined) return isOpen;
   }
   try {
     // A local setting outlasts its statement only in a transaction.

@@ -23,6 +23,15 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     await client.query("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SAVEPOINT inside; ROLLBACK");
   });
 
+  await report.rule("typescript: a wrapper whose `connection` is the client is refused in a transaction", async () => {
+    const wrapper = { connection: client, query: client.query.bind(client) };
+    await client.query("BEGIN");
+    const inside = await errorCodeOf(fencedPostgresTransaction(wrapper, fence, async () => undefined));
+    await client.query("ROLLBACK");
+    const outside = await errorCodeOf(fencedPostgresTransaction(wrapper, fence, async () => undefined));
+    deepEqual([inside, outside], ["INVALID", "no error"]);
+  });
+
   await report.rule("typescript: a COMMIT that another job has only queued is awaited", async () => {
     await client.query("BEGIN");
     const committed = client.query("COMMIT");
