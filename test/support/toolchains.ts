@@ -3,7 +3,7 @@
 
 import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
+import { buildOnce, cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
 import type { Found } from "./debian.ts";
 import { fetchStep } from "./fetching.ts";
 import { isInstalled, type RunOptions, root, run } from "./run.ts";
@@ -58,13 +58,13 @@ async function goProgram(name: string, module: string): Promise<Toolchain> {
 }
 
 /** Installs the dependencies of `examples` in that folder. Returns null on success, otherwise the error. */
-export async function installExamples(): Promise<string | null> {
+export const installExamples: () => Promise<string | null> = buildOnce("examples", async () => {
   const folder = join(root, "examples");
   const installed = join(folder, "node_modules", ".package-lock.json");
   const lock = join(folder, "package-lock.json");
   if (existsSync(installed) && statSync(installed).mtimeMs > statSync(lock).mtimeMs) return null;
   return fetchStep("npm", ["ci"], { cwd: folder });
-}
+});
 
 /** Builds the Go program in `go` with newly generated stubs. */
 export async function buildGoClient(): Promise<Toolchain> {

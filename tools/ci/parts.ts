@@ -29,7 +29,7 @@ export const versionCommands = {
   python: "python3 --version; cc --version",
   java: "java -version; mvn --version; ls /usr/lib/jvm",
   proxies: "nginx -v; haproxy -v; tinyproxy -v",
-  stores: 'redis-server --version; for p in postgres /usr/lib/postgresql/*/bin/postgres; do "$p" --version; done',
+  stores: 'for p in redis-server pgbouncer postgres /usr/lib/postgresql/*/bin/postgres; do "$p" --version; done',
   chromium: "chromium --version",
   kubernetes:
     "helm version; kubectl version --client; kube-apiserver --version; promtool --version; systemd-analyze --version",
@@ -205,7 +205,7 @@ export const parts: readonly Part[] = [
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
 
   night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis"]),
-  night("mutants", ["npm run mutants", "npm run interop -- bugs"]),
+  night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("searches", [
     "npm run explore -- --quiet --max-states 100000",
     "npm run sim -- --seeds 30 --from 2000",

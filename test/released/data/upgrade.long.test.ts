@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/history/history.ts";
@@ -14,6 +14,9 @@ import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
+
+/** A node can return to this release, or to a later one, even after the whole upgrade. */
+const firstWithTodaysLevel = "05462bb5";
 
 async function upgradeFrom(release: Release): Promise<void> {
   const released = { program: join(await buildRelease(release), "dist", "src", "main.js") };
@@ -89,8 +92,12 @@ async function upgradeFrom(release: Release): Promise<void> {
       await stop(first);
       const outdated = launch(at(sites, first), released);
       nodes[first] = outdated;
-      await outdated.ended;
-      assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
+      if (isSince(firstWithTodaysLevel, release)) await untilReady(outdated);
+      else {
+        await until("the old node refuses to start", () => !outdated.isRunning());
+        await outdated.ended;
+        assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
+      }
     });
   } finally {
     await workload.stop();
