@@ -8,7 +8,7 @@ export const javaBugs: readonly Bug[] = [
   {
     name: "an overdue renewal ends the session",
     file: `${folder}/Renewal.java`,
-    search: "keeper.onLate(",
+    search: "keeper.outages.onLate(session, ",
     replace: "session.end(",
     rule: "C4 a late session",
   },
@@ -21,8 +21,8 @@ export const javaBugs: readonly Bug[] = [
   },
   {
     name: "a hello has no revision",
-    file: `${folder}/Keeper.java`,
-    search: ".setAfterRevision(lease.revision)",
+    file: `${folder}/Leases.java`,
+    search: ".setAfterRevision(latest.revision)",
     replace: "",
     rule: "C1",
   },
@@ -35,14 +35,14 @@ export const javaBugs: readonly Bug[] = [
   },
   {
     name: "a client with a watch moves",
-    file: `${folder}/Keeper.java`,
-    search: " && watches == 0",
+    file: `${folder}/Sessions.java`,
+    search: " && !keeper.waiters.hasWatch()",
     replace: "",
     rule: "M2",
   },
   {
     name: "the welcome of another cluster to a move ends the lease",
-    file: `${folder}/Keeper.java`,
+    file: `${folder}/Sessions.java`,
     search: "attempt.goal != null && !isSameCluster",
     replace: "attempt.isWanted() && !isSameCluster",
     rule: "M4 a move that outlasts",
@@ -56,8 +56,8 @@ export const javaBugs: readonly Bug[] = [
   },
   {
     name: "a longest hold ends without a notice",
-    file: `${folder}/Grant.java`,
-    search: "NOTICE_MS + request.message.getLockDelayMs()",
+    file: `${folder}/Release.java`,
+    search: "NOTICE_MS + grant.request.message.getLockDelayMs()",
     replace: "0",
     rule: "G5 a longest hold ends only",
   },

@@ -18,7 +18,7 @@ import lockmgr.v1.Lock.WaitEnd;
  * lasts. If it ends without a response, it is cancelled on the service, so it leaves no waiter and
  * no grant behind. It belongs to the loop.
  */
-final class Acquisition implements Keeper.Waiter {
+final class Acquisition implements Waiters.Waiter {
   /** Lets even the shortest wait outlast a reconnect. */
   private static final long WAIT_MARGIN_MS = 250;
 
@@ -31,8 +31,7 @@ final class Acquisition implements Keeper.Waiter {
   private final LockRequest request;
   private final String traceparent = Tracing.traceparent();
   private final long startedAt = Clock.now();
-  private final List<Grant> enclosing;
-  private final List<Grant> outerBlocks = Scope.blocks();
+  private final Ancestry ancestry;
   private final Executor positions;
   private final CompletableFuture<Void> undone = new CompletableFuture<>();
   private final Loop.Step undo;
@@ -58,9 +57,9 @@ final class Acquisition implements Keeper.Waiter {
   private Grant grant;
 
   /** Runs on the thread of the caller, which has the trace context. */
-  Acquisition(Keeper keeper, LockRequest request, List<Grant> enclosing) {
+  Acquisition(Keeper keeper, LockRequest request, Ancestry ancestry) {
     this.keeper = keeper;
-    this.enclosing = enclosing;
+    this.ancestry = ancestry;
     undo = keeper.loop.step(this::undo);
     this.request = request;
     positions = keeper.workers.inOrder();
@@ -71,7 +70,7 @@ final class Acquisition implements Keeper.Waiter {
       return;
     }
     Keeper.cancel(timer);
-    var refusal = keeper.add(this);
+    var refusal = keeper.waiters.add(this);
     if (refusal != null) {
       fail(refusal);
       return;
@@ -111,9 +110,9 @@ final class Acquisition implements Keeper.Waiter {
 
   @Override
   public void onOutage(Outage outage) {
-    if (isOverdue && !keeper.isStarting()
+    if (isOverdue && !keeper.outages.isStarting()
         || request.isTry() && outage.isRefused()
-        || keeper.isRejected()) {
+        || keeper.outages.isRejected()) {
       giveUp(outage.error());
     } else {
       proceed();
@@ -132,10 +131,10 @@ final class Acquisition implements Keeper.Waiter {
     if (call != null && !lease.isValid()) {
       withdraw(0);
     }
-    if (isOver || call != null || !keeper.hasLease()) {
+    if (isOver || call != null || !keeper.leases.isLive()) {
       return;
     }
-    lease = keeper.lease;
+    lease = keeper.leases.latest;
     gaps = lease.gaps;
     long waitMs = request.message.getWaitMs();
     long leftMs = Math.min(waitMs, Math.max(waitMs - (Clock.now() - startedAt), 1));
@@ -188,10 +187,9 @@ final class Acquisition implements Keeper.Waiter {
     } else if (response.hasGranted()) {
       if (grant == null) {
         long token = response.getGranted().getToken();
-        grant = new Grant(keeper, lease, request, sent, enclosing, token, traceparent);
+        grant = new Grant(keeper, lease, request, sent, ancestry, token, traceparent);
       }
-      grant.outerBlocks = outerBlocks;
-      grant.undo = request.isBlock ? this::undo : null;
+      grant.release.undo = request.isBlock ? this::undo : null;
       grant.register(lease.gaps != gaps);
       end();
       result.complete(grant);
@@ -222,7 +220,7 @@ final class Acquisition implements Keeper.Waiter {
    */
   private void onWaitOver() {
     isOverdue = true;
-    boolean mayRespond = keeper.hasSession() || keeper.isStarting();
+    boolean mayRespond = keeper.sessions.isUp() || keeper.outages.isStarting();
     timer =
         keeper.loop.schedule(mayRespond ? keeper.settings.requestTimeoutMs() : 0, this::onTimeout);
     if (grant == null && call != null && call.attempts > 0 && queued.getPosition() > 0) {
@@ -238,12 +236,12 @@ final class Acquisition implements Keeper.Waiter {
                 fail(
                     isConfirmed
                         ? Errors.waitTimeout(request, queued.getObstacle())
-                        : keeper.timeoutError(null)));
+                        : keeper.outages.timeoutError(null)));
   }
 
   private void onTimeout() {
     if (grant == null) {
-      giveUp(keeper.timeoutError(call));
+      giveUp(keeper.outages.timeoutError(call));
     }
   }
 
@@ -260,7 +258,7 @@ final class Acquisition implements Keeper.Waiter {
   private void end() {
     isOver = true;
     Keeper.cancel(timer);
-    keeper.remove(this);
+    keeper.waiters.remove(this);
   }
 
   private CompletableFuture<Boolean> withdraw(long timeoutMs) {
@@ -278,7 +276,8 @@ final class Acquisition implements Keeper.Waiter {
     lease.noteEnded(sent, 0);
     var confirmed = new CompletableFuture<Boolean>();
     var limit =
-        keeper.loop.schedule(keeper.hasSession() ? timeoutMs : 0, () -> confirmed.complete(false));
+        keeper.loop.schedule(
+            keeper.sessions.isUp() ? timeoutMs : 0, () -> confirmed.complete(false));
     var cancel = CancelRequest.newBuilder().setLeaseId(lease.id).setRequestId(sent.getRequestId());
     var cancellation =
         keeper.deliver(

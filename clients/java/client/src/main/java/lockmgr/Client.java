@@ -37,7 +37,7 @@ final class Client implements LockClient, RawCalls {
   static Client connect(Keeper keeper, Tasks tasks) {
     try {
       keeper.start();
-      Futures.get(keeper.connected);
+      Futures.get(keeper.outages.connected);
       return new Client(keeper, tasks);
     } catch (InterruptedException interrupt) {
       giveUp(keeper);
@@ -61,7 +61,7 @@ final class Client implements LockClient, RawCalls {
 
   @Override
   public long leaseId() {
-    var lease = keeper.lease;
+    var lease = keeper.leases.latest;
     return lease == null ? 0 : lease.id;
   }
 
@@ -219,7 +219,7 @@ final class Client implements LockClient, RawCalls {
             .setLock(Checks.name(name))
             .setToken(Checks.range("the token", token, 0, Checks.NUMBER_MAX));
     var query = new Query(keeper, ClientMessage.newBuilder().setVerify(verify));
-    keeper.submit(() -> query.start(keeper.origins.ofToken(token, keeper.cluster)));
+    keeper.submit(() -> query.start(keeper.origins.ofToken(token, keeper.leases.cluster)));
     try {
       var verified = Futures.join(query.result).message().getVerified();
       return new Verdict(
@@ -269,7 +269,7 @@ final class Client implements LockClient, RawCalls {
 
   private Optional<LossReason> leave(Grant grant, boolean waits) {
     var loss = grant.leave(waits).join();
-    if (grant.endsClosing) {
+    if (keeper.isLastBlock(grant)) {
       finishClosing();
     }
     return loss;
@@ -418,7 +418,7 @@ final class Client implements LockClient, RawCalls {
         .leave(waits)
         .thenAcceptAsync(
             loss -> {
-              if (grant.endsClosing) {
+              if (keeper.isLastBlock(grant)) {
                 finishClosing();
               }
               var failure = Futures.causeOf(thrown);

@@ -10,6 +10,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BinaryOperator;
+import lockmgr.GrantState.Loss;
 import lockmgr.v1.Lock.AcquireRequest;
 
 /**
@@ -65,9 +66,9 @@ final class Closing {
       noteProgress();
     }
     for (var grant : lease.copyOfGrants()) {
-      grant.lose(LossReason.CLOSED);
+      grant.lose(Loss.CLOSED);
       if (!kept.contains(grant)) {
-        grant.sendRelease();
+        grant.release.send();
       }
     }
     advance();
@@ -75,7 +76,8 @@ final class Closing {
 
   /** Completes a call from inside a block when only blocks inside {@code close} are left. */
   void addCall(Thread thread, List<Grant> blocks, CompletableFuture<Void> call) {
-    var own = kept.stream().filter(it -> it.thread == thread || blocks.contains(it)).toList();
+    var own =
+        kept.stream().filter(it -> it.ancestry.thread == thread || blocks.contains(it)).toList();
     if (!own.isEmpty()) {
       enclosing.addAll(own);
       innerCalls.add(call);
@@ -86,7 +88,9 @@ final class Closing {
   /** The release or the cancellation of the grant begins in this step of the loop. */
   void onLeaving(Grant grant) {
     if (kept.remove(grant)) {
-      grant.endsClosing = isInBackground && kept.isEmpty();
+      if (isInBackground && kept.isEmpty()) {
+        keeper.lastBlock = grant;
+      }
       noteProgress();
       keeper.loop.post(this::advance);
     }

@@ -8,6 +8,7 @@ import java.util.Set;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import lockmgr.GrantState.Loss;
 import lockmgr.Lease.Claim;
 import lockmgr.Lease.Ended;
 import lockmgr.LockException.Code;
@@ -78,10 +79,10 @@ final class Comparison {
             if (response.getVerified().getCurrent() && holder.getLeaseId() == lease.id) {
               grant.onListed(name, holder);
             } else {
-              grant.onMissing();
+              grant.lose(Loss.MISSING);
             }
           },
-          grant::onUnverifiable);
+          () -> grant.lose(Loss.UNVERIFIABLE));
     }
   }
 

@@ -166,7 +166,7 @@ final class Dialer implements Runnable {
     if (!isPrepared) {
       prepare();
     }
-    var latest = keeper.search;
+    var latest = keeper.outages.search;
     if (latest != search) {
       search = latest;
       if (search != null && search.last != null) {
@@ -250,7 +250,7 @@ final class Dialer implements Runnable {
         stop();
       }
     }
-    keeper.loop.post(keeper::limitConnecting);
+    keeper.loop.post(keeper.outages::limitConnecting);
     isPrepared = true;
   }
 
@@ -266,7 +266,7 @@ final class Dialer implements Runnable {
       return 0;
     }
     var routes = freeRoutes();
-    boolean mayDial = !routes.isEmpty() && search == keeper.search && makeRoom();
+    boolean mayDial = !routes.isEmpty() && search == keeper.outages.search && makeRoom();
     var target = mayDial ? directory.next(routes::contains) : null;
     if (target == null) {
       // Time frees a route, and a look-up may add one.
@@ -298,7 +298,7 @@ final class Dialer implements Runnable {
     var spare =
         waiting.stream().skip(1).min(Comparator.comparing(it -> it.isAccepted)).orElseThrow();
     if (spare.isAccepted) {
-      keeper.loop.post(() -> keeper.dismiss(attempt -> attempt == spare));
+      keeper.loop.post(() -> keeper.sessions.dismiss(attempt -> attempt == spare));
     } else {
       spare.dismiss();
     }
@@ -333,7 +333,7 @@ final class Dialer implements Runnable {
               .settle(attempt.target)
               .ifPresent(warning -> keeper.workers.log(Level.WARNING, warning));
         }
-        keeper.loop.post(() -> keeper.begin(attempt));
+        keeper.loop.post(() -> keeper.sessions.begin(attempt));
         attempt.isAccepted = true;
         attempt.silentAt = Clock.now() + keeper.settings.patienceMs();
       }
@@ -406,6 +406,6 @@ final class Dialer implements Runnable {
         new Outage(error, unresolved.isEmpty() && refusals > 0 && refusals == targets.size());
     var source = search;
     boolean isEverywhere = !ends.isEmpty() && ends.size() == targets.size();
-    keeper.loop.post(() -> keeper.onOutage(source, outage, isEverywhere));
+    keeper.loop.post(() -> keeper.outages.onOutage(source, outage, isEverywhere));
   }
 }

@@ -4,134 +4,65 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import java.lang.System.Logger.Level;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
+import lockmgr.GrantState.Loss;
+import lockmgr.GrantState.Phase;
 import lockmgr.LockException.Code;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ProclaimRequest;
-import lockmgr.v1.Lock.ReleaseRequest;
-import lockmgr.v1.Lock.ReleaseResponse;
-import lockmgr.v1.Types.Ending;
 import lockmgr.v1.Types.Holder;
 
 /**
- * A granted lock, from the grant until its release. Only the public methods are for all threads.
- * Telling of a loss and beginning a release need no memory, so they also work while the heap is
- * full.
+ * A granted lock, from the grant until its release. Any thread may change its state, by the table
+ * in {@link GrantState}, and {@link Release} follows on the loop. Telling of a loss and beginning a
+ * release need no memory, so they also work while the heap is full.
  */
 final class Grant implements Leadership {
-  /** A lock only moves down this list. A lost lock is released too, and keeps its loss. */
-  private enum State {
-    HELD,
-    /** The program has not released it yet. */
-    LOST,
-    RELEASING,
-    /** Is releasing while the program goes on, so only the listeners can learn of a loss. */
-    RELEASING_UNAWAITED,
-    ENDED
-  }
-
-  /** The time between the end of the longest hold and the release, without the lock-delay. */
-  private static final long NOTICE_MS = 500;
-
   private static final long NEVER = Long.MAX_VALUE;
-  private static final String UNVERIFIABLE =
-      "it can no longer be verified, because the right to it was withdrawn";
-  private static final List<Optional<LossReason>> LOSSES =
-      Stream.of(LossReason.values()).map(Optional::of).toList();
+
+  /** Not a VarHandle, whose first use needs memory. */
+  private static final AtomicReferenceFieldUpdater<Grant, GrantState> STATE =
+      AtomicReferenceFieldUpdater.newUpdater(Grant.class, GrantState.class, "state");
 
   final LockRequest request;
   final Keeper keeper;
-
-  /** The locks that it was requested in, innermost first. Empty after its end. */
-  volatile List<Grant> enclosing;
-
-  /** The blocks that it was requested in, also those with a lost lock or another task. */
-  volatile List<Grant> outerBlocks = List.of();
-
-  /** The thread that has acquired it; null for a request with a future. */
-  volatile Thread thread;
-
-  /** It is the last lock of a closing that goes on in the background (E5). */
-  volatile boolean endsClosing;
-
-  /** Cancels its request, on the loop. Only a block has it, until the grant ends. */
-  Runnable undo;
-
-  /** Closing has prevented its block from running (E3). */
-  private volatile boolean isOvertaken;
-
+  final Ancestry ancestry;
+  final Listeners listeners = new Listeners(this);
+  final Release release;
   final long grantedAt = Clock.now();
   final long holdDeadline;
 
   private final Lease lease;
   private final long token;
-  private volatile String value;
-
-  private volatile State state = State.HELD;
-
-  /** The loss that the listeners are told. It is set once, and before the state. */
-  private volatile Optional<LossReason> loss = Optional.empty();
-
-  /** Completes on the loop, soon after the end. */
-  private final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
-
-  /** The result of the release. The service may report a loss that the client did not know of. */
-  private final CompletableFuture<Optional<LossReason>> outcome = new CompletableFuture<>();
-
-  /**
-   * What {@code withLock} waits for: the outcome, or else what is known when the release is sent.
-   */
-  private final CompletableFuture<Optional<LossReason>> left = new CompletableFuture<>();
-
   private final CountDownLatch endLatch = new CountDownLatch(1);
   private final Loop.Step logLoss;
-  private final Loop.Step followUp;
 
-  /** Guards itself, changes of the state, the interrupt, and what belongs to requests to yield. */
-  private final Job.Queue listeners = new Job.Queue();
-
-  private Job interrupt;
-  private final List<Consumer<? super YieldAsked>> yieldListeners = new ArrayList<>();
-  private final Map<String, YieldAsked> yields = new HashMap<>();
-
-  private volatile String lossDetail = "";
-  private volatile boolean isHeldTooLong;
-
-  /** The next step towards the release after the longest hold, if the request names one. */
-  private Loop.Step notice;
-
-  private volatile String releaseTrace;
-  private final List<Runnable> riskListeners = new ArrayList<>();
-  private Calls.Call releaseCall;
-  private final AcquireRequest sent;
+  private volatile GrantState state = GrantState.GRANTED;
+  private volatile String value;
 
   Grant(
       Keeper keeper,
       Lease lease,
       LockRequest request,
       AcquireRequest sent,
-      List<Grant> enclosing,
+      Ancestry ancestry,
       long token,
       String traceparent) {
     this.keeper = keeper;
     this.lease = lease;
     this.request = request;
-    this.sent = sent;
-    this.enclosing = enclosing;
+    this.ancestry = ancestry;
     this.token = token;
     holdDeadline = request.holdAtMostMs == 0 ? NEVER : grantedAt + request.holdAtMostMs;
-    releaseTrace = traceparent;
     value = request.message.getMetadata();
-    followUp = keeper.loop.step(this::followUp);
+    release = new Release(this, lease, sent, traceparent);
     logLoss = keeper.loop.step(this::logLoss);
   }
 
@@ -157,13 +88,16 @@ final class Grant implements Leadership {
 
   @Override
   public boolean isHeld() {
-    lose(null);
-    return state == State.HELD;
+    check();
+    return state.isHeld();
   }
 
   @Override
   public Optional<LossReason> lossReason() {
-    return isHeld() || loss.isPresent() ? loss : outcome.getNow(loss);
+    check();
+    var now = state;
+    var loss = now.loss().reason;
+    return now.isHeld() || loss.isPresent() ? loss : release.outcome.getNow(loss);
   }
 
   @Override
@@ -181,13 +115,7 @@ final class Grant implements Leadership {
   @Override
   public void onAtRisk(Runnable listener) {
     Checks.present("the listener", listener);
-    keeper.loop.post(
-        () -> {
-          if (lease.isRiskAnnounced && isAtRisk()) {
-            callBack(listener);
-          }
-          riskListeners.add(listener);
-        });
+    keeper.loop.post(() -> listeners.addForRisk(listener, lease.isRiskAnnounced && isAtRisk()));
   }
 
   @Override
@@ -209,21 +137,14 @@ final class Grant implements Leadership {
   @Override
   public void onLost(Consumer<? super LossReason> listener) {
     Checks.present("the listener", listener);
-    var job = jobOf(() -> listener.accept(lossReason().orElseThrow()));
-    synchronized (listeners) {
-      listeners.add(job);
-    }
-    lose(null);
-    announce();
+    listeners.addForLoss(() -> listener.accept(lossReason().orElseThrow()));
+    check();
+    listeners.announceLoss();
   }
 
   @Override
   public void onYield(Consumer<? super YieldAsked> listener) {
-    Checks.present("the listener", listener);
-    synchronized (listeners) {
-      yieldListeners.add(listener);
-      yields.values().forEach(asked -> callBack(() -> listener.accept(asked)));
-    }
+    listeners.addForYield(Checks.present("the listener", listener));
   }
 
   @Override
@@ -243,7 +164,7 @@ final class Grant implements Leadership {
     try {
       for (var query : queries) {
         // In an outage, the loss may come before the timeout.
-        Futures.join(CompletableFuture.anyOf(query.result, afterEnd));
+        Futures.join(CompletableFuture.anyOf(query.result, release.afterEnd));
         if (!query.result.isDone()) {
           throwIfLost();
         }
@@ -259,13 +180,13 @@ final class Grant implements Leadership {
 
   @Override
   public Optional<LossReason> release() {
-    beginRelease(true);
+    beginRelease(GrantState.ON_RELEASE);
     return awaitOutcome();
   }
 
   private Optional<LossReason> awaitOutcome() {
-    var result = outcome.join();
-    if (endsClosing) {
+    var result = release.outcome.join();
+    if (keeper.isLastBlock(this)) {
       keeper.closed.join();
     }
     return result;
@@ -273,13 +194,14 @@ final class Grant implements Leadership {
 
   @Override
   public CompletableFuture<Optional<LossReason>> releaseAsync() {
-    beginRelease(true);
-    return outcome.thenApplyAsync(result -> result, Tracing.withContext(keeper.workers::callBack));
+    beginRelease(GrantState.ON_RELEASE);
+    return release.outcome.thenApplyAsync(
+        result -> result, Tracing.withContext(keeper.workers::callBack));
   }
 
   @Override
   public void close() {
-    boolean isFirst = beginRelease(true);
+    boolean isFirst = beginRelease(GrantState.ON_RELEASE);
     var result = awaitOutcome();
     if (isFirst && result.isPresent()) {
       throw lostError(result.get());
@@ -291,348 +213,165 @@ final class Grant implements Leadership {
     return "lock " + request + " with token " + token;
   }
 
-  private Job jobOf(Runnable listener) {
-    return new Job(() -> Scope.runListener(this, listener));
+  GrantState state() {
+    return state;
   }
 
-  private void callBack(Runnable listener) {
-    keeper.workers.callBack(jobOf(listener));
-  }
-
-  String requestId() {
-    return sent.getRequestId();
+  /** Returns whether the event has had an effect. Only this method changes the state. */
+  boolean advance(Map<Phase, Phase> event, Loss cause) {
+    while (true) {
+      var before = state;
+      var next = before.after(event, cause);
+      if (next == null || STATE.compareAndSet(this, before, next)) {
+        return next != null;
+      }
+    }
   }
 
   /** Whether it belongs to a block that has neither ended nor released it. */
   boolean isRunningBlock() {
-    return request.isBlock && (state == State.HELD || state == State.LOST);
+    return request.isBlock && !state.isReleased();
   }
 
   /** Throws unless the block may begin. */
   void enterBlock() {
     if (!isHeld()) {
-      isOvertaken = loss.orElse(null) == LossReason.CLOSED;
+      if (state.loss() == Loss.CLOSED) {
+        advance(GrantState.ON_OVERTAKE, Loss.NONE);
+      }
       throwIfLost();
     }
   }
 
   boolean awaitsItsBlock() {
-    return isRunningBlock() && releaseCall == null;
+    return isRunningBlock() && !release.isSent();
   }
 
   LockException lostError(LossReason reason) {
-    if (isHeldTooLong) {
-      return Errors.lost(
-          request, reason, "it has reached its holdAtMost of " + request.holdAtMostMs + " ms");
+    var loss = state.loss();
+    var detail = "";
+    if (loss == Loss.HELD_TOO_LONG) {
+      detail = "it has reached its holdAtMost of " + request.holdAtMostMs + " ms";
+    } else if (loss == Loss.MISSING) {
+      detail = "the service no longer has it";
+    } else if (loss == Loss.UNVERIFIABLE) {
+      detail = "it can no longer be verified, because the right to it was withdrawn";
     }
-    return Errors.lost(request, reason, reason == LossReason.FORCED ? lossDetail : "");
+    return Errors.lost(request, reason, detail);
   }
 
   /** Runs the action on the loop after the loss, or before the release is sent. */
   void onEnd(Runnable action) {
-    afterEnd.thenRun(action);
+    release.afterEnd.thenRun(action);
   }
 
   /** Is a listener that does not wait for a thread. A grant has at most one. */
   void interruptOnLoss(Scope scope) {
-    var job = new Job(scope::interrupt);
-    synchronized (listeners) {
-      interrupt = job;
-    }
-    announce();
+    listeners.setInterrupt(scope);
+    listeners.announceLoss();
   }
 
   /** Is the release at the end of {@code withLock}. The future completes on the loop. */
   CompletableFuture<Optional<LossReason>> leave(boolean waits) {
-    outerBlocks = List.of();
-    beginRelease(waits);
-    return left;
+    ancestry.blocks = List.of();
+    beginRelease(waits ? GrantState.ON_RELEASE : GrantState.ON_DETACH);
+    return release.left;
   }
 
-  private boolean beginRelease(boolean waits) {
-    lose(null);
-    synchronized (listeners) {
-      if (state != State.HELD && state != State.LOST) {
-        return false;
-      }
-      state = waits ? State.RELEASING : State.RELEASING_UNAWAITED;
+  private boolean beginRelease(Map<Phase, Phase> event) {
+    check();
+    if (!advance(event, Loss.NONE)) {
+      return false;
     }
     try {
       endLatch.countDown();
       var active = Tracing.traceparent();
-      releaseTrace = active == null ? releaseTrace : active;
+      if (active != null) {
+        release.traceparent = active;
+      }
     } finally {
-      if (!outcome.isDone()) {
-        followUp.post();
+      if (!release.outcome.isDone()) {
+        release.followUp.post();
       }
     }
     return true;
   }
 
-  /**
-   * Ends the lock for this reason, unless it is null. The longest hold and the loss of the lease
-   * come first.
-   */
-  void lose(LossReason otherwise) {
-    if (state != State.HELD) {
+  /** Notices the end of the longest hold, or the loss of the lease. */
+  void check() {
+    lose(Loss.NONE);
+  }
+
+  /** Ends the lock. The longest hold and the loss of the lease come before this cause. */
+  void lose(Loss otherwise) {
+    if (!state.isHeld()) {
       return;
     }
     var ofLease = lease.loss();
     boolean isHoldOver =
         holdDeadline != NEVER && holdDeadline <= Math.min(Clock.now(), lease.deadline());
-    var reason = isHoldOver ? LossReason.EXPIRED : ofLease == null ? otherwise : ofLease;
-    if (reason == null) {
-      return;
+    var loss = isHoldOver ? Loss.HELD_TOO_LONG : ofLease == null ? otherwise : Loss.of(ofLease);
+    if (loss != Loss.NONE && advance(GrantState.ON_LOSS, loss)) {
+      endLatch.countDown();
+      reportLoss();
+      release.followUp.post();
     }
-    synchronized (listeners) {
-      if (state != State.HELD) {
-        return;
-      }
-      isHeldTooLong = isHoldOver;
-      loss = LOSSES.get(reason.ordinal());
-      state = State.LOST;
+  }
+
+  /** The release has shown a loss, which counts if the program has not waited for it. */
+  void loseLate(Loss loss) {
+    if (advance(GrantState.ON_LATE_LOSS, loss)) {
+      reportLoss();
     }
-    endLatch.countDown();
-    announce();
+  }
+
+  private void reportLoss() {
+    listeners.announceLoss();
     logLoss.post();
-    followUp.post();
-  }
-
-  void announceRisk() {
-    if (isHeld()) {
-      riskListeners.forEach(this::callBack);
-    }
-  }
-
-  private void announce() {
-    if (state == State.HELD || loss.isEmpty()) {
-      return;
-    }
-    Job first;
-    synchronized (listeners) {
-      first = interrupt;
-      interrupt = null;
-    }
-    if (first != null) {
-      keeper.workers.callBackNow(first);
-    }
-    synchronized (listeners) {
-      while (listeners.size > 0) {
-        keeper.workers.callBack(listeners.take());
-      }
-    }
-  }
-
-  /** Does what is left to do after the end. */
-  private void followUp() {
-    enclosing = List.of();
-    afterEnd.complete(null);
-    if (state != State.LOST) {
-      sendRelease();
-    }
-    if (releaseCall != null && !lease.isValid()) {
-      settle(null, false);
-    }
-    if (releaseCall != null && releaseCall.isUnawaited) {
-      left.complete(loss);
-    }
   }
 
   private void logLoss() {
-    var reason = loss.orElseThrow();
+    var reason = state.loss().reason.orElseThrow();
     if (reason != LossReason.CLOSED) {
       keeper.workers.log(Level.WARNING, lostError(reason).getMessage() + ", token " + token);
     }
   }
 
+  // The rest belongs to the loop.
+
   void register(boolean mayHaveMissedEvent) {
     lease.add(this);
     keeper.origins.ownTokens.put(token, lease.cluster);
     if (holdDeadline != NEVER) {
-      notice = keeper.loop.step(this::beginNotice);
-      lease.holdLimits.add(this);
-      keeper.loop.wake();
+      release.limitHold();
     }
     if (mayHaveMissedEvent) {
-      keeper.comparison.verify(this);
-    }
-  }
-
-  /** An event and a comparison may report the same request. */
-  void onAsked(YieldAsked asked) {
-    synchronized (listeners) {
-      if (state == State.HELD && !asked.equals(yields.get(asked.lock()))) {
-        yieldListeners.forEach(listener -> callBack(() -> listener.accept(asked)));
-        yields.put(asked.lock(), asked);
-      }
+      keeper.leases.comparison.verify(this);
     }
   }
 
   void onListed(String name, Holder holder) {
     if (holder.hasYielding()) {
       var yielding = holder.getYielding();
-      onAsked(new YieldAsked(name, yielding.getReason(), Duration.ofMillis(yielding.getGraceMs())));
-    }
-  }
-
-  void onMissing() {
-    if (state == State.HELD) {
-      lossDetail = "the service no longer has it";
-      lose(LossReason.FORCED);
-    }
-  }
-
-  /** The service may still have the grant. Its release needs no right, because it names no lock. */
-  void onUnverifiable() {
-    if (state == State.HELD) {
-      lossDetail = UNVERIFIABLE;
-      lose(LossReason.FORCED);
+      listeners.announceYield(
+          new YieldAsked(name, yielding.getReason(), Duration.ofMillis(yielding.getGraceMs())));
     }
   }
 
   /** Whether the service may have the grant, unless it has confirmed a release. */
   boolean mayStayHeld() {
-    return lossDetail.equals(UNVERIFIABLE) || lossReason().orElse(null) != LossReason.FORCED;
+    return state.loss() == Loss.UNVERIFIABLE || lossReason().orElse(null) != LossReason.FORCED;
   }
 
-  /** The request is cancelled instead of released, which also ends a minimum hold. */
+  /** The program will never see the grant, whose request is being cancelled. */
   void forget() {
-    synchronized (listeners) {
-      state = State.ENDED;
-    }
+    advance(GrantState.ON_CANCEL, Loss.NONE);
     endLatch.countDown();
-    onLeaving();
-    if (keeper.closing != null) {
-      // Closing warns about the cancellation instead, if that is not confirmed.
-      keeper.closing.onReleased(this);
-    }
-    finish(null, false);
+    release.onCancelled();
   }
 
   void onLeaseLost() {
-    lose(null);
-    followUp.post();
-  }
-
-  void onHoldOver() {
-    lose(null);
-    notice.post();
-  }
-
-  private void beginNotice() {
-    notice =
-        keeper.loop.schedule(
-            NOTICE_MS + request.message.getLockDelayMs(),
-            () -> {
-              // Otherwise this would revoke a lost lease that the program still uses (L4).
-              if (lease.isValid()) {
-                sendRelease();
-              }
-            });
-  }
-
-  private void onLeaving() {
-    if (notice != null) {
-      lease.holdLimits.remove(this);
-      notice.cancel();
-    }
-    if (keeper.closing != null) {
-      keeper.closing.onLeaving(this);
-    }
-  }
-
-  void sendRelease() {
-    if (releaseCall != null || state == State.ENDED) {
-      return;
-    }
-    onLeaving();
-    // A release would skip the lock-delay, or end a later grant with the same token.
-    if (!lease.isValid() || lease.grants.get(token) != this) {
-      finish(null, false);
-      return;
-    }
-    if (isOvertaken && undo != null) {
-      undo.run();
-      return;
-    }
-    var timer =
-        keeper.loop.schedule(
-            keeper.settings.requestTimeoutMs(),
-            () -> {
-              keeper.workers.log(
-                  Level.WARNING, "the release of " + request + " is not confirmed yet");
-              settle(null, false);
-            });
-    var release =
-        ReleaseRequest.newBuilder()
-            .setLeaseId(lease.id)
-            .setToken(token)
-            .setRequestId(Keeper.newId());
-    releaseCall =
-        keeper.deliver(
-            lease,
-            Calls.traced(ClientMessage.newBuilder().setRelease(release), releaseTrace),
-            state == State.RELEASING_UNAWAITED,
-            (response, error) -> {
-              timer.cancel();
-              if (error != null && lease.isValid()) {
-                keeper.workers.log(
-                    Level.WARNING,
-                    "the release of " + request + " was rejected: " + error.getMessage());
-              }
-              if (error == null && keeper.closing != null) {
-                keeper.closing.onReleased(this);
-              }
-              finish(error == null ? takenBy(response.getReleased()) : null, error == null);
-            });
-  }
-
-  /** Returns a reason if another request had ended the grant. That may be an earlier attempt. */
-  private LossReason takenBy(ReleaseResponse response) {
-    if (response.getAlreadyReleased() && releaseCall.attempts == 1) {
-      return LossReason.FORCED;
-    }
-    var how = response.getHow();
-    boolean isTaken = how == Ending.ENDING_FORCED || how == Ending.ENDING_REVOKED;
-    return isTaken || releaseCall.isUnawaited && how == Ending.ENDING_EXPIRED
-        ? Errors.lossOf(how)
-        : null;
-  }
-
-  /**
-   * A lease that only expires during the release does no harm, because the work is done. It counts
-   * if the program has not waited, and has gone on as if the lock were released.
-   */
-  private void settle(LossReason taken, boolean isConfirmed) {
-    boolean isUnawaited = state == State.RELEASING_UNAWAITED;
-    afterEnd.complete(null);
-    var ofLease = lease.loss();
-    boolean counts =
-        ofLease == LossReason.REVOKED
-            || isUnawaited && !isConfirmed && ofLease != LossReason.CLOSED;
-    var late = taken == null && counts ? ofLease : taken;
-    outcome.complete(loss.or(() -> Optional.ofNullable(late)));
-    left.complete(outcome.join());
-    if (isUnawaited && late != null && left.join().isEmpty() && loss.isEmpty()) {
-      loss = LOSSES.get(late.ordinal());
-      announce();
-      logLoss.post();
-    }
-  }
-
-  private void finish(LossReason taken, boolean isConfirmed) {
-    undo = null;
-    settle(taken, isConfirmed);
-    if (lease.grants.remove(token, this)) {
-      lease.noteEnded(sent, token);
-    }
-    // The program no longer uses the lost lease, so others need not wait until it expires.
-    if (lease.grants.isEmpty() && !lease.isValid()) {
-      keeper.revoke(lease);
-    }
-    synchronized (listeners) {
-      // After the close of the client, the program's own release must still report the loss.
-      state = state == State.LOST ? state : State.ENDED;
-    }
+    check();
+    release.followUp.post();
   }
 }

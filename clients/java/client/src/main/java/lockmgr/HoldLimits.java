@@ -12,7 +12,7 @@ final class HoldLimits {
   private final TreeSet<Grant> grants =
       new TreeSet<>(
           Comparator.<Grant>comparingLong(grant -> grant.holdDeadline)
-              .thenComparing(Grant::requestId));
+              .thenComparing(grant -> grant.release.requestId()));
 
   void add(Grant grant) {
     grants.add(grant);
@@ -29,7 +29,7 @@ final class HoldLimits {
       if (now < first.holdDeadline) {
         return first.holdDeadline - now;
       }
-      first.onHoldOver();
+      first.release.onHoldOver();
       grants.remove(first);
     }
     return Long.MAX_VALUE;

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Consumer;
+import lockmgr.GrantState.Loss;
 import lockmgr.internal.Cluster;
 import lockmgr.v1.Lock.AcquireRequest;
 
@@ -153,12 +154,15 @@ final class Lease {
   void add(Grant grant) {
     var replaced = grants.put(grant.token(), grant);
     if (replaced != null && replaced != grant) {
-      replaced.onMissing();
+      replaced.lose(Loss.MISSING);
     }
     if (endedTokens.contains(grant.token())) {
-      grant.lose(LossReason.FORCED);
+      grant.lose(Loss.FORCED);
     }
-    earlyYields.getOrDefault(grant.token(), Map.of()).values().forEach(grant::onAsked);
+    earlyYields
+        .getOrDefault(grant.token(), Map.of())
+        .values()
+        .forEach(grant.listeners::announceYield);
     earlyYields.remove(grant.token());
   }
 
@@ -166,7 +170,7 @@ final class Lease {
   void onGrantEnded(long token) {
     var grant = grants.get(token);
     if (grant != null) {
-      grant.lose(LossReason.FORCED);
+      grant.lose(Loss.FORCED);
     } else {
       makeRoom();
       endedTokens.add(token);
@@ -176,7 +180,7 @@ final class Lease {
   void onYieldAsked(long token, YieldAsked asked) {
     var grant = grants.get(token);
     if (grant != null) {
-      grant.onAsked(asked);
+      grant.listeners.announceYield(asked);
     } else {
       makeRoom();
       earlyYields.computeIfAbsent(token, unused -> new HashMap<>()).put(asked.lock(), asked);

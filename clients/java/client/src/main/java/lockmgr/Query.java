@@ -49,14 +49,15 @@ final class Query {
     lock.getHoldersList()
         .forEach(
             holder ->
-                keeper.origins.noteReport(holder.getToken(), holder.getLeaseId(), keeper.cluster));
+                keeper.origins.noteReport(
+                    holder.getToken(), holder.getLeaseId(), keeper.leases.cluster));
     lock.getDelaysList()
-        .forEach(delay -> keeper.origins.noteReport(delay.getToken(), 0, keeper.cluster));
-    result.complete(new Response(response, keeper.cluster));
+        .forEach(delay -> keeper.origins.noteReport(delay.getToken(), 0, keeper.leases.cluster));
+    result.complete(new Response(response, keeper.leases.cluster));
   }
 
   private void onTimeout() {
-    var error = keeper.timeoutError(call);
+    var error = keeper.outages.timeoutError(call);
     keeper.calls.drop(call);
     boolean isRead = call.message.hasCheck() || call.message.hasVerify();
     if (!isRead && call.attempts > 0) {

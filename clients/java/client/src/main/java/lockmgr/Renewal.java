@@ -108,12 +108,12 @@ final class Renewal {
       overdue.cancel();
       openSince = NEVER;
       onConfirmed(sentAt, Clock.now() - sentAt);
-      keeper.onRenewed(response.getRenewed());
+      keeper.sessions.onRenewed(response.getRenewed());
     }
   }
 
   private void onOverdue() {
     var silence = Errors.unreachable("no response from " + session.node + " in time");
-    keeper.onLate(lastError == null ? silence : lastError);
+    keeper.outages.onLate(session, lastError == null ? silence : lastError);
   }
 }

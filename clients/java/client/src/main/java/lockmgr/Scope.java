@@ -52,7 +52,7 @@ final class Scope implements AutoCloseable {
     var inner = grant().orElseGet(LISTENED::get);
     return inner == null
         ? List.of()
-        : Stream.concat(Stream.of(inner), inner.outerBlocks.stream())
+        : Stream.concat(Stream.of(inner), inner.ancestry.blocks.stream())
             .filter(Grant::isRunningBlock)
             .toList();
   }

@@ -10,8 +10,8 @@ import lockmgr.Dialer.Outage;
 import lockmgr.internal.net.Target;
 
 /**
- * The pace of one search for a session (C5 to C7 of PROTOCOL.md). The keeper creates it, and then
- * it belongs to the dialer.
+ * The pace of one search for a session (C5 to C7 of PROTOCOL.md). The loop creates it, and then it
+ * belongs to the dialer.
  */
 final class Search {
   /** How the latest attempt of each route has failed. */

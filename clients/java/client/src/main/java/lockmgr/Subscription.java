@@ -18,7 +18,7 @@ import lockmgr.v1.Types.Event;
  * The side of a watch that belongs to the loop. It buffers events until the program reads them. If
  * the buffer is full, it stops the watch on the service, and resumes when the buffer is empty.
  */
-final class Subscription implements Keeper.Waiter {
+final class Subscription implements Waiters.Waiter {
   private static final int BUFFERED_MAX = 10_000;
 
   /**
@@ -69,12 +69,12 @@ final class Subscription implements Keeper.Waiter {
     if (isOver) {
       return;
     }
-    var refusal = keeper.add(this);
+    var refusal = keeper.waiters.add(this);
     if (refusal != null) {
       end(refusal);
       return;
     }
-    origin = keeper.origins.ofWatch(request, keeper.cluster);
+    origin = keeper.origins.ofWatch(request, keeper.leases.cluster);
     resume();
   }
 
@@ -95,7 +95,7 @@ final class Subscription implements Keeper.Waiter {
 
   @Override
   public void onOutage(Outage outage) {
-    if (keeper.isRejected()) {
+    if (keeper.outages.isRejected()) {
       end(outage.error());
     }
   }
@@ -138,7 +138,7 @@ final class Subscription implements Keeper.Waiter {
             upTo);
     unconfirmed.removeIf(event -> event.getRevision() <= upTo);
 
-    origin = keeper.cluster;
+    origin = keeper.leases.cluster;
     keeper.origins.revisions.put(upTo, origin);
     for (var event : events) {
       keeper.origins.noteReport(event.token(), event.leaseId(), origin);
@@ -180,7 +180,7 @@ final class Subscription implements Keeper.Waiter {
     if (isOver) {
       return;
     }
-    keeper.remove(this);
+    keeper.waiters.remove(this);
     if (call != null) {
       keeper.calls.drop(call);
     }

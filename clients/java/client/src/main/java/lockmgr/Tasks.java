@@ -36,16 +36,18 @@ final class Tasks {
   /** Returns the acquisition for the request if this thread makes it now. */
   Acquisition assign(Keeper keeper, LockRequest request, boolean blocks) {
     if (!request.message.getContext().isEmpty()) {
-      return new Acquisition(keeper, request, List.of());
+      return new Acquisition(keeper, request, new Ancestry(List.of(), blocks));
     }
     var parent = Scope.grant().orElse(null);
     if (parent == null) {
       var task = blocks && belongsToThread(request) ? byThread.get(Thread.currentThread()) : null;
       var name = task == null ? Keeper.newId() : task.name();
-      return new Acquisition(keeper, request.task(name), List.of());
+      return new Acquisition(keeper, request.task(name), new Ancestry(List.of(), blocks));
     }
     var enclosing =
-        Stream.concat(Stream.of(parent), parent.enclosing.stream()).filter(Grant::isHeld).toList();
+        Stream.concat(Stream.of(parent), parent.ancestry.enclosing.stream())
+            .filter(Grant::isHeld)
+            .toList();
     var parties =
         enclosing.stream()
             .filter(grant -> grant.keeper == keeper)
@@ -68,14 +70,13 @@ final class Tasks {
     if (!within.isEmpty()) {
       message.setWithin(Enclosing.newBuilder().addAllParties(within));
     }
-    return new Acquisition(keeper, request.with(message), enclosing);
+    return new Acquisition(keeper, request.with(message), new Ancestry(enclosing, blocks));
   }
 
   /** Notes that a blocking request of this thread has got the grant, and returns it. */
   Grant hold(LockRequest request, Grant grant) {
-    grant.thread = Thread.currentThread();
     if (belongsToThread(request)) {
-      var thread = grant.thread;
+      var thread = Thread.currentThread();
       var first = new Task(grant.request.message.getContext(), 1);
       byThread.merge(thread, first, (task, unused) -> task.plus(1));
       grant.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.plus(-1)));

@@ -63,10 +63,13 @@ class FutureTest extends NodeTestBase {
             Directory.of(ENDPOINT, credentials),
             new Workers());
     keeper.start();
-    keeper.connected.get();
+    keeper.outages.connected.get();
     try {
       var acquisition =
-          new Acquisition(keeper, LockRequest.of(name).holdAtLeast(Duration.ofHours(1)), List.of());
+          new Acquisition(
+              keeper,
+              LockRequest.of(name).holdAtLeast(Duration.ofHours(1)),
+              new Ancestry(List.of(), false));
       keeper.loop.post(acquisition::start);
       acquisition.result.get();
       acquisition.abandon();

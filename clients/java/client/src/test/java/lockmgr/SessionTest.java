@@ -24,7 +24,7 @@ class SessionTest {
       var client = NodeTestBase.patient(service.endpoint()).connect();
       client.acquire("a");
       var keeper = (Keeper) field(client, "keeper");
-      var session = (Session) field(keeper, "session");
+      var session = (Session) field(keeper.sessions, "session");
       var network = new HashSet<>(Thread.getAllStackTraces().keySet());
       network.removeIf(
           each -> before.contains(each) || !each.getName().contains("lockmgr-network"));

@@ -84,7 +84,8 @@ class UnawaitedReleaseTest {
   @Test
   void lossBeforeTheEndOfTheScopeIsStillThrown() {
     assertFails(
-        Code.LOST, () -> client.withLock(REQUEST, lock -> ((Grant) lock).lose(LossReason.FORCED)));
+        Code.LOST,
+        () -> client.withLock(REQUEST, lock -> ((Grant) lock).lose(GrantState.Loss.FORCED)));
   }
 
   @Test

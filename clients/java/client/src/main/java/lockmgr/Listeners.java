@@ -1,0 +1,95 @@
+package lockmgr;
+
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+
+/**
+ * Calls the listeners of one grant, on the threads of the workers. Telling of a loss needs no
+ * memory. Most grants have no listener, so the collections begin with their first element.
+ */
+final class Listeners {
+  private final Grant grant;
+  private final Job.Queue ofLoss = new Job.Queue();
+  private Job interrupt;
+  private List<Consumer<? super YieldAsked>> ofYield = List.of();
+  private Map<String, YieldAsked> yields = Map.of();
+
+  /** Belongs to the loop. */
+  private List<Runnable> ofRisk = List.of();
+
+  Listeners(Grant grant) {
+    this.grant = grant;
+  }
+
+  synchronized void addForLoss(Runnable listener) {
+    ofLoss.add(jobOf(listener));
+  }
+
+  synchronized void setInterrupt(Scope scope) {
+    interrupt = new Job(scope::interrupt);
+  }
+
+  /** Calls those that do not know yet, if the lock is lost. */
+  void announceLoss() {
+    if (grant.state().loss() == GrantState.Loss.NONE) {
+      return;
+    }
+    Job first;
+    synchronized (this) {
+      first = interrupt;
+      interrupt = null;
+    }
+    if (first != null) {
+      grant.keeper.workers.callBackNow(first);
+    }
+    synchronized (this) {
+      while (ofLoss.size > 0) {
+        grant.keeper.workers.callBack(ofLoss.take());
+      }
+    }
+  }
+
+  synchronized void addForYield(Consumer<? super YieldAsked> listener) {
+    ofYield = with(ofYield, listener);
+    yields.values().forEach(asked -> callBack(() -> listener.accept(asked)));
+  }
+
+  /** An event and a comparison may report the same request. */
+  synchronized void announceYield(YieldAsked asked) {
+    if (grant.state().isHeld() && !asked.equals(yields.get(asked.lock()))) {
+      ofYield.forEach(listener -> callBack(() -> listener.accept(asked)));
+      yields = yields.isEmpty() ? new HashMap<>() : yields;
+      yields.put(asked.lock(), asked);
+    }
+  }
+
+  void addForRisk(Runnable listener, boolean isAtRisk) {
+    if (isAtRisk) {
+      callBack(listener);
+    }
+    ofRisk = with(ofRisk, listener);
+  }
+
+  void announceRisk() {
+    if (grant.isHeld()) {
+      ofRisk.forEach(this::callBack);
+    }
+  }
+
+  private Job jobOf(Runnable listener) {
+    return new Job(() -> Scope.runListener(grant, listener));
+  }
+
+  private void callBack(Runnable listener) {
+    grant.keeper.workers.callBack(jobOf(listener));
+  }
+
+  private static <T> List<T> with(List<T> list, T element) {
+    var result = list.isEmpty() ? new ArrayList<T>() : list;
+    result.add(element);
+    return result;
+  }
+}
