@@ -61,4 +61,18 @@ export const javaBugs: readonly Bug[] = [
     replace: "0",
     rule: "G5 a longest hold ends only",
   },
+  {
+    name: "a hello has the highest revision",
+    file: `${folder}/Leases.java`,
+    search: "page.getRevision() != 0",
+    replace: "page.getRevision() > latest.revision",
+    rule: "C1 a hello resumes",
+  },
+  {
+    name: "a page without a revision resets that of the lease",
+    file: `${folder}/Leases.java`,
+    search: "page.getRevision() != 0",
+    replace: "true",
+    rule: "C1 a hello resumes",
+  },
 ];

@@ -5,7 +5,7 @@ import { status } from "@grpc/grpc-js";
 import { at } from "../../../../support/nodes/cluster.ts";
 import { unknownHost, unknownMethod, withGateway } from "../../../../support/scripted-node/gateway.ts";
 import type { Stream } from "../../../../support/scripted-node/node.ts";
-import { error, noLeader, queued, unauthenticated } from "../../../../support/scripted-node/table.ts";
+import { error, noLeader, page, queued, unauthenticated } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import {
   assertAtLeast,
@@ -38,9 +38,12 @@ export const connectionScripts: readonly Script[] = [
       assert.deepEqual([leaseId, clusterUid, Boolean(open?.requestId)], [0n, "", true]);
       const lock = await hold("a");
       node.withhold("hello");
-      (await session()).tell();
-      (await session()).end();
-      for (const revision of [node.table.revision, 0n]) {
+      const stream = await session();
+      // The revision goes back, as after an old copy of the data. A page with 0 names none.
+      for (const revision of [50n, 30n, 0n]) at(node.all("hello"), 0).respond(page(revision));
+      await session();
+      stream.end();
+      for (const revision of [30n, 0n]) {
         const { value, respond } = await node.next("hello");
         assert.deepEqual([value.leaseId, value.clusterUid, value.afterRevision], [1n, "first", revision]);
         respond(revision === 0n ? undefined : error(status.OUT_OF_RANGE, "revision-gone"));

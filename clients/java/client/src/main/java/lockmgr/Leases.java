@@ -136,7 +136,10 @@ final class Leases {
 
   void onEvents(WatchResponse page) {
     page.getEventsList().forEach(this::onEvent);
-    latest.revision = Math.max(latest.revision, page.getRevision());
+    // It goes back if the service has returned from an old copy of its data (C1).
+    if (page.getRevision() != 0) {
+      latest.revision = page.getRevision();
+    }
   }
 
   private void onEvent(Event event) {
