@@ -20,6 +20,7 @@ import {
   Event,
   EventKind,
   Holder,
+  Lease,
   Lock,
   Mode,
   Waiter,
@@ -496,16 +497,47 @@ test("waits that have come back are cancelled, a few at a time, before the locks
   assert.equal(client.respond("listLeaseWaiters", waitersOf(ended)), ["listLocks"], "each is cancelled only once");
 });
 
-/** A client that has stopped renewing its further lease 8, and has not revoked it: another program may use it. */
+/** A client that has stopped renewing its further lease 8, and has asked whether another program uses it. */
 function idling() {
   const client = acquiring({ ttlMs: 10_000 });
   client.respond("openLease", { $case: "leaseOpened", value: further });
   client.respond("acquire", error(7, "forbidden"));
-  assert.equal(client.step({ type: "timeout", timer: "renewal", id: 10_000 }), ["forget"]);
+  assert.equal(client.step({ type: "timeout", timer: "renewal", id: 10_000 }), ["forget", "listLeases"]);
   const spec = specOf(demandsOf("a"), { ttlMs: 10_000 }, "");
   return { ...client, acquire: () => client.step({ type: "acquire", call: 2, spec }, 10_050) };
 }
 const further = { leaseId: 8n, ttlMs: 10_000n, usableMs: 9_000n };
+const unused: ServerPayload = {
+  $case: "leases",
+  value: { leases: [{ ...Lease.decode(Buffer.of()), leaseId: 8n }], nextPageToken: "" },
+};
+
+test("an idle further lease is revoked if nothing uses it, and the next request opens another (L8)", () => {
+  const { acquire, respond } = idling();
+  assert.equal([respond("listLeases", unused), acquire()], [["revokeLease"], ["openLease"]]);
+});
+
+test("an idle further lease is not revoked if a request has come for it before the list (L8)", () => {
+  for (const isRenewed of [false, true]) {
+    const { acquire, respond } = idling();
+    acquire();
+    if (isRenewed) respond("renew", { $case: "renewed", value: further });
+    assert.equal(respond("listLeases", unused), []);
+  }
+});
+
+test("a quota refuses a further lease only when the idle ones have ended (L8)", () => {
+  const { step, respond, last, keeper } = idling();
+  const refuse = () => respond("openLease", error(8, "quota"));
+  const retry = () => step({ type: "timeout", timer: "retry", id: keeper.lastId });
+  step({ type: "acquire", call: 2, spec: specOf(demandsOf("a"), { ttlMs: 10_001 }, "") });
+  const first = last("openLease").message;
+  respond("listLeases", unused);
+  assert.equal([refuse(), retry()], [[], ["openLease"]]);
+  assert.not.equal(last("openLease").message, first, "the request id is new");
+  respond("revokeLease", { $case: "revoked", value: { locks: 0 } });
+  assert.equal([refuse(), retry(), refuse()], [[], ["openLease"], ["QUOTA_EXCEEDED"]]);
+});
 
 test("an idle further lease is renewed before it is used again, for as long as the service has it", () => {
   const { acquire, respond, leaseOfGrant } = idling();
@@ -545,7 +577,8 @@ for (const when of ["before", "after"]) {
     if (when === "before") acquire();
     step({ type: "timeout", timer: "search", id: 0 });
     const sent = [...respond("hello", welcomeBy("theirs")), ...(when === "after" ? acquire() : [])];
-    assert.equal(sent.toSorted(), ["connected", "openLease"]);
+    assert.equal(sent.toSorted(), ["connected", "listLeases", "openLease"]);
+    assert.equal(respond("listLeases", unused), []);
   });
 }
 

@@ -1,7 +1,7 @@
 // Renews and ends the leases of a client: one for its session, and one for each other ttl that requests ask for. A
 // deadline counts from before the request was sent, so it passes before the service can end the lease.
 
-import type { OpenLeaseResponse, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
+import type { ListLeasesResponse, OpenLeaseResponse, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { LeaseView } from "../threads/messages.ts";
 import { dropCall, removeCall, setCallTimeout, startCall } from "./calls.ts";
 import { unavailable } from "./errors.ts";
@@ -142,9 +142,22 @@ export function revokeLease(keeper: Keeper, lease: Lease): void {
   setCallTimeout(keeper, startCall(keeper, { type: "revoke" }, { $case: "revokeLease", value }), lease.ttlMs);
 }
 
-/** Another program may use an idle lease, so it is left to expire. A change of leader can delay that. */
+/**
+ * L8: stops renewing an idle lease, and asks whether another program uses it. Unless the answer is no, the lease is
+ * left to expire. A change of leader can delay that.
+ */
 function retireLease(keeper: Keeper, lease: Lease): void {
   stopLease(keeper, lease, "ended");
   keeper.idleLeases.set(lease.ttlMs, lease);
   setTimer(keeper, "idle", lease.ttlMs, 2 * lease.ttlMs);
+  const value = { owner: "", pageSize: 1, pageToken: String(lease.id - 1n) };
+  setCallTimeout(keeper, startCall(keeper, { type: "inspect", lease }, { $case: "listLeases", value }), lease.ttlMs);
+}
+
+export function onInspected(keeper: Keeper, lease: Lease, { leases: [listed] }: ListLeasesResponse): void {
+  const isIdle = keeper.idleLeases.get(lease.ttlMs) === lease && !keeper.openings.has(lease.ttlMs);
+  if (!isIdle || listed?.leaseId !== lease.id || listed.locks + listed.waiting > 0) return;
+  keeper.idleLeases.delete(lease.ttlMs);
+  cancelTimer(keeper, "idle", lease.ttlMs);
+  revokeLease(keeper, lease);
 }

@@ -1,8 +1,9 @@
 // The messages that ask for a lease: the hello of a stream, and the call for a further ttl (C1, L1).
 
 import type { Hello, OpenLeaseRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
-import { startCall } from "./calls.ts";
-import { type Keeper, newRequestId, type Opening } from "./state.ts";
+import { addCall, sendCall } from "./calls.ts";
+import { type Call, type Keeper, newRequestId, type Opening, setTimer } from "./state.ts";
+import { retryMs, withJitter } from "./timing.ts";
 
 /** The first message of a stream, which resumes the lease of the session or opens a new one. */
 export function hello(keeper: Keeper): { hello: Hello; opening: Opening | null } {
@@ -24,10 +25,22 @@ export function hello(keeper: Keeper): { hello: Hello; opening: Opening | null }
 /** Requests a lease with this ttl, unless that is in progress or the next hello does it. */
 export function openLease(keeper: Keeper, ttlMs: number): void {
   if (ttlMs === keeper.config.ttlMs || keeper.openings.has(ttlMs)) return;
+  sendCall(keeper, addOpening(keeper, ttlMs));
+}
+
+/** L8: asks again after a pause. It needs a new request id, because the service stores the refusal. */
+export function reopenLease(keeper: Keeper, ttlMs: number): void {
+  const call = addOpening(keeper, ttlMs);
+  call.hasTimers = true;
+  setTimer(keeper, "retry", call.id, ...withJitter(retryMs(keeper, 2, ttlMs)));
+}
+
+function addOpening(keeper: Keeper, ttlMs: number): Call {
   const opening = begin(keeper, ttlMs);
-  if (opening.idle)
-    startCall(keeper, { type: "open", opening }, { $case: "renew", value: { leaseId: opening.idle.id } });
-  else startCall(keeper, { type: "open", opening }, { $case: "openLease", value: openRequest(keeper, opening) });
+  const isEarly = [...keeper.calls.values()].some(({ purpose: { type } }) => type === "inspect" || type === "revoke");
+  const purpose = { type: "open", opening, isEarly } as const;
+  if (opening.idle) return addCall(keeper, purpose, { $case: "renew", value: { leaseId: opening.idle.id } });
+  return addCall(keeper, purpose, { $case: "openLease", value: openRequest(keeper, opening) });
 }
 
 function begin(keeper: Keeper, ttlMs: number): Opening {

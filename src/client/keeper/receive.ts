@@ -15,6 +15,7 @@ import * as leases from "./leases.ts";
 import { onHoldTimeout, onNoticeTimeout, onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
 import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
 import { onLeaderNamed, onRequestBegun, onScouted, scoutNext } from "./moves.ts";
+import { reopenLease } from "./openings.ts";
 import { hasTriedAll, isRefused, outageError } from "./outage.ts";
 import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
@@ -301,7 +302,13 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
     case "verify":
       return onVerified(keeper, purpose.lock, response);
     case "open":
+      if (purpose.isEarly && $case === "error" && value.reason === "quota" && keeper.phase === "running") {
+        return reopenLease(keeper, purpose.opening.ttlMs);
+      }
       return onOpened(keeper, purpose.opening, response);
+    case "inspect":
+      if ($case === "leases") leases.onInspected(keeper, purpose.lease, value);
+      return;
     case "renew":
       if ($case !== "renewed") return;
       leases.onRenewed(keeper, purpose.lease, call.sentAt as number, value.usableMs);

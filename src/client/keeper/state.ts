@@ -240,9 +240,10 @@ export interface Call extends Traced {
 
 export type Purpose =
   | { readonly type: "query"; readonly number: CallNumber }
-  | { readonly type: "open"; readonly opening: Opening }
+  /** `isEarly`: it may overtake the end of an idle lease, which still counts against a quota. */
+  | { readonly type: "open"; readonly opening: Opening; readonly isEarly: boolean }
   | { readonly type: "revoke" }
-  | { readonly type: "renew" | "watch" | "compare"; readonly lease: Lease }
+  | { readonly type: "renew" | "watch" | "compare" | "inspect"; readonly lease: Lease }
   | { readonly type: "acquire" | "cancel"; readonly lease: Lease; readonly request: Request }
   | { readonly type: "release" | "verify"; readonly lease: Lease; readonly lock: HeldLock };
 

@@ -49,6 +49,8 @@ export interface LockFields extends ModeFields, Workers {
   /** 0: do not wait. */
   readonly waitMs?: number;
   readonly priority?: number;
+  /** A client without further leases ignores it. */
+  readonly ttlMs?: number;
   readonly lockDelayMs?: number;
   readonly holdAtLeastMs?: number;
   readonly holdAtMostMs?: number;

@@ -52,4 +52,25 @@ export const typescriptBugs: readonly Bug[] = [
     replace: "0 * (noticeMs + spec.lockDelayMs)",
     rule: "G5 a longest hold ends only",
   },
+  {
+    name: "an idle lease is left to expire",
+    file: "src/client/keeper/leases.ts",
+    search: "if (!isIdle ||",
+    replace: "if (true ||",
+    rule: "L8 an idle further lease is revoked,",
+  },
+  {
+    name: "a lease with a waiter of another program is revoked",
+    file: "src/client/keeper/leases.ts",
+    search: "listed.locks + listed.waiting",
+    replace: "listed.locks",
+    rule: "L8 an idle further lease is spared",
+  },
+  {
+    name: "a lease that the list lacks is revoked",
+    file: "src/client/keeper/leases.ts",
+    search: "listed?.leaseId !== lease.id",
+    replace: "listed === undefined",
+    rule: "L8 an idle further lease is spared",
+  },
 ];

@@ -1,14 +1,14 @@
-// The rules of the lease: L1 to L7.
+// The rules of the lease: L1 to L8.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
+import { EventKind, Lease } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
 import type { Call } from "../../../../support/scripted-node/node.ts";
-import { error, leaseUnknown, noLeader, Table, usableMs, waitEnded } from "../../../../support/scripted-node/table.ts";
-import { expect } from "../../scenario.ts";
+import { error, filled, forbidden, leaseUnknown, noLeader, Table, usableMs, waitEnded } from "../../../../support/scripted-node/table.ts";
+import { expect, patient } from "../../scenario.ts";
 import {
   assertAtLeast,
   assertAtMost,
@@ -24,6 +24,35 @@ const ttlMs = 6_000;
 
 /** The latest deadline that the response to this call can give, because the call was sent before it arrived. */
 const deadlineOf = (call: Pick<Call, "at">): number => call.at + usableMs(ttlMs);
+
+const listed = (fields: Partial<Lease>): ServerPayload => ({
+  $case: "leases",
+  value: { leases: [filled(Lease, { leaseId: 2n, ...fields })], nextPageToken: "" },
+});
+
+/**
+ * Uses a lock with a ttl of its own, and returns the question about its idle lease 2. A client without further leases
+ * has nothing to ask: it must use the lease of its session, and keep that.
+ */
+async function idleLease({ node, hold }: Context): Promise<Call<"listLeases"> | null> {
+  node.withhold("listLeases");
+  node.on("openLease", ({ value: { ttlMs }, respond }) => {
+    const leaseId = BigInt(node.all("openLease").length + 1);
+    respond({ $case: "leaseOpened", value: { leaseId, ttlMs, usableMs: BigInt(usableMs(Number(ttlMs))) } });
+  });
+  await expect((await hold("a", { ttlMs: patient.ttlMs + 1 })).unlock());
+  if (node.all("openLease").length > 0) return node.next("listLeases");
+  await node.next("renew");
+  assert.deepEqual([at(node.all("release"), 0).value.leaseId, node.all("revokeLease").length], [1n, 0]);
+  return null;
+}
+
+const spared: Readonly<Record<string, ServerPayload>> = {
+  "another program holds a lock under it": listed({ locks: 1 }),
+  "another program waits under it": listed({ waiting: 1 }),
+  "the list has another lease": listed({ leaseId: 3n }),
+  "the list fails": forbidden,
+};
 
 const respondToRenewal = (response: ServerPayload) => async (context: Context) => {
   context.node.withhold("renew");
@@ -244,4 +273,36 @@ export const leaseScripts: readonly Script[] = [
       await expect(current.unlock());
     },
   },
+  {
+    rule: "L8 an idle further lease is revoked, and a quota fails no request until then",
+    run: async (context) => {
+      const { node, request, session } = context;
+      const question = await idleLease(context);
+      if (question === null) return;
+      assert.equal(question.value.pageToken, "1");
+      node.withhold("openLease");
+      const next = request("b", { ttlMs: patient.ttlMs + 2 });
+      const refused = await node.next("openLease");
+      question.respond(listed({}));
+      assert.equal((await node.next("revokeLease")).value.leaseId, 2n);
+      await session();
+      refused.respond(error(status.RESOURCE_EXHAUSTED, "quota"));
+      const { value, respond } = await node.next("openLease");
+      assert.notEqual(value.requestId, refused.value.requestId);
+      respond({ $case: "leaseOpened", value: { leaseId: 3n, ttlMs: value.ttlMs, usableMs: value.ttlMs } });
+      await next.token();
+    },
+  },
+  ...Object.entries(spared).map(
+    ([why, response]): Script => ({
+      rule: `L8 an idle further lease is spared if ${why}`,
+      run: async (context) => {
+        (await idleLease(context))?.respond(response);
+        // After the first query the client has the response, and the second follows what it has sent then.
+        await context.session();
+        await context.session();
+        assert.deepEqual(context.node.all("revokeLease"), []);
+      },
+    }),
+  ),
 ];
