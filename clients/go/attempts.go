@@ -187,6 +187,9 @@ func (k *keeper) noteFailure(a *attempt, err *Error) {
 	if !a.isAccepted() && err.Code == ErrUnreachable {
 		err = d.fail(k.ctx, a.to, err)
 	}
+	if k.search.routine != nil && err.Code == ErrUnauthenticated {
+		k.warnOfOutage(a, err)
+	}
 	a.to.problem, a.to.hasRefused = err, err.isRefusal()
 	d.collect()
 	outage := d.outage(err)

@@ -68,6 +68,7 @@ func (k *keeper) run(endpoints []endpoint) {
 		k.checkAttempts()
 		k.checkMove()
 		k.checkSearch()
+		k.checkRoutine()
 	}
 }
 
@@ -137,18 +138,34 @@ func (k *keeper) endSession(err *Error) {
 // noteOutage is called when the session of a is late, or has ended.
 func (k *keeper) noteOutage(a *attempt, err *Error) {
 	if k.search == nil {
-		if k.open.Err() == nil {
-			k.log(slog.LevelWarn, "disconnected", "endpoint", a.to.node.String(), "error", err)
-		}
 		if a.isScout {
 			k.avoid(a.to.nodeID)
 		}
 		k.endMove()
 		k.directory.choose(a.to)
 		k.beginSearch(a.started.Add(k.retryPause(0))) // A node may end each session at once.
+		if err.serviceReason == "access-changed" {
+			k.search.routine, k.search.warnAt = a, now().Add(k.patience)
+		} else {
+			k.warnOfOutage(a, err)
+		}
 	}
 	a.to.problem = err
 	k.publish(k.directory.outage(err))
+}
+
+// checkRoutine warns when the search after a change of access has used up the patience (C12).
+func (k *keeper) checkRoutine() {
+	if s := k.search; s != nil && s.routine != nil && k.isDue(s.warnAt) {
+		k.warnOfOutage(s.routine, k.state.Load().outage)
+	}
+}
+
+func (k *keeper) warnOfOutage(a *attempt, err *Error) {
+	k.search.routine = nil
+	if k.open.Err() == nil {
+		k.log(slog.LevelWarn, "disconnected", "endpoint", a.to.node.String(), "error", err)
+	}
 }
 
 // noteUp is called when there is a new session, or the late one has responded.

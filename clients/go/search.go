@@ -16,6 +16,9 @@ type search struct {
 	tried  map[*target]bool
 	// Both make the search back off.
 	attempts, rounds int
+
+	routine *attempt  // The session that a change of access has ended. Nil if no warning is postponed (C12).
+	warnAt  time.Time // Only with routine.
 }
 
 func (k *keeper) beginSearch(at time.Time) {

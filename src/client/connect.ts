@@ -92,6 +92,8 @@ function newParts(
     message: outcome ? "no endpoint responds" : "not connected to the service yet",
   };
   let hasDisconnected = false;
+  /** The last disconnection was no reason for a warning yet (C12). */
+  let wasRoutine = false;
 
   const link = newLink(setting, traceparent, (message) => {
     if (message.type === "closed") for (const warning of closeWarnings(message.left, closeTimeoutMs)) warn(warning);
@@ -109,12 +111,14 @@ function newParts(
         hasDisconnected = false;
         return outcome?.resolve();
       case "disconnected": {
-        const { error, isRefused } = message;
+        const { error, isRefused, isRoutine } = message;
         // Before the first session, `connect` reports the outage itself.
         const isNews = !hasDisconnected && (outage === null || outcome === undefined);
         hasDisconnected ||= isNews;
         if (isNews) listeners.emit("disconnected", toError(error));
-        log(!isNews && outage?.code === error.code ? "debug" : "warn", () => `disconnected: ${error.message}`);
+        const isRepeated = !isNews && !wasRoutine && outage?.code === error.code;
+        log(isRoutine || isRepeated ? "debug" : "warn", () => `disconnected: ${error.message}`);
+        wasRoutine = isRoutine;
         outage = error;
         // A caller that sets a timeout may be waiting for a service that is starting.
         if (isRefused && options.connectTimeoutMs === undefined) outcome?.reject(toError(error));

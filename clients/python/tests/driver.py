@@ -60,9 +60,12 @@ class Disconnections(logging.Filter):
 
     def filter(self, record: logging.LogRecord) -> bool:
         self.count += record.levelno == logging.WARNING and record.getMessage().startswith("not connected")
+        if record.levelno >= logging.WARNING:
+            warnings.put(record.getMessage())
         return True
 
 
+warnings: SimpleQueue[str] = SimpleQueue()
 logging.getLogger("lockmgr").addFilter(disconnections := Disconnections())
 unawaited: set[int] = set()
 """The locks that may still be lost after their blocks."""
@@ -211,6 +214,8 @@ class Threads:
                 return loss(command, self.locks[command["lock"]])
             case "disconnections":
                 return {"disconnections": disconnections.count}
+            case "warnings":
+                return {"warnings": [warnings.get() for _ in range(warnings.qsize())]}
             case "asked":
                 return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
@@ -331,6 +336,8 @@ class Tasks:
                 return loss(command, self.locks[command["lock"]])
             case "disconnections":
                 return {"disconnections": disconnections.count}
+            case "warnings":
+                return {"warnings": [warnings.get() for _ in range(warnings.qsize())]}
             case "asked":
                 return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":

@@ -1,8 +1,9 @@
 // Collects the failures of a search, and tells the program why it has no working session.
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
-import { failureFrom, hasNoRoute, isRefusal, isTransient, stillResolving, unavailable } from "./errors.ts";
-import { type Attempt, type Keeper, notify, type Route } from "./state.ts";
+import { failureFrom, hasNoRoute, isRefusal, isTransient, status, stillResolving, unavailable } from "./errors.ts";
+import { type Attempt, type Keeper, notify, type Route, setTimer } from "./state.ts";
+import { patienceMs } from "./timing.ts";
 
 export const shownRoute = ({ endpoint, via = "" }: Route): string => `${endpoint}${via}`;
 
@@ -15,10 +16,27 @@ export function reportFailure(
   const { outage, attempts, routes } = keeper;
   const isAttempt = attempts.has(stream);
   if (isAttempt) outage.count += 1;
+  else if (cause.reason === "access-changed" && outage.failures.length === 0) {
+    outage.isRoutine = true;
+    setTimer(keeper, "routine", 0, patienceMs(keeper));
+  }
+  if (cause.code === status.unauthenticated) outage.isRoutine = false;
   const error = cause.reason === "" && isTransient(cause) ? unreachable(keeper, route, cause) : cause;
   const failure = { stream, route: isAttempt ? route : null, error };
   outage.failures = [...outage.failures.filter((each) => each.route !== route), failure].slice(-routes.length);
-  notify(keeper, { type: "disconnected", error: failureFrom(outageError(keeper)), isRefused: isRefused(keeper) });
+  notifyDisconnected(keeper);
+}
+
+/** C12: the search after a change of access has used up the patience, unless it has ended. */
+export function onRoutineTimeout(keeper: Keeper): void {
+  if (!keeper.outage.isRoutine) return;
+  keeper.outage.isRoutine = false;
+  notifyDisconnected(keeper);
+}
+
+function notifyDisconnected(keeper: Keeper): void {
+  const [error, { isRoutine = false }] = [failureFrom(outageError(keeper)), keeper.outage];
+  notify(keeper, { type: "disconnected", error, isRefused: isRefused(keeper), isRoutine });
 }
 
 function unreachable(keeper: Keeper, route: Route, { code, message }: CallError): CallError {

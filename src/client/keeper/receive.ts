@@ -16,7 +16,7 @@ import { onHoldTimeout, onNoticeTimeout, onReleased, onVerified, releaseLock, un
 import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
 import { onLeaderNamed, onRequestBegun, onScouted, scoutNext } from "./moves.ts";
 import { reopenLease } from "./openings.ts";
-import { hasTriedAll, isRefused, outageError } from "./outage.ts";
+import { hasTriedAll, isRefused, onRoutineTimeout, outageError } from "./outage.ts";
 import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
 import * as search from "./search.ts";
@@ -115,6 +115,8 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
   switch (timer) {
     case "search":
       return search.continueSearch(keeper);
+    case "routine":
+      return onRoutineTimeout(keeper);
     case "attempt":
       return ifPresent(keeper, keeper.attempts.get(id), search.onAttemptTimeout);
     case "move":

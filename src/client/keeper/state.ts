@@ -67,6 +67,7 @@ export type ToStream =
 export interface Timer {
   readonly timer:
     | "search"
+    | "routine"
     | "attempt"
     | "move"
     | "close"
@@ -121,8 +122,8 @@ export interface Keeper {
   responseMs: number;
   /** The open watches of the program, including those that it has paused. */
   watches: number;
-  /** The last errors of this search, at most one for each route, and how many there were. */
-  outage: { failures: Failure[]; count: number };
+  /** The last errors of this search, at most one for each route, and how many there were. See C12 for `isRoutine`. */
+  outage: { failures: Failure[]; count: number; isRoutine?: boolean };
   /** When the last session ended. */
   disconnectedAt: number;
   readonly calls: TransientMap<number, Call>;

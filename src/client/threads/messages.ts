@@ -109,7 +109,12 @@ export type FromKeeper =
   /** After a move to the leader, no `disconnected` has come before it. */
   | { readonly type: "connected"; readonly endpoint: string; readonly leaseId: number; readonly clusterUid: string }
   /** A session or an attempt has ended, or is silent. `isRefused`: every endpoint refuses the connection. */
-  | { readonly type: "disconnected"; readonly error: ErrorData; readonly isRefused: boolean }
+  | {
+      readonly type: "disconnected";
+      readonly error: ErrorData;
+      readonly isRefused: boolean;
+      readonly isRoutine: boolean;
+    }
   /** The service will probably reject further attempts, too. */
   | { readonly type: "rejected"; readonly error: ErrorData }
   /** The client has reached a node by another way than its first proxy. */

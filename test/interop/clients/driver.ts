@@ -25,6 +25,8 @@ export interface ConnectFields {
   readonly isLazy?: boolean;
   readonly closeTimeoutMs?: number;
   readonly closeAtOnce?: boolean;
+  /** For `warnings`: gives a logger to a client that has none by default. */
+  readonly hasLogger?: boolean;
 }
 
 /** Exclusive by default, and a semaphore with `limit`. */
@@ -140,6 +142,8 @@ type Operation =
   | { readonly op: "verify"; readonly name: string; readonly token: number }
   /** Responds with `disconnections`: a count that rises with each that the client reports to the program. */
   | { readonly op: "disconnections" }
+  /** Responds with `warnings`: those that the client has logged since the last such command. */
+  | { readonly op: "warnings" }
   /** Keeps the program busy. */
   | { readonly op: "block"; readonly ms: number }
   /** Responds when closing returns. `inside` is the id of a `lock` command: its block closes, and then stays open. */
@@ -165,6 +169,7 @@ export interface Response {
   readonly queueLength?: number;
   readonly limit?: number;
   readonly disconnections?: number;
+  readonly warnings?: readonly string[];
 }
 
 /** `kind` is spelled as in the TypeScript SDK, for example `yield-asked`. */

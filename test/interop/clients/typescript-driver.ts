@@ -43,6 +43,7 @@ interface Reader {
 
 let client: Client;
 let disconnections = 0;
+const warnings: string[] = [];
 let tracing: Promise<void> | undefined;
 const waits = new Map<number, AbortController>();
 const blocks = new Map<number, Block>();
@@ -128,6 +129,8 @@ async function execute(id: number, command: Command): Promise<Response> {
     }
     case "disconnections":
       return { disconnections };
+    case "warnings":
+      return { warnings: warnings.splice(0) };
     case "block":
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.ms);
       return {};
@@ -150,9 +153,11 @@ function cancellable(id: number): AbortSignal {
 
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
 
-async function open({ endpoints, isLazy, caFile, certFile, keyFile, ...options }: ConnectFields): Promise<Client> {
+async function open(fields: ConnectFields): Promise<Client> {
+  const { endpoints, isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
+  const logger = { warn: (message: string) => void warnings.push(message) };
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
-  return (isLazy ? createClient : connect)(endpoints, { ...options, tls });
+  return (isLazy ? createClient : connect)(endpoints, { ...options, tls, ...(hasLogger && { logger }) });
 }
 
 async function work({ name, count }: NonNullable<Workers["workers"]>): Promise<void> {

@@ -39,7 +39,7 @@ type command struct {
 	HoldAtMostMs, CloseTimeoutMs              *int
 	Metadata                                  any
 	IsLazy, IsPlain, WithMessage              bool
-	HasBrokenCallbacks                        bool
+	HasBrokenCallbacks, HasLogger             bool
 	FollowLeader, WaitForRelease, CloseAtOnce *bool
 	Workers                                   struct {
 		Name  string
@@ -81,6 +81,8 @@ var (
 	cancels, blocks, readers sync.Map
 	isLoggerBroken           atomic.Bool
 	disconnections           atomic.Int64
+	warningsMutex            sync.Mutex
+	warnings                 = []string{}
 )
 
 // breakable is the handler of the Logger, which is the only callback of a client without TLS.
@@ -89,6 +91,15 @@ type breakable struct{ slog.Handler }
 func (b breakable) Handle(ctx context.Context, record slog.Record) error {
 	if record.Message == "lockmgr: disconnected" {
 		disconnections.Add(1)
+	}
+	if record.Level >= slog.LevelWarn {
+		text := record.Message
+		for attribute := range record.Attrs {
+			text += " " + attribute.String()
+		}
+		warningsMutex.Lock()
+		warnings = append(warnings, text)
+		warningsMutex.Unlock()
 	}
 	if isLoggerBroken.Load() {
 		panic("broken callback")
@@ -154,6 +165,12 @@ func execute(ctx context.Context, c command) response {
 		return r
 	case "disconnections":
 		return response{"disconnections": disconnections.Load()}
+	case "warnings":
+		warningsMutex.Lock()
+		defer warningsMutex.Unlock()
+		logged := warnings
+		warnings = []string{}
+		return response{"warnings": logged}
 	case "atRisk":
 		<-lockmgr.AtRisk(b.ctx)
 	case "asked":

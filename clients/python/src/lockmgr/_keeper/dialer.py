@@ -36,7 +36,7 @@ class Dialer:
     ) -> None:
         """`use` sends the hello, and returns whether the stream has become the session."""
         self.routes = Routes(settings)
-        self.outage = Outage(self.routes)
+        self.outage = Outage(self.routes, timers.patience)
         self._settings, self._timers, self._use, self._lease = settings, timers, use, lease
         self._attempts: dict[Stream, Attempt] = {}
         """The oldest comes first."""

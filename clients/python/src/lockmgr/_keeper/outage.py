@@ -1,7 +1,6 @@
 """Knows why the client has no session or a late one, and whether all endpoints refuse it (C10)."""
 
 import asyncio
-import logging
 
 from .._clock import now
 from .._errors import LockError
@@ -12,16 +11,18 @@ from .tasks import logger
 
 
 class Outage:
-    def __init__(self, routes: Routes) -> None:
+    def __init__(self, routes: Routes, patience: float) -> None:
         self.refused_at = 0.0
         """When the last attempts began with which all endpoints refused the session."""
         self.rejection: asyncio.Future[LockError] = asyncio.Future()
         """The next time that the service rejects a client whose lease is lost, for example because of its token."""
-        self._routes = routes
+        self._routes, self._patience = routes, patience
         self._errors: dict[Route, LockError] = {}
         self._tried_at: dict[Route, float] = {}
         """When the attempt began that has ended with the error."""
         self._refusal_seen = 0.0
+        self._warning: asyncio.TimerHandle | None = None
+        """Is postponed while the search after a change of access may still be routine (C12)."""
 
     def cause(self) -> LockError | None:
         """Why the client searches. A node that responds says most, then a name without an address."""
@@ -40,9 +41,17 @@ class Outage:
 
     def end(self) -> None:
         self._errors.clear()
+        self._cancel_warning()
 
     def note(self, route: Route, started: float, error: LockError, lease: Lease | None) -> None:
-        logger.log(logging.WARNING if lease and not self._errors else logging.DEBUG, "not connected: %s", error.message)
+        is_news = lease is not None and not self._errors
+        if is_news and error.details.get("service_reason") == "access-changed":
+            loop = asyncio.get_running_loop()
+            self._warning = loop.call_later(self._patience, lambda: self._warn(self.cause() or error))
+        elif is_news or (self._warning and error.code == "UNAUTHENTICATED"):
+            self._warn(error)
+        else:
+            logger.debug("not connected: %s", error.message)
         self._errors[route], self._tried_at[route] = error, started
         current = self._routes.current()
         self._errors = {key: each for key, each in self._errors.items() if key in current or key == route}
@@ -57,6 +66,15 @@ class Outage:
             if cause.code != "UNREACHABLE" and not (lease and lease.is_alive()):
                 self.rejection.set_result(cause)
                 self.rejection = asyncio.Future()
+
+    def _warn(self, error: LockError) -> None:
+        self._cancel_warning()
+        logger.warning("not connected: %s", error.message)
+
+    def _cancel_warning(self) -> None:
+        if self._warning:
+            self._warning.cancel()
+            self._warning = None
 
     def _has_refused(self, endpoint: str) -> bool:
         """Whether all addresses of the endpoint that this machine can use have refused the session."""

@@ -59,4 +59,18 @@ export const goBugs: readonly Bug[] = [
     replace: "0",
     rule: "G5 a longest hold ends only",
   },
+  {
+    name: "an expired token logs a warning",
+    file: "clients/go/keeper.go",
+    search: 'err.serviceReason == "access-changed"',
+    replace: "false",
+    rule: "C12 a change of access logs no",
+  },
+  {
+    name: "rejected credentials log no warning at once",
+    file: "clients/go/attempts.go",
+    search: "err.Code == ErrUnauthenticated",
+    replace: "false",
+    rule: "C12 rejected",
+  },
 ];

@@ -75,4 +75,32 @@ export const javaBugs: readonly Bug[] = [
     replace: "true",
     rule: "C1 a hello resumes",
   },
+  {
+    name: "an expired token logs a warning",
+    file: `${folder}/Outages.java`,
+    search: 'why.serviceReason.equals("access-changed")',
+    replace: "false",
+    rule: "C12 a change of access logs no",
+  },
+  {
+    name: "rejected credentials log no warning at once",
+    file: `${folder}/Outages.java`,
+    search: "latest.error().code() == Code.UNAUTHENTICATED",
+    replace: "false",
+    rule: "C12 rejected",
+  },
+  {
+    name: "a search that outlasts the patience logs no warning",
+    file: `${folder}/Outages.java`,
+    search: "this::warn)",
+    replace: "() -> {})",
+    rule: "C12 a change of access logs a",
+  },
+  {
+    name: "the message decides whether an end is routine",
+    file: `${folder}/Outages.java`,
+    search: 'why.serviceReason.equals("access-changed")',
+    replace: 'why.getMessage().contains("credentials")',
+    rule: "C12 the end of a session",
+  },
 ];

@@ -54,4 +54,18 @@ export const pythonBugs: readonly Bug[] = [
     replace: "pass",
     rule: "G5 a longest hold ends only",
   },
+  {
+    name: "an expired token logs a warning",
+    file: `${keeper}/outage.py`,
+    search: '"access-changed"',
+    replace: '""',
+    rule: "C12 a change of access logs no",
+  },
+  {
+    name: "rejected credentials log no warning at once",
+    file: `${keeper}/outage.py`,
+    search: '"UNAUTHENTICATED"',
+    replace: '""',
+    rule: "C12 rejected",
+  },
 ];

@@ -73,4 +73,18 @@ export const typescriptBugs: readonly Bug[] = [
     replace: "listed === undefined",
     rule: "L8 an idle further lease is spared",
   },
+  {
+    name: "an expired token logs a warning",
+    file: "src/client/keeper/outage.ts",
+    search: 'cause.reason === "access-changed"',
+    replace: 'cause.reason === "another"',
+    rule: "C12 a change of access logs no",
+  },
+  {
+    name: "rejected credentials log no warning at once",
+    file: "src/client/keeper/outage.ts",
+    search: "cause.code === status.unauthenticated",
+    replace: "false",
+    rule: "C12 rejected",
+  },
 ];

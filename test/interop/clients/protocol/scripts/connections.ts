@@ -1,8 +1,8 @@
-// The rules of the connection: C1 to C11.
+// The rules of the connection: C1 to C12.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
-import { at } from "../../../../support/nodes/cluster.ts";
+import { at, until } from "../../../../support/nodes/cluster.ts";
 import { unknownHost, unknownMethod, withGateway } from "../../../../support/scripted-node/gateway.ts";
 import type { Stream } from "../../../../support/scripted-node/node.ts";
 import { error, noLeader, page, queued, unauthenticated } from "../../../../support/scripted-node/table.ts";
@@ -12,10 +12,22 @@ import {
   assertAtMost,
   assertKept,
   assertPending,
+  type Context,
   linger,
   patienceMsMax,
   type Script,
 } from "../script.ts";
+
+/** Ends the first session, as a node does when a JWT expires. The message is the same for each reason. */
+async function endAccess({ node, send }: Context, reason = "access-changed"): Promise<void> {
+  await send({ op: "warnings" });
+  node.withhold("hello");
+  const message = "the rights or the credentials of this client have changed; connect again";
+  at(node.all("hello"), 0).respond({ $case: "error", value: { code: status.UNAVAILABLE, reason, message } });
+}
+
+const untilWarned = ({ send }: Context, text: RegExp): Promise<void> =>
+  until(`a warning matches ${text}`, async () => text.test(String((await send({ op: "warnings" })).warnings)));
 
 export const connectionScripts: readonly Script[] = [
   {
@@ -413,6 +425,51 @@ export const connectionScripts: readonly Script[] = [
       await expect(send({ op: "close" }));
       await expect(response, { error: "CLOSED" });
       await node.untilClosed(hello.stream);
+    },
+  },
+  {
+    rule: "C12 a change of access logs no warning if a new session follows, even after a failed attempt",
+    routes: 2,
+    connect: { hasLogger: true },
+    isTimed: true,
+    run: async (context) => {
+      const { node, hold, session, send } = context;
+      const lock = await hold("a");
+      await endAccess(context);
+      (await node.next("hello")).respond(noLeader);
+      (await node.next("hello")).respond();
+      await session();
+      await assertKept(lock, patienceMsMax);
+      await expect(send({ op: "warnings" }), { warnings: [] });
+    },
+  },
+  {
+    rule: "C12 rejected credentials log a warning, even if the next attempt succeeds",
+    connect: { hasLogger: true },
+    run: async (context) => {
+      await endAccess(context);
+      (await context.node.next("hello")).respond(unauthenticated);
+      (await context.node.next("hello")).respond();
+      await untilWarned(context, /scripted: unauthenticated/);
+    },
+  },
+  {
+    rule: "C12 a change of access logs a warning if no session follows within the patience",
+    connect: { hasLogger: true },
+    run: async (context) => {
+      const before = performance.now();
+      await endAccess(context);
+      await untilWarned(context, /disconnected|not connected/);
+      assertAtLeast(performance.now() - before, patienceMsMax);
+    },
+  },
+  {
+    rule: "C12 the end of a session for another reason logs a warning, whatever its message",
+    connect: { hasLogger: true },
+    run: async (context) => {
+      await endAccess(context, "stopping");
+      (await context.node.next("hello")).respond();
+      await untilWarned(context, /credentials of this client/);
     },
   },
 ];

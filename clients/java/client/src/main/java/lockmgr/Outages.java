@@ -3,11 +3,12 @@ package lockmgr;
 import java.lang.System.Logger.Level;
 import java.util.concurrent.CompletableFuture;
 import lockmgr.Dialer.Outage;
+import lockmgr.LockException.Code;
 
 /**
  * Knows why a client has no session or a late one, and tells the log and the open calls. It begins
- * and ends the searches of the dialer, and decides when the first connect gives up (C4, C10 and C11
- * of PROTOCOL.md). It belongs to the loop.
+ * and ends the searches of the dialer, and decides when the first connect gives up (C4 and C10 to
+ * C12 of PROTOCOL.md). It belongs to the loop.
  */
 final class Outages {
   private static final long CONNECT_MS_DEFAULT = 10_000;
@@ -28,6 +29,9 @@ final class Outages {
 
   private boolean hasFailedToStart;
   private Loop.Step connectTimer;
+
+  /** Is postponed while the search after a change of access may still be routine (C12), or null. */
+  private Loop.Step warning;
 
   Outages(Keeper keeper) {
     this.keeper = keeper;
@@ -75,10 +79,24 @@ final class Outages {
     keeper.dialer.wake();
     keeper.leases.latest.noteOutage();
     keeper.sessions.considerMove();
-    if (keeper.isOpen()) {
-      keeper.workers.log(
-          Level.WARNING, "disconnected from " + session.node + ": " + why.getMessage());
+    if (why.serviceReason.equals("access-changed")) {
+      warning = keeper.loop.schedule(settings.patienceMs(), this::warn);
+    } else {
+      warn();
     }
+  }
+
+  private void warn() {
+    cancelWarning();
+    if (keeper.isOpen()) {
+      var message = "disconnected from " + search.last + ": " + outage.error().getMessage();
+      keeper.workers.log(Level.WARNING, message);
+    }
+  }
+
+  private void cancelWarning() {
+    Keeper.cancel(warning);
+    warning = null;
   }
 
   void endSearch(Session session) {
@@ -87,6 +105,7 @@ final class Outages {
     }
     search = null;
     outage = null;
+    cancelWarning();
     keeper.dialer.wake();
     if (connected.isDone()) {
       keeper.workers.log(Level.INFO, "reconnected to " + session.node);
@@ -103,6 +122,9 @@ final class Outages {
       return;
     }
     outage = latest;
+    if (warning != null && latest.error().code() == Code.UNAUTHENTICATED) {
+      warn();
+    }
     if (!connected.isDone() && Errors.isBrokenBuild(latest.error())) {
       keeper.stop(latest.error());
     } else if (isConnecting()) {

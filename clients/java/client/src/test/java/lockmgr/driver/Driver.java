@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -18,6 +19,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.logging.Level;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
 import lockmgr.HeldLock;
@@ -40,6 +42,7 @@ public final class Driver {
   private final Map<Long, Reader> readers = new ConcurrentHashMap<>();
   private final Logger log = Logger.getLogger("lockmgr");
   private final AtomicInteger disconnections = new AtomicInteger();
+  private final BlockingQueue<String> warnings = new LinkedBlockingQueue<>();
   private volatile LockClient client;
 
   /** A block runs its steps until {@link #LEAVE}. Its result is the response to unlock. */
@@ -53,6 +56,9 @@ public final class Driver {
         line -> {
           if (line.getMessage().startsWith("lockmgr: disconnected")) {
             disconnections.incrementAndGet();
+          }
+          if (line.getLevel().intValue() >= Level.WARNING.intValue()) {
+            warnings.add(line.getMessage());
           }
           return true;
         });
@@ -136,6 +142,11 @@ public final class Driver {
       }
       case "disconnections" -> {
         return object("disconnections", disconnections.get());
+      }
+      case "warnings" -> {
+        var logged = new ArrayList<String>();
+        warnings.drainTo(logged);
+        return object("warnings", logged);
       }
       case "lost" -> {
         var loss = new CompletableFuture<LossReason>();
