@@ -12,11 +12,14 @@ import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.platform.commons.support.AnnotationSupport;
 
 /**
- * Provides a real node: to all tests of a class if the field is static, otherwise to one test. The
- * next class or test gets the same node and endpoints, without the locks and waits that were left
- * behind. Extensions that are in use at the same time have a node each.
+ * Provides a real node. A static field has it for all tests of its class. The next class gets the
+ * same node and endpoints, without the locks and waits that were left behind. An instance field has
+ * a new node for each test, or for its class with {@code @TestInstance(PER_CLASS)}. Extensions that
+ * are in use at the same time have a node each.
  *
  * <pre>{@code
  * @RegisterExtension static final LockmgrExtension node = new LockmgrExtension();
@@ -28,13 +31,22 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 public final class LockmgrExtension
     implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+  private static final String SHARE = "LOCKMGR_SHARE_TEST_NODE";
+
+  /** Which fields use the node that the JVM keeps. */
+  private enum Sharing {
+    NONE,
+    STATIC_FIELDS,
+    ALL
+  }
+
   private final Map<String, String> environment;
   private final Consumer<? super LockClientBuilder> settings;
 
   /** The classes and tests that are running. The first takes the site, and the last leaves it. */
   private final Set<String> users = new HashSet<>();
 
-  private boolean hasOwnNode;
+  private Sharing sharing;
   private Site site;
   private Site previous;
   private LockClient client;
@@ -53,14 +65,29 @@ public final class LockmgrExtension
   LockmgrExtension(Map<String, String> environment, Consumer<? super LockClientBuilder> settings) {
     this.environment = environment;
     this.settings = Objects.requireNonNull(settings, "the settings must not be null");
+    String share = environment.getOrDefault(SHARE, "").strip();
+    if (!share.matches("true|false|")) {
+      throw new IllegalStateException(SHARE + " must be true or false, not \"" + share + "\"");
+    }
+    sharing = share.equals("true") ? Sharing.ALL : Sharing.STATIC_FIELDS;
   }
 
   /**
-   * Uses a new node and new endpoints for each class or test, which the clients of other tests
-   * cannot reach. Returns this extension.
+   * Uses a new node and new endpoints also in a static field. The clients of other classes cannot
+   * reach it. Returns this extension.
    */
   public synchronized LockmgrExtension withOwnNode() {
-    hasOwnNode = true;
+    sharing = Sharing.NONE;
+    return this;
+  }
+
+  /**
+   * Uses the node and the endpoints of the static fields also in an instance field, for a client
+   * that outlives a test. LOCKMGR_SHARE_TEST_NODE=true makes this the default. Returns this
+   * extension.
+   */
+  public synchronized LockmgrExtension withSharedNode() {
+    sharing = Sharing.ALL;
     return this;
   }
 
@@ -118,12 +145,13 @@ public final class LockmgrExtension
 
   @Override
   public void beforeAll(ExtensionContext context) throws Exception {
-    enter(context.getUniqueId());
+    enter(context.getUniqueId(), !isInInstanceField(context));
   }
 
   @Override
   public void beforeEach(ExtensionContext context) throws Exception {
-    enter(context.getUniqueId());
+    // A static field has entered with its class.
+    enter(context.getUniqueId(), false);
   }
 
   @Override
@@ -136,11 +164,22 @@ public final class LockmgrExtension
     leave(context.getUniqueId());
   }
 
+  /**
+   * With {@code @TestInstance(PER_CLASS)}, JUnit calls {@link #beforeAll} for such a field, too.
+   */
+  private boolean isInInstanceField(ExtensionContext context) {
+    return context.getTestInstances().stream()
+        .flatMap(instances -> instances.getAllInstances().stream())
+        .map(test -> AnnotationSupport.findAnnotatedFieldValues(test, RegisterExtension.class))
+        .anyMatch(extensions -> extensions.contains(this));
+  }
+
   /** JUnit also calls {@link #leave} if this fails. */
-  synchronized void enter(String user) throws Exception {
+  synchronized void enter(String user, boolean isStatic) throws Exception {
     users.add(user);
     if (users.size() == 1) {
-      site = hasOwnNode ? new Site(environment) : Site.take(environment, previous);
+      boolean isShared = sharing == Sharing.ALL || sharing == Sharing.STATIC_FIELDS && isStatic;
+      site = isShared ? Site.take(environment, previous) : new Site(environment);
       isDev = site.operator.isDev();
       // Other processes may use a node that was running already.
       if (site.node.process() != null) {

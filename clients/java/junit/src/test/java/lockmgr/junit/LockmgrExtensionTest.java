@@ -36,7 +36,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 @Timeout(300)
 class LockmgrExtensionTest {
   private static final Duration LONG = Duration.ofMinutes(10);
-  private static final String SERVER =
+  static final String SERVER =
       System.getenv().getOrDefault("LOCKMGR_SERVER", "../../../dist/src/cli/main.js");
 
   @RegisterExtension static final LockmgrExtension NODE = with("LOCKMGR_SERVER", SERVER);
@@ -47,7 +47,7 @@ class LockmgrExtensionTest {
     return new LockmgrExtension(Map.of(variable, value), LockmgrExtensionTest::bePatient);
   }
 
-  private static LockClientBuilder bePatient(LockClientBuilder builder) {
+  static LockClientBuilder bePatient(LockClientBuilder builder) {
     return builder.ttl(LONG).connectTimeout(LONG).requestTimeout(LONG);
   }
 
@@ -143,7 +143,7 @@ class LockmgrExtensionTest {
     var running = with("LOCKMGR_TEST_NODE", "http://" + endpoint + "?grpc=" + endpoint);
     String name = "java/" + UUID.randomUUID();
     try {
-      running.enter("test");
+      running.enter("test", true);
       var lock = running.client().acquire(name);
       var error = assertThrows(IllegalStateException.class, running::reset);
       assertTrue(error.getMessage().endsWith("was not started with --dev"), error.getMessage());
@@ -161,13 +161,13 @@ class LockmgrExtensionTest {
     try {
       String url = server.inputReader().readLine().replaceAll(".*\"(http://[^\"]+).*", "$1");
       var running = with("LOCKMGR_TEST_NODE", url);
-      running.enter("test");
+      running.enter("test", true);
       var lock = running.client().acquire("a");
       running.reset();
       assertTrue(lock.awaitEnd(LONG));
       running.client().acquire(LockRequest.of("b").holdAtLeast(LONG)).close();
       running.leave("test");
-      running.enter("next");
+      running.enter("next", true);
       assertEquals(1, running.client().check("b").delays().size(), "only reset clears this node");
       running.leave("next");
       assertTrue(server.isAlive());
@@ -194,7 +194,7 @@ class LockmgrExtensionTest {
   void nextClassHasTheSameEndpointsWithoutWhatWasLeftBehind() throws Exception {
     var first = with("LOCKMGR_SERVER", SERVER);
     var second = with("LOCKMGR_SERVER", SERVER);
-    first.enter("class");
+    first.enter("class", true);
     var endpoints = List.of(first.endpoint(), first.directEndpoint());
     try (var application = bePatient(LockClient.builder(first.endpoint())).connect()) {
       var held = application.acquire(LockRequest.of("held").lockDelay(LONG));
@@ -211,7 +211,7 @@ class LockmgrExtensionTest {
         application.acquire(request.holdAtLeast(LONG)).close();
       }
       first.leave("class");
-      second.enter("class");
+      second.enter("class", true);
       assertEquals(endpoints, List.of(second.endpoint(), second.directEndpoint()));
       var next = application.tryAcquire(LockRequest.of("held", "nightly/2/9").task("next"));
       assertTrue(next.orElseThrow().token() > held.token());
@@ -225,7 +225,7 @@ class LockmgrExtensionTest {
   void extensionsThatAreInUseAtOnceHaveANodeEach() throws Exception {
     var lock = client.acquire("a");
     var other = with("LOCKMGR_SERVER", SERVER);
-    other.enter("test");
+    other.enter("test", true);
     assertNotEquals(NODE.endpoint(), other.endpoint());
     assertTrue(other.client().tryAcquire("a").isPresent());
     other.cutOff();
@@ -238,7 +238,7 @@ class LockmgrExtensionTest {
     var other =
         new LockmgrExtension(
             Map.of("LOCKMGR_SERVER", SERVER), builder -> bePatient(builder).closeTimeout(LONG));
-    other.enter("test");
+    other.enter("test", true);
     var held = new CompletableFuture<HeldLock>();
     other
         .client()
@@ -257,8 +257,8 @@ class LockmgrExtensionTest {
   void ownNodeRunsFromTheFirstUserToTheLast() throws Exception {
     var before = ProcessHandle.current().children().collect(toSet());
     var own = with("LOCKMGR_SERVER", SERVER).withOwnNode();
-    own.enter("class");
-    own.enter("test");
+    own.enter("class", true);
+    own.enter("test", true);
     own.leave("test");
     var started = ProcessHandle.current().children().filter(c -> !before.contains(c)).toList();
     assertEquals(1, started.size());

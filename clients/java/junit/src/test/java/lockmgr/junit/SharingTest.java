@@ -1,0 +1,124 @@
+package lockmgr.junit;
+
+import static lockmgr.junit.LockmgrExtensionTest.SERVER;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.TestInstance.Lifecycle.PER_CLASS;
+
+import java.util.Map;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** Which fields get the node that the JVM keeps. Only a new node gives the token 1. */
+@Tag("node")
+@Timeout(300)
+class SharingTest {
+  private static String sharedEndpoint;
+
+  private static LockmgrExtension extension() {
+    return new LockmgrExtension(Map.of("LOCKMGR_SERVER", SERVER), LockmgrExtensionTest::bePatient);
+  }
+
+  private static LockmgrExtension withVariable(String value) {
+    var environment = Map.of("LOCKMGR_SERVER", SERVER, "LOCKMGR_SHARE_TEST_NODE", value);
+    return new LockmgrExtension(environment, LockmgrExtensionTest::bePatient);
+  }
+
+  private static long nextToken(LockmgrExtension node) throws InterruptedException {
+    return node.client().callWithLock("a", lock -> lock.token());
+  }
+
+  @BeforeAll
+  static void useTheSharedNode() throws Exception {
+    var node = extension();
+    node.enter("class", true);
+    sharedEndpoint = node.endpoint();
+    nextToken(node);
+    node.leave("class");
+  }
+
+  @Test
+  void variableMustBeTrueOrFalse() {
+    var error = assertThrows(IllegalStateException.class, () -> withVariable("yes"));
+    assertTrue(error.getMessage().endsWith("true or false, not \"yes\""), error.getMessage());
+  }
+
+  @Nested
+  class InstanceField {
+    @RegisterExtension final LockmgrExtension node = extension();
+
+    @RepeatedTest(2)
+    void eachTestHasANewNode() throws InterruptedException {
+      assertEquals(1, nextToken(node));
+    }
+
+    @Nested
+    @TestInstance(PER_CLASS)
+    class InnerInstanceForTheClass {
+      @Test
+      void fieldOfTheOuterInstanceHasANewNode() throws InterruptedException {
+        assertEquals(1, nextToken(node));
+      }
+    }
+  }
+
+  @Nested
+  @TestInstance(PER_CLASS)
+  class InstanceFieldForTheClass {
+    @RegisterExtension final LockmgrExtension node = extension();
+
+    @RepeatedTest(2)
+    void classHasOneNewNode(RepetitionInfo repetition) throws InterruptedException {
+      assertEquals(repetition.getCurrentRepetition(), nextToken(node));
+    }
+  }
+
+  @Nested
+  class StaticField {
+    @RegisterExtension static final LockmgrExtension NODE = extension();
+
+    @Test
+    void classHasTheSharedNode() {
+      assertEquals(sharedEndpoint, NODE.endpoint());
+    }
+  }
+
+  @Nested
+  @TestInstance(PER_CLASS)
+  class StaticFieldBesideAnInstance {
+    @RegisterExtension static final LockmgrExtension NODE = extension();
+
+    @Test
+    void classHasTheSharedNode() {
+      assertEquals(sharedEndpoint, NODE.endpoint());
+    }
+  }
+
+  @Nested
+  class InstanceFieldWithTheOption {
+    @RegisterExtension final LockmgrExtension node = extension().withSharedNode();
+
+    @Test
+    void testHasTheSharedNode() {
+      assertEquals(sharedEndpoint, node.endpoint());
+    }
+  }
+
+  @Nested
+  class InstanceFieldWithTheVariable {
+    @RegisterExtension final LockmgrExtension node = withVariable("true");
+
+    @RepeatedTest(2)
+    void nextTestHasTheSameNode(RepetitionInfo repetition) throws InterruptedException {
+      assertEquals(repetition.getCurrentRepetition(), nextToken(node));
+    }
+  }
+}
