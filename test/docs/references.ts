@@ -21,7 +21,10 @@ const sources = tracked
   .map(read)
   .join("\n");
 
-const languages = ["", ..."text mermaid sh console ts js go python java json sql yaml xml proto diff".split(" ")];
+const languages = [
+  "",
+  ..."text mermaid sh console ts js go python java kotlin json sql yaml xml proto diff".split(" "),
+];
 const commandStart = /^(npm|npx|node|curl|grpcurl|lockmgr|docker|docker-compose|helm|kubectl) /m;
 
 /** As GitHub makes them. */

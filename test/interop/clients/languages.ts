@@ -9,6 +9,7 @@ import type { Report } from "../../support/report.ts";
 import type { Toolchain } from "../../support/toolchains.ts";
 import { buildGoDriver, goChecks, goPageChecks } from "./go.ts";
 import { buildJavaDriver, javaChecks, javaPageChecks } from "./java.ts";
+import { kotlinChecks } from "./kotlin.ts";
 import { runInNamespace } from "./networks/namespace.ts";
 import { buildPythonDriver, pythonChecks, pythonPageChecks } from "./python.ts";
 import { runScenarios, type Scenario, type Service } from "./scenario.ts";
@@ -45,7 +46,7 @@ export const languages: Readonly<Record<"typescript" | "python" | "go" | "java",
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
   python: { driver: buildPythonDriver, variant: "asyncio", checks: pythonChecks, pageChecks: pythonPageChecks },
   go: { driver: buildOnce("go-driver", buildGoDriver), checks: goChecks, pageChecks: goPageChecks },
-  java: { driver: buildOnce("java-driver", buildJavaDriver), checks: javaChecks, pageChecks: javaPageChecks },
+  java: { driver: buildOnce("java-driver", buildJavaDriver), checks: javaChecks, pageChecks: { ...javaPageChecks, ...kotlinChecks } },
 };
 
 const scenarios = [

@@ -431,7 +431,6 @@ export const connectionScripts: readonly Script[] = [
     rule: "C12 a change of access logs no warning if a new session follows, even after a failed attempt",
     routes: 2,
     connect: { hasLogger: true },
-    isTimed: true,
     run: async (context) => {
       const { node, hold, session, send } = context;
       const lock = await hold("a");

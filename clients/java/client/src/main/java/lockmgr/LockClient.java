@@ -71,7 +71,10 @@ public interface LockClient extends AutoCloseable {
    */
   Optional<HeldLock> tryAcquire(LockRequest request);
 
-  /** Waits without limit for an exclusive lock, without blocking the thread. */
+  /**
+   * Waits without limit for an exclusive lock, without blocking the thread. It is not safe in a
+   * Kotlin coroutine: see {@link #acquireAsync(LockRequest)}.
+   */
   default CompletableFuture<HeldLock> acquireAsync(String name) {
     return acquireAsync(LockRequest.of(name));
   }
@@ -80,6 +83,11 @@ public interface LockClient extends AutoCloseable {
    * Waits for the locks without blocking the thread. Cancelling this future, or completing it in
    * another way such as {@code orTimeout}, cancels the request and releases a grant that arrives
    * too late. Cancelling a dependent stage does not.
+   *
+   * <p>In a Kotlin coroutine, use {@code withLockAsync(request) { future { ... } }.await()}
+   * instead. A coroutine that is cancelled just after this future has completed drops the lock,
+   * which then stays held until the client closes. A blocking {@code acquire} is no remedy:
+   * coroutines share threads, so it can fail with a false {@code DEADLOCK}.
    */
   CompletableFuture<HeldLock> acquireAsync(LockRequest request);
 

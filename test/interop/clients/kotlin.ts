@@ -1,0 +1,85 @@
+// Compiles and runs the example for Kotlin's coroutines in docs/use/JAVA.md.
+
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { root, run } from "../../support/run.ts";
+import { classpathGoal, dependenciesOf, javaFolder, maven, quickStart } from "./java-build.ts";
+
+const artifacts = [
+  ["org.jetbrains.kotlin", "kotlin-compiler-embeddable", "2.1.20"],
+  ["org.jetbrains.kotlinx", "kotlinx-coroutines-core-jvm", "1.10.2"],
+] as const;
+
+const patience = `java.time.Duration.ofMillis(${patienceMs})`;
+
+/** The default times are too short for a busy machine. */
+const connectTo = (endpoint: string): string =>
+  `LockClient.builder("${endpoint}").ttl(${patience}).connectTimeout(${patience}).connect()`;
+
+/**
+ * Runs the example, and then cancels its function where Kotlin drops a result. The only thread of the coroutines is
+ * blocked from before the grant until the cancellation. The sleep lets the future complete: a slow client can only let
+ * a wrong form pass, and never fail the right one.
+ */
+const programWith = (endpoint: string): string => `
+  import kotlinx.coroutines.*
+  import lockmgr.*
+
+  object Check {
+    @JvmStatic fun main(args: Array<String>) {
+      main()
+      val name = "kotlin/cancelled"
+      ${connectTo(endpoint)}.use { client ->
+        runBlocking {
+          val job = launch(start = CoroutineStart.UNDISPATCHED) { client.locked(name) { awaitCancellation() } }
+          while (client.check(name).holders().isEmpty()) Thread.sleep(10)
+          Thread.sleep(200)
+          job.cancelAndJoin()
+        }
+        client.acquire(LockRequest.of(name).waitAtMost(${patience}))
+      }
+    }
+  }`;
+
+async function runExample(endpoint: string): Promise<void> {
+  const blocks = blocksOf(readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"));
+  const { text } = blocks.find(({ language }) => language === "kotlin") ?? assert.fail("the page shows no Kotlin");
+  const cwd = temporaryDirectory();
+  const example = text.replace('LockClient.connect("localhost:9090")', connectTo(endpoint));
+  assert.notEqual(example, text, "the example connects in another way");
+  writeFileSync(join(cwd, "Example.kt"), example);
+  writeFileSync(join(cwd, "Check.kt"), programWith(endpoint));
+  const compiler = await fetchCompiler(cwd);
+  const client = join(javaFolder, "client");
+  const libraries = compiler.split(delimiter).filter((path) => /kotlin-stdlib|kotlinx-coroutines/.test(path));
+  const classpath = [".", join(client, "target", "classes"), dependenciesOf(client), ...libraries].join(delimiter);
+  const java = async (...args: readonly string[]): Promise<string> => {
+    const { code, output, stdout } = await run("java", [...quickStart, ...args], { cwd, withinMs: 5 * patienceMs });
+    assert.equal(code, 0, output);
+    return stdout;
+  };
+  const flags = ["-no-stdlib", "-no-reflect", "-Werror", "-jvm-target", "17", "-cp", classpath];
+  await java("-cp", compiler, "org.jetbrains.kotlin.cli.jvm.K2JVMCompiler", ...flags, "Example.kt", "Check.kt");
+  const printed = await java("-cp", classpath, "Check");
+  assert.ok(isShown(printed, printsOf(text)), `expected\n${printsOf(text)}\nprinted\n${printed}`);
+}
+
+/** Returns the class path of the compiler, which includes the libraries of the example. */
+async function fetchCompiler(cwd: string): Promise<string> {
+  const coordinates = ([group, artifact, version]: readonly string[]): string =>
+    `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`;
+  const dependencies = artifacts.map((each) => `<dependency>${coordinates(each)}</dependency>`).join("");
+  const content = `${coordinates(["example", "kotlin", "1"])}<dependencies>${dependencies}</dependencies>`;
+  writeFileSync(join(cwd, "pom.xml"), `<project><modelVersion>4.0.0</modelVersion>${content}</project>`);
+  const { code, output } = await maven(["--quiet", ...classpathGoal], { cwd });
+  assert.equal(code, 0, output);
+  return dependenciesOf(cwd);
+}
+
+export const kotlinChecks = {
+  "the Kotlin example of docs/use/JAVA.md does what it says, and a cancellation leaves no lock held": runExample,
+};
