@@ -42,6 +42,7 @@ export async function leasesAfterReloads({ cwd, files, command, env, saved: [nam
       for (const version of ["v", "vv", "vvv"]) {
         let savedAt = Number.NEGATIVE_INFINITY;
         await until(`${version} leads`, async () => {
+          if (server.exitCode !== null) throw new Error("the server has ended");
           // A server misses a save before it has begun to watch, so the developer saves again.
           if (version !== "v" && performance.now() > savedAt + 10_000) {
             write(name, textOf(version));

@@ -14,8 +14,8 @@ export interface Part {
   readonly inputs: readonly string[];
   /** The programs of the machine that it runs, beside `commonTools`. */
   readonly tools: readonly Tool[];
-  /** It mostly waits, so it can run beside a part that computes. */
-  readonly waits?: true;
+  /** It tests timers, so it runs after the parts that compute. */
+  readonly isTimed?: true;
 }
 
 /** The command that prints the version of each tool. */
@@ -130,7 +130,7 @@ function partsOf(language: keyof typeof clients): Part[] {
     // Its node is scripted.
     {
       ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
-      waits: true as const,
+      isTimed: true as const,
     },
   ];
   if (!hasOwnChecks) return parts;
@@ -160,7 +160,7 @@ export const parts: readonly Part[] = [
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
 
-  ...(["java", "python", "go", "typescript"] as const).flatMap(partsOf),
+  ...(["java", "go", "python", "typescript"] as const).flatMap(partsOf),
   folder("cluster", commandLine),
   folder("cli", commandLine, ["shells", "terminal"]),
   folder("server", [...server, "src/cli/"]),

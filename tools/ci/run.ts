@@ -19,6 +19,8 @@ export interface Run {
   readonly print: (line: string) => void;
 }
 
+/** The parts wait about as long as they compute. With more at a time, short leases expire. */
+const partsAtOnce = 2;
 /** It only ends commands that hang. */
 const commandMsMax = 3_600_000;
 /** These change what a part tests. */
@@ -62,14 +64,17 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
     else if (isWhole) passes.add(part, fingerprint);
   }
 
-  const waiting = pending.filter(({ waits }) => waits);
-  const computing = pending.filter(({ waits }) => !waits);
-  const work = async (queue: Part[]) => {
-    for (let part = queue.shift(); part !== undefined; part = queue.shift()) await runPart(part);
-  };
   // A nightly part fills the machine by itself.
-  const lanes = pending.some(({ when }) => when === "nightly") ? [computing] : [computing, computing];
-  await Promise.all([...lanes, waiting].map(work));
+  const lanes = Array.from({ length: pending.some(({ when }) => when === "nightly") ? 1 : partsAtOnce });
+  for (const group of [pending.filter(({ isTimed }) => !isTimed), pending.filter(({ isTimed }) => isTimed)]) {
+    // The lanes share one iterator, so each part runs once.
+    const queue = group.values();
+    await Promise.all(
+      lanes.map(async () => {
+        for (const part of queue) await runPart(part);
+      }),
+    );
+  }
 
   const total = sum(tallies);
   print(`\n=== summary\n${times.join("\n")}\n${secondsSince(startedAt).padStart(6)} s  in all`);

@@ -46,7 +46,11 @@ export const languages: Readonly<Record<"typescript" | "python" | "go" | "java",
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
   python: { driver: buildPythonDriver, variant: "asyncio", checks: pythonChecks, pageChecks: pythonPageChecks },
   go: { driver: buildOnce("go-driver", buildGoDriver), checks: goChecks, pageChecks: goPageChecks },
-  java: { driver: buildOnce("java-driver", buildJavaDriver), checks: javaChecks, pageChecks: { ...javaPageChecks, ...kotlinChecks } },
+  java: {
+    driver: buildOnce("java-driver", buildJavaDriver),
+    checks: javaChecks,
+    pageChecks: { ...javaPageChecks, ...kotlinChecks },
+  },
 };
 
 const scenarios = [

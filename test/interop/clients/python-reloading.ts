@@ -28,7 +28,7 @@ export async function checkReloading(client: string, dependencies: readonly stri
   const files = { ...django, "app.py": exampleOf(page, "app.py"), "wsgi.py": exampleOf(page, "wsgi.py") };
   const env = { PYTHONPATH: client, DJANGO_SETTINGS_MODULE: "settings" };
   const servers = [
-    (port: number) => `-m flask run --debug --port ${port}`,
+    (port: number) => `-m flask --app app run --debug --port ${port}`,
     (port: number) => `-m django runserver 127.0.0.1:${port}`,
   ].map(async (argsFor) => {
     const command = (port: number) => [join(folder, "python"), ...argsFor(port).split(" ")];

@@ -15,10 +15,10 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, supp
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
 
+from ._blocks import current_task
 from ._clock import now
 from ._lock import BaseLock, Lock
 from ._options import require
-from ._blocks import current_task
 from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work
 from ._stage import Stage
 

@@ -7,7 +7,16 @@ import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.
 import { EventKind, Lease } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
 import type { Call } from "../../../../support/scripted-node/node.ts";
-import { error, filled, forbidden, leaseUnknown, noLeader, Table, usableMs, waitEnded } from "../../../../support/scripted-node/table.ts";
+import {
+  error,
+  filled,
+  forbidden,
+  leaseUnknown,
+  noLeader,
+  Table,
+  usableMs,
+  waitEnded,
+} from "../../../../support/scripted-node/table.ts";
 import { expect, patient } from "../../scenario.ts";
 import {
   assertAtLeast,
