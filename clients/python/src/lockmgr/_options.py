@@ -12,7 +12,7 @@ from typing import Any, TypedDict
 from ._errors import LockError
 from ._proxies import Proxy, is_loopback, proxy_for
 
-VERSION = "0.3.0"
+VERSION = "0.4.0"
 DAY = 86_400
 Metadata = str | Mapping[str, object]
 File = str | os.PathLike[str]
