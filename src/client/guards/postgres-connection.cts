@@ -77,6 +77,22 @@ export async function isInTransaction(client: NodePostgresClient): Promise<boole
   }
 }
 
+/** Sends BEGIN. Returns false if another job has queued its own BEGIN ahead of it, while `isInTransaction` waited. */
+export async function begin(client: NodePostgresClient): Promise<boolean> {
+  const statuses: string[] = [];
+  const listener: StatusListener = ({ status }) => statuses.push(status);
+  client.connection?.prependListener?.("readyForQuery", listener);
+  try {
+    await client.query("BEGIN");
+    return (statuses.at(-2) ?? "I") === "I";
+  } catch (error) {
+    if (hasSqlState(error, inFailedTransaction)) return false;
+    throw error;
+  } finally {
+    client.connection?.off?.("readyForQuery", listener);
+  }
+}
+
 /**
  * Lets `change` use the connection until it ends. A task that outlives it, such as a branch of a rejected
  * `Promise.all`, would write without a fence, or into the transaction of the next user of the pool.

@@ -4,6 +4,7 @@
 import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 import {
+  begin,
   forbidWritesAfterEnd,
   hasSqlState,
   inFailedTransaction,
@@ -131,9 +132,8 @@ async function runTransaction<Result>(
 ): Promise<Result> {
   // If this fails too, the connection is broken, and PostgreSQL rolls back.
   const rollBack = () => connection.query("ROLLBACK").catch(() => broken.add(connection));
-  const { id, taken } = await connection
-    .query("BEGIN")
-    .then(async () => rowOf(await connection.query(claim)))
+  const { id, taken } = await begin(connection)
+    .then(async (isOwn) => (isOwn ? rowOf(await connection.query(claim)) : { id: null, taken: true }))
     .catch(async (error: unknown) => {
       await rollBack();
       throw error;
@@ -158,7 +158,11 @@ async function runTransaction<Result>(
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
   if (command === "ROLLBACK") throw rolledBack();
   // G7: after a ROLLBACK of another job, COMMIT succeeds too.
-  const { status } = rowOf(await connection.query("SELECT txid_status($1) AS status", [id]));
+  const { status } = await connection.query("SELECT txid_status($1) AS status", [id]).then(rowOf, (cause: unknown) => {
+    throw new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", {
+      cause,
+    });
+  });
   if (status === "aborted") throw ended();
   return result;
 }

@@ -133,6 +133,8 @@ def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     autocommit, connection.autocommit = connection.autocommit, True
     try:
         status = _query(connection, "SELECT txid_status(%s::bigint)", transaction_id)
+    except connection.Error as error:
+        raise LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data") from error
     finally:
         # This fails only if the connection is broken.
         with suppress(connection.Error):

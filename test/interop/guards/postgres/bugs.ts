@@ -100,7 +100,7 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ["G6", commitAllowed, "execute(connection, FORBID_COMMIT);", ""],
     ["G7", endUnnoticed, "!transactionId.equals(query(connection, TRANSACTION_ID))", "false"],
     ["G7", lateRollback, '"aborted".equals(', '"".equals('],
-    ["G8", "auto-commit stays off", "    connection.setAutoCommit(true);\n    // G7", "    // G7"],
+    ["G8", "auto-commit stays off", "    connection.setAutoCommit(true);\n    confirmCommit", "    confirmCommit"],
     ["G9", idleLasts, "?, true)", "?, false)"],
     ["G10", outside, "if (connection.getAutoCommit()) {", "if (false) {"],
   ]),

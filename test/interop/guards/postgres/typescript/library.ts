@@ -23,6 +23,24 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     await client.query("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SAVEPOINT inside; ROLLBACK");
   });
 
+  await report.rule(
+    "typescript: a BEGIN that overtakes that of the guard is refused, and keeps its writes",
+    async () => {
+      const guarded = errorCodeOf(fencedPostgresTransaction(client, fence, () => Promise.reject(new Error("ran"))));
+      await Promise.all([client.query("BEGIN"), client.query(insert, ["overtaking"])]);
+      equal(await guarded, "INVALID");
+      await client.query("COMMIT");
+      equal(await writesOf("overtaking"), 1);
+    },
+  );
+
+  await report.rule("typescript: a commit that cannot be confirmed has an unknown outcome", async () => {
+    const query = (text: string, values?: unknown[]) =>
+      text.includes("txid_status") ? Promise.reject(new Error("broken")) : client.query(text, values);
+    const guarded = fencedPostgresTransaction({ query }, fence, () => client.query(insert, ["unconfirmed"]));
+    deepEqual([await errorCodeOf(guarded), await writesOf("unconfirmed")], ["UNKNOWN_OUTCOME", 1]);
+  });
+
   await report.rule("typescript: a wrapper whose `connection` is the client is refused in a transaction", async () => {
     const wrapper = { connection: client, query: client.query.bind(client) };
     await client.query("BEGIN");

@@ -145,11 +145,20 @@ public final class PostgresFence {
       throw error;
     }
     connection.setAutoCommit(true);
-    // G7: after a rollback by another thread, a commit succeeds too.
-    if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
-      throw ended(null);
-    }
+    confirmCommit(connection, transactionId);
     return result;
+  }
+
+  /** G7: after a rollback by another thread, a commit succeeds too. */
+  private static void confirmCommit(Connection connection, String transactionId) {
+    try {
+      if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
+        throw ended(null);
+      }
+    } catch (SQLException cause) {
+      var message = "the commit was sent, but could not be confirmed: check the data";
+      throw new LockException(LockException.Code.UNKNOWN_OUTCOME, message, cause);
+    }
   }
 
   /** After a failed statement these queries fail, whereas a commit may roll back without error. */
