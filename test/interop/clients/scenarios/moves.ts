@@ -34,8 +34,7 @@ async function untilOnlyAt(leader: number, context: Context, before: unknown): P
   const { proxies, cluster } = context;
   const proxy = at(proxies, leader);
   await until("the client has one connection", async () => {
-    const { open, total } = proxy.connections();
-    assert.ok(open > 0 || total === 0, "the client has left the node at which it should be");
+    // A search (C4) or a move (M1) may dial any route and leave it again, so only the last state counts.
     assert.equal(await leaderOf(cluster), leader, "another node leads");
     return proxies.every((each) => each.connections().open > 0 === (each === proxy));
   });
