@@ -64,6 +64,7 @@ function bundleInterface(format, name) {
     format,
     // The package has this code twice. The names stay, for stack traces.
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 120,
     external: [`./${client}/*.cjs`],
     plugins: [{ name: "errors", setup: ({ onResolve }) => onResolve({ filter: /\/errors\.cjs$/ }, () => errors) }],
