@@ -155,7 +155,7 @@ const seeds = (count: number, mode: string) => `npm run sim -- --seeds ${count} 
 export const parts: readonly Part[] = [
   check("lint", "biome check --error-on-warnings .", ["biome.json", ".editorconfig", ".github/", "*.md"]),
   check("types", "tsc -b", ["bench/"]),
-  check("proto", "buf lint", ["buf.yaml"]),
+  check("proto", "buf lint"),
   check("generated", "bash .ci/generated", ["buf.gen.yaml"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
@@ -198,13 +198,13 @@ export const parts: readonly Part[] = [
   }),
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
   interop("foreign", ["stubs", "proxies foreign", "grpcurl"], {
-    tests: ["test/interop/foreign/", "test/interop/proxies/"],
+    tests: ["test/interop/foreign/", "test/interop/proxies/", "test/docs/run-page.ts"],
     inputs: [...commandLine, "deploy/proxies/", "docs/use/COMPATIBILITY.md", "docs/operate/SECURITY.md"],
     tools: ["python", "go", "proxies", "terminal"],
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
 
-  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis"]),
+  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("searches", [
     "npm run explore -- --quiet --max-states 100000",

@@ -59,7 +59,7 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
     const fingerprint = fingerprintOf(part, table, files);
     const passes = new Passes(passesFolder);
     // A skipped test may run next time. A file that was saved during the run has not been tested.
-    const isWhole = tally.skipped === 0 && fingerprint === fingerprintOf(part, table, readFiles(root));
+    const isWhole = tally.skipped + tally.untested === 0 && fingerprint === fingerprintOf(part, table, readFiles(root));
     if (tally.failed > 0) passes.remove(part, fingerprint);
     else if (isWhole) passes.add(part, fingerprint);
   }

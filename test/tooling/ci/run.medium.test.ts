@@ -80,6 +80,7 @@ const unproven: Readonly<Record<string, readonly [script: string, last: string]>
   "has ended with an error": ["echo 1 passed, 0 failed; exit 3", "1 passed, 1 failed"],
   "has run no test": ["echo 0 passed, 0 failed", "0 passed, 1 failed"],
   "has skipped a test": ["echo 1 passed, 0 failed, 1 skipped", "1 passed, 0 failed, 1 skipped"],
+  "has left something untested": ["echo NOT TESTED: a download failed; echo 1 passed, 0 failed", "1 passed, 0 failed"],
   "was edited while it ran": ["touch a/edit; echo 1 passed, 0 failed", "1 passed, 0 failed"],
 };
 
