@@ -4,6 +4,7 @@
 import { createRequire } from "node:module";
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type * as Koffi from "koffi";
 import type { HostedActor } from "./placement.ts";
 
@@ -63,9 +64,11 @@ export function giveBackMemory(actors: readonly HostedActor[], electionMs: numbe
 }
 
 /** From Node.js 22 on, V8 keeps the freed pages after a regular collection. Node.js 20 frees nothing with options. */
-function collectFully(): void {
-  if (Number.parseInt(process.versions.node, 10) < 22) globalThis.gc?.();
-  else globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
+export function collectFully(): void {
+  // The thread's own context is older than the flag that exposes this function.
+  const gc: NodeJS.GCFunction = runInNewContext("gc");
+  if (Number.parseInt(process.versions.node, 10) < 22) gc();
+  else gc({ type: "major", execution: "sync", flavor: "last-resort" });
 }
 
 /** Only glibc has this function. With another C library, there is nothing to do. */

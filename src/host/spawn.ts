@@ -76,7 +76,6 @@ interface SpawnOptions {
 /** Creates the threads. Their actors do not run before `start` is called. */
 export function spawnThreads(options: SpawnOptions): Threads {
   const { settings, entry, log, onExit, onMessage, exitMsMax } = options;
-  setFlagsFromString(collectorFlags);
   let ending = false;
   let noteStarted = (): void => undefined;
   const started = new Promise<void>((resolve) => {
@@ -149,6 +148,9 @@ export function spawnThreads(options: SpawnOptions): Threads {
     if (problems.length > 0) return { problems, ports: {} };
     const grpc = await reserveGrpcPort(settings);
     if (grpc instanceof StartError) return { problems: [grpc], ports: {} };
+    // After a change of its flags, V8 rejects the bytecode of Node's own modules. So the threads load them first.
+    await Promise.all(all.map(({ control }) => control.health()));
+    setFlagsFromString(collectorFlags);
     let ports: Ports = { grpc: grpc.port };
     const startAll = async (threads: readonly Thread[]): Promise<void> => {
       for (const result of await Promise.all(threads.map(({ control }) => control.start(ports)))) {

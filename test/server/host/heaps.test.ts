@@ -1,9 +1,11 @@
 // The sizes of the heaps for young objects, and when a thread gives memory back.
 
+import { setImmediate } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { newMemoryCheck } from "../../../src/host/give-back.ts";
-import { youngHeapMebibytes } from "../../../src/host/heaps.ts";
+import { collectFully, newMemoryCheck } from "../../../src/host/give-back.ts";
+import { collectorFlags, youngHeapMebibytes } from "../../../src/host/heaps.ts";
 
 const test = suite("host/heaps");
 
@@ -51,6 +53,14 @@ test("a short election timeout lowers the size up to which a heap is collected, 
     [actionsOf("#..", 40, 250), actionsOf("#..", 50, 250), actionsOf("#..", 100, 5_000)],
     ["-tc", "-tt", "-tt"],
   );
+});
+
+test("a thread that has started before the flags were set can collect its garbage", async () => {
+  setFlagsFromString(collectorFlags);
+  const garbage = new WeakRef({});
+  await setImmediate();
+  collectFully();
+  assert.is(garbage.deref(), undefined);
 });
 
 test.run();
