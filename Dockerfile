@@ -10,7 +10,7 @@ WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --no-audit --no-fund
 COPY tsconfig.json tsconfig.base.json ./
-COPY scripts/bundle-console.mjs scripts/bundle-server.mjs scripts/bundle-client.mjs scripts/bundle-run.mjs ./scripts/
+COPY scripts/bundle-console.mjs scripts/bundle-server.mjs scripts/bundle-client.mjs scripts/bundle-cli.mjs ./scripts/
 COPY scripts/record-commit.mjs ./scripts/
 COPY src ./src
 ARG REVISION=unknown
@@ -18,7 +18,7 @@ RUN node_modules/.bin/tsc -b \
  && node scripts/bundle-console.mjs \
  && node scripts/bundle-server.mjs \
  && node scripts/bundle-client.mjs \
- && node scripts/bundle-run.mjs \
+ && node scripts/bundle-cli.mjs \
  && node scripts/record-commit.mjs "${REVISION}" \
  && rm -r dist/src/console \
  && find dist -name '*.d.ts' -o -name '.tsbuildinfo*' | xargs rm -f \

@@ -23,7 +23,12 @@ const unbundled = [
 
 const threads = readdirSync(join(root, "src/transport/threads")).map((file) => `src/transport/threads/${file}`);
 
-const programs = ["src/serve.ts", "src/storage/database-probe.ts", "src/storage/history-actor/history-process.ts"];
+const programs = [
+  "src/serve.ts",
+  "src/storage/database-probe.ts",
+  "src/storage/history-actor/history-process.ts",
+  "src/storage/snapshot/compression-job.ts",
+];
 
 await Promise.all([...programs, ...threads].map(bundle));
 

@@ -35,7 +35,7 @@ const bundlers = [
   "scripts/bundle-console.mjs",
   "scripts/bundle-server.mjs",
   "scripts/bundle-client.mjs",
-  "scripts/bundle-run.mjs",
+  "scripts/bundle-cli.mjs",
 ];
 
 const say = (line) => process.stderr.write(`${line}\n`);

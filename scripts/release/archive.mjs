@@ -24,21 +24,21 @@ const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"))
 const scratch = mkdtempSync(join(tmpdir(), "lockmgr-archive-"));
 process.once("exit", () => rmSync(scratch, { recursive: true }));
 const tree = join(scratch, `lockmgr-${version}-${process.platform}-${process.arch}`);
-await stage(tree);
+stage(tree);
 mkdirSync(target, { recursive: true });
 publish(writeTarball(tree));
 publish(writeWheel(tree, scratch));
 
-async function stage(folder) {
+function stage(folder) {
   const copy = (from, to, filter = () => true) =>
     cpSync(resolve(root, from), join(folder, to), { recursive: true, dereference: true, filter });
-  await stageServer(folder);
+  stageServer(folder);
   copy("packages/lockmgr-server/package.json", "package.json");
   copy("scripts/release/launcher.sh", "bin/lockmgr");
   copy("deploy/systemd", "deploy/systemd");
   copy(process.execPath, "libexec/node");
   copy(nodeLicense, "libexec/LICENSE");
-  // Adds the bytecode of `lockmgr run`.
+  // Adds the bytecode of the command line.
   copy("dist/src/commonjs", "dist/src/commonjs");
   for (const { path } of runtimeLibraries()) copy(path, path, (file) => !unused.test(relative(join(root, path), file)));
   outputOf(["chmod", "-R", "u+w,go-w,a+rX", folder]);

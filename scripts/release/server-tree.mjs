@@ -8,14 +8,13 @@ import { root } from "../setup.mjs";
 const read = (...path) => readFileSync(join(root, ...path), "utf8");
 
 /** Writes all that is the same on every platform, except for package.json and node_modules. */
-export async function stageServer(folder) {
-  const built = ["server", "console", "src/main.js", "src/commonjs", "THIRD-PARTY-LICENSES"];
+export function stageServer(folder) {
+  const built = ["server", "console", "src/main.js", "src/cli/main.js", "src/commonjs", "THIRD-PARTY-LICENSES"];
   if (existsSync(join(root, "dist/commit.json"))) built.push("commit.json");
   for (const path of ["LICENSE", "proto", ...built.map((name) => `dist/${name}`)]) {
     // Bytecode suits only the Node.js of this machine.
     cpSync(join(root, path), join(folder, path), { recursive: true, filter: (file) => !file.endsWith(".bytecode") });
   }
-  await bundleModules(folder);
   const listed = read("dist/THIRD-PARTY-LICENSES");
   for (const { path, os } of runtimeLibraries()) {
     const [title, ...texts] = licenseOf(path);
@@ -38,34 +37,4 @@ function licenseOf(library) {
   if (files.length === 0 && license === undefined) throw new Error(`cannot pack ${name}: it has no licence`);
   const credit = files.length === 0 && author ? [`Author: ${author.name ?? author}\n`] : [];
   return [`=== ${name} ${version}: ${license}\n`, ...credit, ...files.map((file) => read(library, file))];
-}
-
-/**
- * Bundles what a checkout runs as compiled modules: the command line, and the thread that compresses snapshots. Each
- * dynamic import becomes a file, so a command still loads only the code and the libraries that it needs.
- */
-async function bundleModules(folder) {
-  // A fresh clone has esbuild only after the build.
-  const { build } = await import("esbuild");
-  // `installedProgram` starts the programs of dist/server if its own file ends with .cjs.
-  const contents = read("dist/src/system/installation.js").replaceAll("import.meta.url", '($& + ".cjs")');
-  const setup = ({ onLoad }) => onLoad({ filter: /system.installation\.js$/ }, () => ({ contents }));
-  await build({
-    absWorkingDir: root,
-    entryPoints: ["dist/src/cli/main.js", "dist/src/storage/snapshot/compression-job.js"],
-    outdir: join(folder, "dist/src"),
-    // As deep as src/cli/run, which finds the guardian by a relative path.
-    chunkNames: "cli/bundles/[name]-[hash]",
-    bundle: true,
-    splitting: true,
-    platform: "node",
-    target: "node20",
-    format: "esm",
-    packages: "external",
-    external: ["../main.js"],
-    // For the CommonJS files of the client.
-    banner: { js: 'import NodeModule from "node:module"; const require = NodeModule.createRequire(import.meta.url);' },
-    plugins: [{ name: "installation", setup }],
-    logLevel: "warning",
-  });
 }

@@ -16,9 +16,7 @@ if (args[0] === "serve") {
   // A node parses its own flags, and exits on SIGTERM.
   process.argv.splice(2, 1);
   await import("../main.ts");
-} else if (commandIn(args) === "run") {
-  (createRequire(import.meta.url)("../commonjs/cli/run/bundles.js") as typeof Bundles).runBundle("main");
 } else {
-  const [{ execute }, { newProgram }] = await Promise.all([import("./root.ts"), import("./program.ts")]);
-  await execute(newProgram());
+  const { runBundle } = createRequire(import.meta.url)("../commonjs/cli/run/bundles.js") as typeof Bundles;
+  runBundle(commandIn(args) === "run" ? "main" : "commands");
 }

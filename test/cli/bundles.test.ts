@@ -1,4 +1,4 @@
-// `lockmgr run` starts from its bundles. The other tests of `run` show that it works; these show what it loads.
+// The command line starts from its bundles. Its other tests show that it works; these show what it loads.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -46,6 +46,13 @@ test("run loads only its bundle, whichever global options precede it", () => {
   });
 });
 
+test("the other commands load only their bundle", () =>
+  withCopy((copy) => {
+    const args = [join(copy, "dist/src/cli/main.js"), "status", "--help"];
+    const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: copy, encoding: "utf8" });
+    assert.match(stdout, "Usage: lockmgr status", stderr);
+  }));
+
 test("run works without its bytecode, and with bytecode that V8 rejects", () =>
   withCopy((copy) => {
     const file = (createRequire(import.meta.url)(join(copy, folder, "bundles.js")) as typeof Bundles).bytecodeFile(
@@ -57,7 +64,7 @@ test("run works without its bytecode, and with bytecode that V8 rejects", () =>
     assertReachesRun(copy, []);
   }));
 
-test("only the thread of the client contains grpc-js, and no bundle contains string-width", () => {
+test("only the thread of the client contains grpc-js, and no bundle of run contains string-width", () => {
   const containing = (text: string) =>
     ["main", "thread", "guardian"].filter((name) =>
       readFileSync(join(root, folder, `${name}.js`), "utf8").includes(text),

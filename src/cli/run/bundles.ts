@@ -1,4 +1,4 @@
-// Runs the bundles of `lockmgr run`. `scripts/bundle-run.mjs` puts this module beside them, as CommonJS. The build also
+// Runs the bundles of `lockmgr`. `scripts/bundle-cli.mjs` puts this module beside them, as CommonJS. The build also
 // stores their bytecode, for its own Node.js. Every other Node.js compiles the source. Loading code takes most of the
 // time of a run, but it writes no cache: a job of root must not load code from a shared temporary directory.
 
@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Script } from "node:vm";
 
-type Bundle = "main" | "thread";
+type Bundle = "main" | "commands" | "thread";
 
 /** V8 rejects the bytecode of another version or of other flags, but not that of another platform. */
 export const bytecodeFile = (name: Bundle): string =>

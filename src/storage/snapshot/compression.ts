@@ -6,7 +6,7 @@ import type { Piscina } from "piscina";
 import type { SnapshotChunk, SnapshotSlice } from "../../actors/core/messages.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
-import { installedFile } from "../../system/installation.ts";
+import { installedProgram } from "../../system/installation.ts";
 import * as job from "./compression-job.ts";
 
 export interface SnapshotCompressor {
@@ -30,7 +30,7 @@ export function openCompressor(isSealed = false): SnapshotCompressor {
   let pool: Piscina | null = null;
   const runInPool = <Result>(name: keyof typeof job, task: unknown, bytes: Uint8Array): Promise<Result> => {
     pool ??= new (loadPiscina())({
-      filename: installedFile("dist/src/storage/snapshot/compression-job.js").href,
+      filename: installedProgram("storage/snapshot/compression-job").href,
       minThreads: 0,
       maxThreads: 1,
       // Longer than the time between two snapshots under load.

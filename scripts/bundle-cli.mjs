@@ -1,6 +1,6 @@
-// Bundles the three programs of `lockmgr run`: the command, the thread of its client, and its guardian. Each run starts
-// all of them, and would spend most of its time in finding and compiling modules. `npm run build` and the Dockerfile
-// run this after the compiler. `src/cli/run/bundles.ts` loads the results.
+// Bundles the command line, which would spend most of its time in finding and compiling modules: `lockmgr run`, its
+// guardian, the other commands, and the thread of their client. `npm run build` and the Dockerfile run this after the
+// compiler. `src/cli/run/bundles.ts` loads the results.
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -13,11 +13,11 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const folder = join(root, "dist/src/commonjs/cli/run");
 const licence = readFileSync(join(root, "node_modules", "commander", "LICENSE"), "utf8");
 
-/** Replaces a module with this CommonJS text. */
-const replacing = (filter, contents) => ({
-  name: "replacing",
-  setup: ({ onLoad }) => onLoad({ filter }, () => ({ contents })),
-});
+const threadModule = 'exports.threadSource = "require(" + JSON.stringify(__filename) + ").runBundle(`thread`)";';
+const threadFromBundle = {
+  name: "thread",
+  setup: ({ onLoad }) => onLoad({ filter: /thread\.bundle\.cjs$/ }, () => ({ contents: threadModule })),
+};
 
 const common = {
   absWorkingDir: root,
@@ -29,11 +29,11 @@ const common = {
   logLevel: "warning",
   minifyWhitespace: true,
   lineLimit: 120,
-  // For koffi and the guardian, which are found relative to src/cli/run.
+  // For koffi and the guardian, which are found relative to src/cli/run. `installedProgram` reads its ending.
   define: { "import.meta.url": "moduleUrl" },
 };
 const preamble = `"use strict";
-const moduleUrl = new URL("../../../cli/run/", require("node:url").pathToFileURL(__filename));`;
+const moduleUrl = new URL("../../../cli/run/bundle.cjs", require("node:url").pathToFileURL(__filename)).href;`;
 const asFunction = { banner: { js: `(function (require, __filename) { ${preamble}` }, footer: { js: "})" } };
 
 // V8 would accept old bytecode for a new source of the same length.
@@ -49,12 +49,15 @@ await Promise.all([
     ...asFunction,
     entryPoints: ["dist/src/cli/run/main.js"],
     footer: { js: `})\n/*! This file contains Commander.\n\n${licence}*/` },
-    plugins: [
-      replacing(
-        /thread\.bundle\.cjs$/,
-        'exports.threadSource = "require(" + JSON.stringify(__filename) + ").runBundle(`thread`)";',
-      ),
-    ],
+    plugins: [threadFromBundle],
+  }),
+  build({
+    ...common,
+    ...asFunction,
+    entryPoints: { commands: "dist/src/cli/commands/main.js" },
+    // Few commands need these.
+    external: ["@grpc/proto-loader", "@peculiar/x509", "lmdb", "reflect-metadata"],
+    plugins: [threadFromBundle],
   }),
   build({
     ...common,
@@ -72,7 +75,7 @@ await Promise.all([
 ]);
 
 const bundles = createRequire(import.meta.url)(join(folder, "bundles.js"));
-for (const name of ["main", "thread"]) {
+for (const name of ["main", "commands", "thread"]) {
   // Otherwise V8 compiles a function only at its first call. The bytecode is valid for the flags at the time of saving.
   setFlagsFromString("--no-lazy");
   const script = bundles.compile(name);
