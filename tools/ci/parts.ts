@@ -16,6 +16,8 @@ export interface Part {
   readonly tools: readonly Tool[];
   /** It tests timers, so it runs after the parts that compute. */
   readonly isTimed?: true;
+  /** It tests what talks to nodes, so those run with THREADS=shared, which halves their work. */
+  readonly hasLightNodes?: true;
 }
 
 /** The command that prints the version of each tool. */
@@ -103,6 +105,8 @@ const interop = (
   tools,
 });
 
+const withLightNodes = (part: Part): Part => ({ ...part, hasLightNodes: true });
+
 const night = (name: string, commands: readonly string[]): Part => ({
   name,
   when: "nightly",
@@ -160,12 +164,12 @@ export const parts: readonly Part[] = [
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
 
-  ...(["java", "go", "python", "typescript"] as const).flatMap(partsOf),
+  ...(["java", "go", "python", "typescript"] as const).flatMap(partsOf).map(withLightNodes),
   folder("cluster", commandLine),
-  folder("cli", commandLine, ["shells", "terminal"]),
+  withLightNodes(folder("cli", commandLine, ["shells", "terminal"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
-  folder("sdk", commandLine),
+  withLightNodes(folder("sdk", commandLine)),
   folder("tooling", sdk),
   folder("released", [...commandLine, "tools/migrate/"]),
   suite(
@@ -186,11 +190,13 @@ export const parts: readonly Part[] = [
     name: "charts",
     commands: ["npm run charts"],
   },
-  interop("spring", ["spring"], {
-    tests: ["test/interop/spring/"],
-    inputs: [...server, ...clients.java.sources],
-    tools: ["java"],
-  }),
+  withLightNodes(
+    interop("spring", ["spring"], {
+      tests: ["test/interop/spring/"],
+      inputs: [...server, ...clients.java.sources],
+      tools: ["java"],
+    }),
+  ),
   interop("together", ["together"], {
     tests: ["test/interop/clients/"],
     inputs: [...server, ...allClients],

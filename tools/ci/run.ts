@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { failure, runCommand, sum, type Tally } from "./command.ts";
 import { fingerprintOf, readFiles, strayTests } from "./inputs.ts";
+import { hasSpareTime, runInLanes } from "./lanes.ts";
 import type { Part } from "./parts.ts";
 import { Passes } from "./passes.ts";
 
@@ -19,12 +20,12 @@ export interface Run {
   readonly print: (line: string) => void;
 }
 
-/** The parts wait about as long as they compute. With more at a time, short leases expire. */
-const partsAtOnce = 2;
+/** With more parts at a time, short leases expire whenever all of them compute. */
+const usualLanes = { least: 2, most: 4, hasSpareTime };
 /** It only ends commands that hang. */
 const commandMsMax = 3_600_000;
 /** These change what a part tests. */
-const clearedVariables = { PAGES: undefined, RELEASES: undefined, UPDATE_GOLDENS: undefined };
+const clearedVariables = { PAGES: undefined, RELEASES: undefined, TEST_THREADS: undefined, UPDATE_GOLDENS: undefined };
 
 /** Returns whether all has passed. */
 export async function runParts({ root, table, selected, usesPasses, passesFolder, limitMs, print }: Run) {
@@ -46,7 +47,8 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
   async function runPart(part: Part): Promise<void> {
     const partStartedAt = performance.now();
     const results: Tally[] = [];
-    for (const command of part.commands) {
+    for (const plain of part.commands) {
+      const command = part.hasLightNodes ? `TEST_THREADS=shared ${plain}` : plain;
       print(`[${part.name}] $ ${command}`);
       const leftMs = Math.min(commandMsMax, startedAt + limitMs - performance.now());
       const options = { cwd: root, env, limitMs: leftMs, printsCounts: part.tests.length > 0 };
@@ -65,15 +67,10 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
   }
 
   // A nightly part fills the machine by itself.
-  const lanes = Array.from({ length: pending.some(({ when }) => when === "nightly") ? 1 : partsAtOnce });
+  const lanes = pending.some(({ when }) => when === "nightly") ? { ...usualLanes, least: 1, most: 1 } : usualLanes;
   for (const group of [pending.filter(({ isTimed }) => !isTimed), pending.filter(({ isTimed }) => isTimed)]) {
-    // The lanes share one iterator, so each part runs once.
-    const queue = group.values();
-    await Promise.all(
-      lanes.map(async () => {
-        for (const part of queue) await runPart(part);
-      }),
-    );
+    const jobs = group.map((part) => () => runPart(part));
+    await runInLanes(jobs, lanes);
   }
 
   const total = sum(tallies);

@@ -64,6 +64,8 @@ export interface LaunchOptions {
 }
 
 const program = fileURLToPath(new URL("../../../src/main.js", import.meta.url));
+/** The parts of `.ci/run` that test clients set TEST_THREADS=shared. */
+const inherited = { PATH: process.env.PATH, THREADS: process.env.TEST_THREADS };
 const outputMax = 256 * 1024;
 /** Starting a node takes much processor time, and up to nine nodes start at once. */
 const startMsMax = 2 * patienceMs;
@@ -141,7 +143,7 @@ export function spawnChild(command: readonly string[], options: SpawnOptions) {
   return child;
 }
 
-/** Starts a node; `untilReady` waits for it. Of this process's environment it gets only PATH. */
+/** Starts a node; `untilReady` waits for it. Of this process's environment it gets only `inherited`. */
 export function launch(site: Site, options: LaunchOptions = {}): NodeProcess {
   const command = [
     options.executable ?? process.execPath,
@@ -149,7 +151,7 @@ export function launch(site: Site, options: LaunchOptions = {}): NodeProcess {
     options.program ?? program,
     ...(options.args ?? []),
   ];
-  const child = spawnChild(command, { env: { PATH: process.env.PATH ?? "", ...site.env, ...options.env } });
+  const child = spawnChild(command, { env: { ...inherited, ...site.env, ...options.env } });
   const ended = new Promise<Ended>((resolve) => {
     // "close" is emitted after the last output, "exit" possibly before it.
     child.once("close", (code, signal) => {
@@ -171,7 +173,7 @@ export function launch(site: Site, options: LaunchOptions = {}): NodeProcess {
 }
 
 /** Resolves when `/readyz` reports that the node can reach a leader. Rejects if the node ends before that. */
-export const untilReady = (node: NodeProcess): Promise<NodeProcess> => pollUntilReady(node, 20);
+export const untilReady = (node: NodeProcess): Promise<NodeProcess> => pollUntilReady(node, 60);
 
 export async function pollUntilReady(node: NodeProcess, intervalMs: number): Promise<NodeProcess> {
   const giveUpAt = performance.now() + startMsMax;
