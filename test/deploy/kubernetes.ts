@@ -61,7 +61,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
   const etcd = `http://127.0.0.1:${etcdPort}`;
   const token = randomUUID();
   const authority = newAuthority();
-  const { cert, key } = authority.issue({ ips: ["127.0.0.1"] });
+  const { cert, key } = authority.issue({ ips: ["127.0.0.1"], isRsa: true });
   const keyFile = file("server.key", key);
   const kubeconfig = file(
     "kubeconfig",

@@ -1,6 +1,6 @@
 // Certificates for tests: an authority signs any number of them, and `writeCertificates` stores them as files.
 
-import { generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync, sign as signBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import forge from "node-forge";
@@ -19,6 +19,8 @@ interface Content {
   readonly ips?: readonly string[];
   readonly uris?: readonly string[];
   readonly isServerOnly?: boolean;
+  /** By default, its key is on the curve P-256, because creating an RSA key takes long. */
+  readonly isRsa?: boolean;
   /** By default, it is valid from an hour ago until in an hour. */
   readonly validFrom?: Date;
   readonly validTo?: Date;
@@ -70,27 +72,38 @@ function authorityOf(name: string, issuer: Issuer | null, validTo?: Date): Autho
 }
 
 /** `issuer` is null for a certificate that signs itself. */
-function sign({ name, validFrom, validTo }: Content, extensions: object[], issuer: Issuer | null): Certificate {
-  const { publicKey, privateKey: key } = newKeys();
+function sign({ name, validFrom, validTo, isRsa }: Content, extensions: object[], issuer: Issuer | null): Certificate {
+  const { publicKey, privateKey } = isRsa
+    ? generateKeyPairSync("rsa", { modulusLength: 2048 })
+    : generateKeyPairSync("ec", { namedCurve: "P-256" });
   const subjectOf = (common = "") => (common === "" ? [] : [{ name: "commonName", value: common }]);
   const certificate = forge.pki.createCertificate();
-  certificate.publicKey = forge.pki.publicKeyFromPem(publicKey);
   certificate.serialNumber = `01${(serial++).toString(16).padStart(8, "0")}`;
   certificate.validity.notBefore = validFrom ?? new Date(Date.now() - hourMs);
   certificate.validity.notAfter = validTo ?? new Date(Date.now() + hourMs);
   certificate.setSubject(subjectOf(name));
   certificate.setIssuer(subjectOf(issuer?.name ?? name));
   certificate.setExtensions(extensions);
-  certificate.sign(forge.pki.privateKeyFromPem(issuer?.key ?? key), forge.md.sha256.create());
-  return { cert: forge.pki.certificateToPem(certificate), key };
+  const key = String(privateKey.export({ type: "pkcs8", format: "pem" }));
+  return { cert: signedWith(issuer?.key ?? key, certificate, publicKey.export({ type: "spki", format: "der" })), key };
 }
 
-const newKeys = () =>
-  generateKeyPairSync("rsa", {
-    modulusLength: 2048,
-    publicKeyEncoding: { type: "spki", format: "pem" },
-    privateKeyEncoding: { type: "pkcs8", format: "pem" },
-  });
+/** node-forge knows only RSA, so this replaces the key, the algorithm and the signature (RFC 5280 §4.1). */
+function signedWith(issuerKey: string, certificate: forge.pki.Certificate, publicKey: Buffer): string {
+  const { asn1, jsbn, pem, pki } = forge;
+  const element = (type: forge.asn1.Type, value: string | forge.asn1.Asn1[]) =>
+    asn1.create(asn1.Class.UNIVERSAL, type, Array.isArray(value), value);
+  const ecdsaWithSha256 = "1.2.840.10045.4.3.2";
+  const algorithm = element(asn1.Type.SEQUENCE, [element(asn1.Type.OID, asn1.oidToDer(ecdsaWithSha256).getBytes())]);
+  certificate.publicKey = pki.rsa.setPublicKey(jsbn.BigInteger.ONE, jsbn.BigInteger.ONE);
+  certificate.signatureOid = certificate.siginfo.algorithmOid = ecdsaWithSha256;
+  const content = pki.certificateToAsn1(certificate).value[0] as forge.asn1.Asn1;
+  Object.assign(content.value, { 2: algorithm, 6: asn1.fromDer(publicKey.toString("binary")) });
+  const bytes = signBytes("sha256", Buffer.from(asn1.toDer(content).getBytes(), "binary"), issuerKey);
+  const signature = element(asn1.Type.BITSTRING, `\0${bytes.toString("binary")}`);
+  const body = asn1.toDer(element(asn1.Type.SEQUENCE, [content, algorithm, signature])).getBytes();
+  return pem.encode({ type: "CERTIFICATE", body });
+}
 
 /** Writes the files of a node. `directory` is created. */
 export function writeCertificates(directory: string, { cert, key }: Certificate, ...trusted: Authority[]): TlsFiles {

@@ -15,7 +15,11 @@ export function protect(
   const authority = newAuthority();
   const names = { ips: ["127.0.0.1"], dns: ["locks.example.com"] };
   const node = writeCertificates(join(directory, "node"), authority.issue(names), authority);
-  const client = writeCertificates(join(directory, "client"), authority.issue({ dns: ["client"] }), authority);
+  const client = writeCertificates(
+    join(directory, "client"),
+    authority.issue({ dns: ["client"], isRsa: true }),
+    authority,
+  );
   const tokens = [`sha256:${createHash("sha256").update(token).digest("hex")}`];
   const accessFile = join(directory, "access.json");
   const principals = { client: { tokens, certificates: ["client"], manage: [""] } };

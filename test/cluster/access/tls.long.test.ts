@@ -31,7 +31,7 @@ test("nodes with mutual TLS grant locks, and a node joins them with its token", 
   writeFileSync(files.access, JSON.stringify(access));
   writeFileSync(files.token, `${token}\n`);
   const names = { ips: ["127.0.0.1"], dns: [serverName] };
-  const { cert, key, ca } = writeCertificates(directory, authority.issue(names), authority);
+  const { cert, key, ca } = writeCertificates(directory, authority.issue({ ...names, isRsa: true }), authority);
   const secure = { THREADS: "shared", TLS_CERT: cert, TLS_KEY: key, TLS_CA: String(ca), ACCESS_FILE: files.access };
 
   const sites = await planSites(4, directory);

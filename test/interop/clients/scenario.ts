@@ -57,6 +57,8 @@ export interface Service {
   /** The spans that the nodes have exported. */
   readonly spans?: readonly CollectedSpan[];
   readonly entrance?: Entrance;
+  /** The other client, if it outlasts the scenario. */
+  readonly other?: Client;
 }
 
 export interface Proof {
@@ -149,12 +151,21 @@ export async function runScenarios(
   service: Service,
 ): Promise<void> {
   const shared = new ReusedDriver(command);
+  let other: Client | undefined;
   for (const scenario of scenarios) {
+    // A client starts a thread, which costs more than most scenarios. It can stay unless the nodes are disturbed.
+    if (scenario.nodes === undefined) other ??= await connectOther(service);
+    const used = other !== undefined && scenario.nodes === undefined ? { ...service, other } : service;
     const own = scenario.env && new ReusedDriver(["env", ...scenario.env, ...command]);
-    await report.rule(scenario.rule, () => runScenario(scenario, own ?? shared, service));
+    await report.rule(scenario.rule, () => runScenario(scenario, own ?? shared, used));
     await own?.stop();
   }
-  await shared.stop();
+  await Promise.all([shared.stop(), other?.close()]);
+}
+
+function connectOther({ cluster, entrance }: Service): Promise<Client> {
+  const endpoints = cluster.sites.map(({ grpc }) => grpc);
+  return connect(endpoints, { ...patient, ...(entrance && optionsFor(entrance.proof)), owner: "other" });
 }
 
 /** For the driver of a release, which may not be able to connect a second client. */
@@ -192,8 +203,7 @@ export async function replaceNode(cluster: Cluster): Promise<void> {
 
 async function runOnce(scenario: Scenario, driver: Loan, service: Service): Promise<void> {
   const { cluster, spans = [], entrance } = service;
-  const endpoints = cluster.sites.map(({ grpc }) => grpc);
-  const other = await connect(endpoints, { ...patient, ...(entrance && optionsFor(entrance.proof)), owner: "other" });
+  const other = service.other ?? (await connectOther(service));
   const ports = entrance === undefined ? cluster.sites.map(({ grpcPort }) => grpcPort) : [entrance.port];
   const proxies = await Promise.all(ports.map((port) => startProxy(port)));
   const hang = pause(2 * patienceMs, undefined, { ref: false }).then(() =>
@@ -211,7 +221,11 @@ async function runOnce(scenario: Scenario, driver: Loan, service: Service): Prom
   } catch (error) {
     throw new Error(`${(error as Error).stack}\n${driver.stderr()}`, { cause: error });
   } finally {
-    await Promise.all([isReusable || driver.kill(), other.close(), ...proxies.map((proxy) => proxy.close())]);
+    await Promise.all([
+      isReusable || driver.kill(),
+      other === service.other || other.close(),
+      ...proxies.map((proxy) => proxy.close()),
+    ]);
   }
 }
 

@@ -18,7 +18,7 @@ import { host, until } from "../streams.ts";
 const test = suite("transport/security certificates");
 
 const [first, second] = [newAuthority("first"), newAuthority("second")];
-const ofServer = first.issue({ ips: [host] });
+const ofServer = first.issue({ ips: [host], isRsa: true });
 const ofClient = first.issue({ name: "client" });
 
 /** A server that sends everything back, and closes with `stop`. */
@@ -165,7 +165,7 @@ test("a file that is half written, or does not fit, changes nothing", async () =
   const { certificates, port, logged, stop } = await serve(files);
   const original = readFileSync(files.cert, "utf8");
   const next = second.issue({ ips: [host] });
-  for (const content of [next.cert, next.cert.slice(0, 500), ""]) {
+  for (const content of [next.cert, next.cert.slice(0, -100), ""]) {
     writeFileSync(files.cert, content);
     certificates.check();
     certificates.check();
