@@ -1,7 +1,7 @@
 // Builds the modules in clients/java once for all parts, and finds the tools of Java.
 
 import assert from "node:assert/strict";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
@@ -35,7 +35,7 @@ const hasFailedToDownload = ({ code, output }: RunResult) =>
 export function maven(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const env = { MAVEN_OPTS: [...quickStart, process.env.MAVEN_OPTS ?? ""].join(" "), ...options.env };
   // Without --update-snapshots, Maven remembers a failed download for a day.
-  const flags = ["--batch-mode", "--no-transfer-progress", "--update-snapshots"];
+  const flags = ["--batch-mode", "--no-transfer-progress", "--update-snapshots", `-DargLine=${quickStart.join(" ")}`];
   const all = { cwd: javaFolder, withinMs: buildMsMax, ...options, env };
   return runFetching("mvn", [...flags, ...args], all, hasFailedToDownload);
 }
@@ -88,6 +88,28 @@ export async function javac(classpath: string, classes: string, files: readonly 
   const { code, output } = await run("javac", [...flags, "-cp", classpath, "-d", classes, ...files]);
   assert.equal(code, 0, output);
 }
+
+export const pomOf = (name: string, content: string): string =>
+  `<project><modelVersion>4.0.0</modelVersion>${coordinatesOf(`example:${name}:1`)}${content}</project>`;
+
+/** Turns GROUP:ARTIFACT:VERSION into XML. */
+export function coordinatesOf(text: string): string {
+  const [group, artifact, version] = text.split(":");
+  return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`;
+}
+
+/** Copies the dependencies of a POM into a folder of the shared cache. Returns null on success, otherwise the error. */
+export const downloadLibraries = (
+  folder: string,
+  pom: string,
+  options: readonly string[] = [],
+): Promise<string | null> =>
+  installOnce(folder, async (cwd) => {
+    writeFileSync(join(cwd, "pom.xml"), pom);
+    const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
+    const { code, output } = await maven([goal, `-DoutputDirectory=${cwd}`, ...options], { cwd });
+    return code === 0 ? null : output;
+  });
 
 /** After `classpathGoal`. */
 export const dependenciesOf = (folder: string): string => readFileSync(join(folder, "target", "classpath"), "utf8");

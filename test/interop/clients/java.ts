@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, delimiter, dirname, join } from "node:path";
+import { delimiter, dirname, join, relative } from "node:path";
 import { pairsClasspath } from "../../../bench/libraries/languages.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
@@ -15,11 +15,14 @@ import { type Command, startDriver } from "./driver.ts";
 import {
   buildJava,
   classpathGoal,
+  coordinatesOf,
   dependenciesOf,
   findJdk21,
   installArguments,
+  javac,
   javaFolder,
   maven,
+  pomOf,
   quickStart,
   repositoryOption,
 } from "./java-build.ts";
@@ -33,6 +36,9 @@ const boms: Readonly<Record<string, readonly string[]>> = {
 };
 
 const server = join(root, "dist", "src", "cli", "main.js");
+const replica = join(replicaFolder, "Replica.java");
+const benchmarkFolder = join(root, "bench", "libraries", "java");
+const guardFolder = join(root, "test", "interop", "guards", "postgres", "java");
 
 function stdoutOf({ code, output, stdout }: RunResult): string {
   assert.equal(code, 0, withErrorsFirst(output));
@@ -86,23 +92,19 @@ const rehearse = (command: readonly string[]): Promise<void> =>
 const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8");
 
 export const javaChecks = {
-  "all modules pass their tests and linters": async (endpoint: string) => {
+  "all modules pass their tests": async (endpoint: string) => {
     const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
-    // These goals compile nothing, so other parts can run the classes at the same time.
-    assertTested(await maven([...lintGoals, "surefire:test", repositoryOption], { env }));
+    // This goal compiles nothing, so other parts can run the classes at the same time.
+    assertTested(await maven(["surefire:test", repositoryOption], { env }));
   },
-  "the example of a replica compiles without warnings, and passes the linters": async () => {
-    const cwd = temporaryDirectory();
-    cpSync(javaFolder, cwd, { recursive: true, filter: (path) => !["target", "src"].includes(basename(path)) });
-    cpSync(join(replicaFolder, "Replica.java"), join(cwd, "src/test/java/Replica.java"));
-    await lintProgram(clientClasspath(), "src/test/java/Replica.java", cwd);
-  },
-  "the program of the benchmark compiles without warnings, and passes the linters": async () => {
-    await lintProgram(await pairsClasspath(javaFolder), "Pairs.java", join(root, "bench", "libraries", "java"));
+  "all modules, the example of a replica, the benchmark and the tests of the guard pass the linters": lint,
+  "the example of a replica and the benchmark compile without warnings": async () => {
+    const args = ["-Xlint:all,-path,-try", "-Werror", replica, join(benchmarkFolder, "Pairs.java")];
+    await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
   },
   [replicaRule]: (endpoint: string) =>
-    checkReplica(["java", ...quickStart, "-cp", clientClasspath(), join(replicaFolder, "Replica.java")], endpoint),
-  "the tests for virtual threads pass on a JDK that has them": testVirtualThreads,
+    checkReplica(["java", ...quickStart, "-cp", clientClasspath(), replica], endpoint),
+  "the client's tests for virtual threads pass on a JDK that has them": testVirtualThreads,
 };
 
 export const javaPageChecks = {
@@ -114,18 +116,21 @@ export const javaPageChecks = {
   "the test of docs/use/TESTING.md passes in a new project, in several JVMs at once": runKitExample,
 };
 
-const lintGoals = ["-Plint", "spotless:check", "checkstyle:check"];
-
 function clientClasspath(): string {
   const client = join(javaFolder, "client");
   return [join(client, "target", "classes"), dependenciesOf(client)].join(delimiter);
 }
 
-/** `cwd` has the POM with the linters. */
-async function lintProgram(classpath: string, file: string, cwd: string): Promise<void> {
-  const flags = [...quickStart.map((flag) => `-J${flag}`), "-Xlint:all,-path,-try", "-Werror", "-proc:none"];
-  stdoutOf(await run("javac", [...flags, "-cp", classpath, "-d", temporaryDirectory(), file], { cwd }));
-  stdoutOf(await maven([...lintGoals, "--non-recursive"], { cwd }));
+/** One project has all others as its modules, because loading the linters costs more than running them. */
+async function lint(): Promise<void> {
+  const cwd = emptyBuildFolder("java-lint");
+  cpSync(replica, join(cwd, "src/test/java/Replica.java"));
+  cpSync(join(javaFolder, "checkstyle.xml"), join(cwd, "checkstyle.xml"));
+  const path = `<relativePath>${relative(cwd, javaFolder)}</relativePath>`;
+  const parent = `<parent>${coordinatesOf("lockmgr:lockmgr-parent:[0,1000)")}${path}</parent>`;
+  const modules = [javaFolder, benchmarkFolder, guardFolder].map((folder) => relative(cwd, folder));
+  writeFileSync(join(cwd, "pom.xml"), pomOf("all", parent + modulesOf(modules)));
+  stdoutOf(await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd }));
 }
 
 /** Returns the number of skipped tests. */
@@ -143,6 +148,7 @@ async function testVirtualThreads(endpoint: string): Promise<void> {
   if (jdk.folder === null) return console.log(`NOT TESTED: virtual threads in the Java client: ${jdk.reason}`);
   const args = [
     "surefire:test",
+    "--projects=client",
     "-Dgroups=virtual-threads",
     `-Djvm=${join(jdk.folder, "bin", "java")}`,
     repositoryOption,
@@ -167,8 +173,7 @@ async function runExamples(examples: readonly Placed<Block>[]): Promise<void> {
     const managed = `<dependencyManagement><dependencies>${imported.map(bomOf).join("")}</dependencies></dependencyManagement>`;
     writeFileSync(join(cwd, name, "pom.xml"), pomOf(name, `${managed}<dependencies>${dependency}</dependencies>`));
   }
-  const modules = Object.keys(boms).map((name) => `<module>${name}</module>`);
-  writeFileSync(join(cwd, "pom.xml"), pomOf("all", `<packaging>pom</packaging><modules>${modules.join("")}</modules>`));
+  writeFileSync(join(cwd, "pom.xml"), pomOf("all", modulesOf(Object.keys(boms))));
   stdoutOf(await maven([...classpathGoal, repositoryOption], { cwd }));
 
   const programs = examples.map(({ language, line, text, version, endpoint }) => {
@@ -182,19 +187,30 @@ async function runExamples(examples: readonly Placed<Block>[]): Promise<void> {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, source);
   }
-  const files = programs.map(({ file }) => file);
-  const classpath = (project: string) => ["-cp", [".", dependenciesOf(join(cwd, project))].join(delimiter)];
-  stdoutOf(await run("javac", ["-encoding", "UTF-8", ...classpath("plain"), ...files], { cwd }));
+  const runner = join(cwd, "Runner.java");
+  writeFileSync(runner, runnerSource);
+  const classpath = (project: string) => [cwd, dependenciesOf(join(cwd, project))].join(delimiter);
+  await javac(classpath("plain"), cwd, [runner, ...programs.map(({ file }) => file)]);
   const runnable = programs.filter(({ runs }) => runs);
-  const runs = [
-    ...runnable.map((program) => ({ ...program, project: "plain" })),
-    { ...at(runnable, 0), project: "managed" },
-  ];
-  for (const { name, text, project } of runs) {
-    const printed = stdoutOf(await run("java", [...quickStart, ...classpath(project), name], { cwd }));
-    assert.ok(isShown(printed, printsOf(text)), `${name}: expected\n${printsOf(text)}\nprinted\n${printed}`);
+  for (const [project, chosen] of Object.entries({ plain: runnable, managed: [at(runnable, 0)] })) {
+    const args = [...quickStart, "-cp", classpath(project), "Runner", ...chosen.map(({ name }) => name)];
+    const outputs = stdoutOf(await run("java", args, { cwd })).split("\f");
+    for (const [index, { name, text }] of chosen.entries()) {
+      const printed = at(outputs, index + 1);
+      assert.ok(isShown(printed, printsOf(text)), `${name}: expected\n${printsOf(text)}\nprinted\n${printed}`);
+    }
   }
 }
+
+/** Runs programs in one JVM, each after a form feed. A thread that one of them leaves behind keeps it from ending. */
+const runnerSource = `public class Runner {
+  public static void main(String[] names) throws Exception {
+    for (var name : names) {
+      System.out.print("\\f");
+      Class.forName(name).getMethod("main", String[].class).invoke(null, (Object) new String[0]);
+    }
+  }
+}`;
 
 /** The project has the artifact that the page names, and finds the server in its node_modules. */
 async function runKitExample(): Promise<void> {
@@ -219,20 +235,15 @@ async function runKitExample(): Promise<void> {
   const dependencies = [kit, junit].map((each) => `<dependency>${coordinatesOf(each)}<scope>test</scope></dependency>`);
   const build = /<build>.*?<\/build>/s.exec(parent)?.[0];
   writeFileSync(join(cwd, "pom.xml"), pomOf("app", `<dependencies>${dependencies.join("")}</dependencies>${build}`));
-  const options = ["-Dmaven.compiler.release=17", `-DforkCount=${jvms.length}`, `-DargLine=${quickStart.join(" ")}`];
+  const options = ["-Dmaven.compiler.release=17", `-DforkCount=${jvms.length}`];
   const printed = stdoutOf(await maven(["test", ...options, repositoryOption], { cwd }));
   assert.match(printed, new RegExp(`Tests run: ${jvms.length}, Failures: 0, Errors: 0, Skipped: 0$`, "m"));
 }
 
-const pomOf = (name: string, content: string) =>
-  `<project><modelVersion>4.0.0</modelVersion>${coordinatesOf(`example:${name}:1`)}${content}</project>`;
+const modulesOf = (folders: readonly string[]) =>
+  `<packaging>pom</packaging><modules>${folders.map((folder) => `<module>${folder}</module>`).join("")}</modules>`;
 
 const bomOf = (bom: string) => `<dependency>${coordinatesOf(bom)}<type>pom</type><scope>import</scope></dependency>`;
-
-function coordinatesOf(text: string): string {
-  const [group, artifact, version] = text.split(":");
-  return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`;
-}
 
 /** A block is a whole program, or statements that use a `client`. */
 function programOf(text: string, line: number, endpoint: string): { name: string; source: string } {

@@ -1,18 +1,19 @@
 // Compiles and runs the example for Kotlin's coroutines in docs/use/JAVA.md.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
+import { cachedFolder } from "../../support/cache.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { root, run } from "../../support/run.ts";
-import { classpathGoal, dependenciesOf, javaFolder, maven, quickStart } from "./java-build.ts";
+import { coordinatesOf, dependenciesOf, downloadLibraries, javaFolder, pomOf, quickStart } from "./java-build.ts";
 
 const artifacts = [
-  ["org.jetbrains.kotlin", "kotlin-compiler-embeddable", "2.1.20"],
-  ["org.jetbrains.kotlinx", "kotlinx-coroutines-core-jvm", "1.10.2"],
-] as const;
+  "org.jetbrains.kotlin:kotlin-compiler-embeddable:2.1.20",
+  "org.jetbrains.kotlinx:kotlinx-coroutines-core-jvm:1.10.2",
+];
 
 const patience = `java.time.Duration.ofMillis(${patienceMs})`;
 
@@ -53,7 +54,7 @@ async function runExample(endpoint: string): Promise<void> {
   assert.notEqual(example, text, "the example connects in another way");
   writeFileSync(join(cwd, "Example.kt"), example);
   writeFileSync(join(cwd, "Check.kt"), programWith(endpoint));
-  const compiler = await fetchCompiler(cwd);
+  const compiler = await fetchCompiler();
   const client = join(javaFolder, "client");
   const libraries = compiler.split(delimiter).filter((path) => /kotlin-stdlib|kotlinx-coroutines/.test(path));
   const classpath = [".", join(client, "target", "classes"), dependenciesOf(client), ...libraries].join(delimiter);
@@ -69,15 +70,12 @@ async function runExample(endpoint: string): Promise<void> {
 }
 
 /** Returns the class path of the compiler, which includes the libraries of the example. */
-async function fetchCompiler(cwd: string): Promise<string> {
-  const coordinates = ([group, artifact, version]: readonly string[]): string =>
-    `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`;
-  const dependencies = artifacts.map((each) => `<dependency>${coordinates(each)}</dependency>`).join("");
-  const content = `${coordinates(["example", "kotlin", "1"])}<dependencies>${dependencies}</dependencies>`;
-  writeFileSync(join(cwd, "pom.xml"), `<project><modelVersion>4.0.0</modelVersion>${content}</project>`);
-  const { code, output } = await maven(["--quiet", ...classpathGoal], { cwd });
-  assert.equal(code, 0, output);
-  return dependenciesOf(cwd);
+async function fetchCompiler(): Promise<string> {
+  const folder = cachedFolder("kotlin", ...artifacts);
+  const dependencies = artifacts.map((each) => `<dependency>${coordinatesOf(each)}</dependency>`).join("");
+  assert.equal(await downloadLibraries(folder, pomOf("kotlin", `<dependencies>${dependencies}</dependencies>`)), null);
+  const jars = readdirSync(folder).filter((name) => name.endsWith(".jar"));
+  return jars.map((name) => join(folder, name)).join(delimiter);
 }
 
 export const kotlinChecks = {

@@ -9,13 +9,13 @@ import { basename, delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { type Client, connect } from "../../../src/client/index.ts";
 import { type Release, releasedFile } from "../../../tools/releases.ts";
-import { cachedFolder, emptyBuildFolder, installOnce } from "../../support/cache.ts";
+import { cachedFolder, emptyBuildFolder } from "../../support/cache.ts";
 import { at, type Cluster, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
-import { buildJava, dependenciesOf, javac, javaFolder, maven, quickStart } from "../clients/java-build.ts";
+import { buildJava, dependenciesOf, downloadLibraries, javac, javaFolder, quickStart } from "../clients/java-build.ts";
 
 interface Frameworks {
   readonly boot: string;
@@ -221,23 +221,15 @@ function start(classpath: string, endpoints: string): Instance {
   };
 }
 
-const librariesOf = (frameworks: Frameworks): string =>
-  cachedFolder("spring", frameworks.boot, frameworks.shedlock, readFileSync(join(sources, "pom.xml"), "utf8"));
+const pom = readFileSync(join(sources, "pom.xml"), "utf8");
+const librariesOf = ({ boot, shedlock }: Frameworks): string => cachedFolder("spring", boot, shedlock, pom);
 
 /** Returns null on success, otherwise the error. */
 const download = (frameworks: Frameworks): Promise<string | null> =>
-  installOnce(librariesOf(frameworks), async (target) => {
-    const { code, output } = await maven(
-      [
-        "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-        `-DoutputDirectory=${target}`,
-        `-Dboot.version=${frameworks.boot}`,
-        `-Dshedlock.version=${frameworks.shedlock}`,
-      ],
-      { cwd: sources },
-    );
-    return code === 0 ? null : output;
-  });
+  downloadLibraries(librariesOf(frameworks), pom, [
+    `-Dboot.version=${frameworks.boot}`,
+    `-Dshedlock.version=${frameworks.shedlock}`,
+  ]);
 
 function testsOf(module: string): string[] {
   const folder = join(javaFolder, module, "src", "test", "java");
