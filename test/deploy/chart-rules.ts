@@ -250,7 +250,8 @@ export async function checkUpgrades({ report, kubernetes }: Bench): Promise<void
     const flags = sets.map((set) => `--set '${set}'`).join(" ");
     return kubernetes.must(`helm template locks helm/lockmgr -n ${namespace} --is-upgrade --skip-tests ${flags}`);
   };
-  const upgrade = async (...sets: readonly string[]) => submit(kubernetes, await render(sets), { namespace });
+  const accepted = new Set<string>();
+  const upgrade = async (...sets: readonly string[]) => submit(kubernetes, await render(sets), { namespace, accepted });
   await report.rule("an upgrade may change everything but the identity of the nodes", async () => {
     await submit(kubernetes, await render([]), { namespace, isStored: true });
     for (const set of [

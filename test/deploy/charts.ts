@@ -17,7 +17,7 @@ import { type Bench, checkRegions, checkRouting, checkUpgrades } from "./chart-r
 import { checkFounding } from "./founding.ts";
 import { checkInstallation } from "./installing.ts";
 import { checkKeySets } from "./key-sets.ts";
-import { type Kubernetes, startKubernetes } from "./kubernetes.ts";
+import { goRuntime, type Kubernetes, startKubernetes } from "./kubernetes.ts";
 import { eventually } from "./live.ts";
 import { checkMesh } from "./mesh.ts";
 import { objectsIn, submit } from "./objects.ts";
@@ -44,19 +44,23 @@ process.exit(report.failures() > 0 ? 1 : 0);
 
 async function checkCharts(kubernetes: Kubernetes): Promise<void> {
   const template = ({ chart, release, namespace, args }: Render) =>
-    run("helm", ["template", release, join("helm", chart), "--namespace", namespace, ...args], { cwd: root });
+    run("helm", ["template", release, join("helm", chart), "--namespace", namespace, ...args], {
+      cwd: root,
+      env: goRuntime,
+    });
   for (const chart of ["lockmgr", "lockmgr-istio"]) {
     await report.rule(`helm lint --strict ${chart}`, async () => {
       await kubernetes.must(`helm lint --strict helm/${chart}`);
     });
   }
   const texts = new Map<string, string>();
+  const accepted = new Set<string>();
   for (const render of renders) {
     await report.rule(`renders valid objects: ${render.name}`, async () => {
       const { code, output, stdout } = await template(render);
       equal(code, 0, output);
       texts.set(render.name, stdout);
-      await submit(kubernetes, stdout, render);
+      await submit(kubernetes, stdout, { namespace: render.namespace, accepted });
       // Helm 4 leaves an empty line after each object.
       if (render.golden) compareWithGolden(render.name, stdout.replaceAll(/\n+(?=---\n|$)/g, "\n"));
     });

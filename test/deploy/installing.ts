@@ -33,7 +33,7 @@ export async function checkInstallation({ report, kubernetes }: Bench): Promise<
   );
   await report.rule("the same command upgrades an existing release", async () => {
     match(await must(regionCommand("us-east")), /has been upgraded/);
-    match(await must(`${regionCommand("us-east")} --set config.LOG_LEVEL=debug`), /REVISION: 3/);
+    match(await must(`${regionCommand("us-east")} ${unvalidated} --set config.LOG_LEVEL=debug`), /REVISION: 3/);
   });
   await report.rule("an upgrade that changes a fixed setting is rejected with the reason", async () => {
     for (const [set, why] of [
@@ -68,7 +68,7 @@ export async function checkInstallation({ report, kubernetes }: Bench): Promise<
   });
   await report.rule("a warning is printed if retries.retryOn contains a condition that is not used", async () => {
     const warning = /WARNING: the mesh does not retry after `unavailable`/;
-    doesNotMatch(await must(meshCommand), warning);
-    match(await must(`${meshCommand} --set retries.retryOn=unavailable`), warning);
+    doesNotMatch(await must(`${meshCommand} ${unvalidated}`), warning);
+    match(await must(`${meshCommand} ${unvalidated} --set retries.retryOn=unavailable`), warning);
   });
 }

@@ -41,8 +41,8 @@ export interface Response {
 /** The controllers that act on the objects of the charts. */
 const controllers = ["statefulset", "job", "garbagecollector", "pvc-protection", "serviceaccount", "namespace"];
 
-/** Go programs collect garbage less often, which saves processor time. */
-const GOGC = "400";
+/** Saves processor time: Go programs collect garbage less often, and no idle thread looks for work. */
+export const goRuntime = { GOGC: "400", GOMAXPROCS: "1" };
 
 /** Halves the cost of a helm command. It suits objects that the API server validates strictly in another check. */
 export const unvalidated = "--disable-openapi-validation";
@@ -66,7 +66,12 @@ export async function startKubernetes(): Promise<Kubernetes> {
   const kubeconfig = file(
     "kubeconfig",
     JSON.stringify({
-      clusters: [{ name: "test", cluster: { server, "certificate-authority": file("ca.crt", authority.cert) } }],
+      clusters: [
+        {
+          name: "test",
+          cluster: { server, "disable-compression": true, "certificate-authority": file("ca.crt", authority.cert) },
+        },
+      ],
       users: [{ name: "test", user: { token } }],
       contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
       "current-context": "test",
@@ -77,7 +82,10 @@ export async function startKubernetes(): Promise<Kubernetes> {
   let crash: Error | null = null;
   const start = (program: string, flags: Readonly<Record<string, string | number | boolean>>): void => {
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    const child = spawn(program, args, { env: { PATH: process.env.PATH, GOGC }, stdio: ["ignore", "ignore", "pipe"] });
+    const child = spawn(program, args, {
+      env: { PATH: process.env.PATH, ...goRuntime },
+      stdio: ["ignore", "ignore", "pipe"],
+    });
     let log = "";
     child.stderr.on("data", (chunk) => {
       log = `${log}${chunk}`.slice(-4_000);
@@ -98,7 +106,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
   const overrides = Object.keys(process.env).filter((name) => /^HELM_(KUBE|NAMESPACE|DRIVER)/.test(name));
   const env = {
     ...Object.fromEntries(overrides.map((name) => [name, ""])),
-    GOGC,
+    ...goRuntime,
     KUBECONFIG: kubeconfig,
     KUBECACHEDIR: join(folder, "cache"),
   };
@@ -152,6 +160,10 @@ export async function startKubernetes(): Promise<Kubernetes> {
       "service-cluster-ip-range": "10.96.0.0/16",
       // In a dry run, the service account of a pod does not exist.
       "disable-admission-plugins": "ServiceAccount",
+      // These serve a cluster with many clients, and would only cost processor time here.
+      "enable-priority-and-fairness": false,
+      "watch-cache": false,
+      profiling: false,
     });
     const giveUpAt = performance.now() + patienceMs;
     for (;;) {

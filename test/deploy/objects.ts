@@ -26,19 +26,28 @@ const documentsIn = (manifest: string): readonly { readonly text: string; readon
 
 export const objectsIn = (manifest: string): readonly Rendered[] => documentsIn(manifest).map(({ object }) => object);
 
+interface Submission {
+  readonly namespace: string;
+  readonly isStored?: boolean;
+  readonly accepted?: Set<string>;
+}
+
 /**
  * Applies each object of a manifest, by default as a dry run, and creates its namespace. Throws if the API server
- * rejects one. It gets the rendered text, so it also finds duplicate fields, which kubectl would drop.
+ * rejects one. It gets the rendered text, so it also finds duplicate fields, which kubectl would drop. Dry runs against
+ * the same stored objects can share a set `accepted`, and then send no request twice.
  */
 export async function submit(
   { call }: Kubernetes,
   manifest: string,
-  { namespace: fallback, isStored = false }: { readonly namespace: string; readonly isStored?: boolean },
+  { namespace: fallback, isStored = false, accepted }: Submission,
 ): Promise<void> {
   const apply = async (path: string, text: string, isDryRun: boolean): Promise<void> => {
+    if (accepted?.has(path + text)) return;
     const query = `fieldManager=test&force=true&fieldValidation=Strict${isDryRun ? "&dryRun=All" : ""}`;
     const { status, body } = await call("PATCH", `${path}?${query}`, text);
     if (status >= 300) throw new Error(`${path}: ${JSON.parse(body).message}`);
+    accepted?.add(path + text);
   };
   const documents = documentsIn(manifest);
   ok(documents.length > 0, "the manifest has no objects");

@@ -106,12 +106,13 @@ async function checkValues({ report, kubernetes }: Bench, release: string, old: 
     const values = sample(schema, read(old, "values.yaml"), "", without);
     writeFileSync(join(old, `values-every-key-${index + 1}.yaml`), JSON.stringify(values));
   }
+  const accepted = new Set<string>();
   for (const file of readdirSync(old).filter((name) => /^values.*\.yaml$/.test(name))) {
     await report.rule(`${chart}/${file} of ${release} renders valid objects, also with its old defaults`, async () => {
       const render = (folder: string) =>
         kubernetes.must(`helm template locks '${folder}' -n rendered -f '${join(old, file)}'`);
-      for (const manifest of new Set([await render(today), await render(reusing)]))
-        await submit(kubernetes, manifest, { namespace: "rendered" });
+      for (const manifest of [await render(today), await render(reusing)])
+        await submit(kubernetes, manifest, { namespace: "rendered", accepted });
     });
   }
 }
@@ -125,7 +126,9 @@ async function checkUpgrade({ report, kubernetes }: Bench, release: string, old:
   ] as const) {
     await report.rule(`an installed ${chart} of ${release} is upgraded, with and without --reuse-values`, async () => {
       const helm = `helm -n ${namespace}`;
-      await kubernetes.must(`${helm} install ${chart} '${join(old, chart)}' --create-namespace ${values}`);
+      await kubernetes.must(
+        `${helm} install ${chart} '${join(old, chart)}' --create-namespace ${values} ${unvalidated}`,
+      );
       await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} --reuse-values`);
       await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} ${values}`);
       if (chart !== "lockmgr") {
