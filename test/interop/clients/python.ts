@@ -1,5 +1,5 @@
-// Installs the Python client, and checks what only concerns that client. The scenarios and the page use its wheel with
-// current dependencies. Its own tests use the oldest dependencies that it supports.
+// Installs the Python client, and checks what only concerns that client. All programs use its wheel, for which pip
+// has written the bytecode. The scenarios and the page use current dependencies, and its own tests the oldest ones.
 
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -25,19 +25,17 @@ const otherFolders = [replicaFolder, join(root, "packages", "wheel"), join(root,
 /** What `buildPythonDriver` has installed, which the checks use. */
 const installed = { developerPrograms: "", python: "", client: "" };
 /** mypy notices changed files itself. Runs with other options would replace each other's entries. */
-const mypyCache = (name: string): string => cachedFolder("mypy", name, installed.developerPrograms);
+export const mypyCache = (name: string): string => cachedFolder("mypy", name, installed.developerPrograms);
 
 function outputOf({ code, output }: RunResult): string {
   assert.equal(code, 0, output);
   return output;
 }
 
-/** The list of texts with this key in pyproject.toml. */
-async function declared(table: string, key: string): Promise<string[]> {
-  const program = `import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["${table}"]["${key}"], sep="\\n")`;
-  return outputOf(await run("python3", ["-c", program], { cwd: folder }))
-    .trim()
-    .split("\n");
+/** The list of texts with this key in pyproject.toml, which must be on one line. */
+function declared(key: string): string[] {
+  const list = new RegExp(`^${key} = (.*)`, "m").exec(readFileSync(join(folder, "pyproject.toml"), "utf8"));
+  return JSON.parse(list?.[1] ?? assert.fail(`pyproject.toml has no ${key}`));
 }
 
 export async function develop(command: string, args: readonly string[], env: RunOptions["env"] = {}): Promise<string> {
@@ -56,14 +54,11 @@ export async function buildPythonDriver(): Promise<Toolchain> {
 async function install(): Promise<Toolchain> {
   const version = await run("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 11))"]);
   if (version.code !== 0) return { command: null, reason: "Python 3.11 or later is not installed" };
-  const tools = [
-    ...requirementsIn(join(folder, "requirements-dev.txt")),
-    ...(await declared("build-system", "requires")),
-  ];
+  const tools = [...requirementsIn(join(folder, "requirements-dev.txt")), ...declared("requires")];
   const developer = await pythonEnvironment("python-developer", tools);
   if (developer.folder === null) return { command: null, reason: developer.reason };
   // The client does not need OpenTelemetry, but the driver does.
-  const dependencies = await declared("project", "dependencies");
+  const dependencies = declared("dependencies");
   const user = await pythonEnvironment("python-user", [...dependencies, "opentelemetry-api"]);
   if (user.folder === null) return { command: null, reason: user.reason };
   installed.developerPrograms = developer.folder;
@@ -95,7 +90,7 @@ export const pythonCommand = (program: string, client: string = installed.client
 async function runTests(file: string, env: RunOptions["env"], python = "python"): Promise<void> {
   const args = ["-m", "unittest", "discover", "-v", "tests", `${file}.py`];
   // An exception in a thread or in a keeper does not fail a test.
-  assert.doesNotMatch(await develop(python, args, { PYTHONPATH: join(folder, "src"), ...env }), /Traceback/);
+  assert.doesNotMatch(await develop(python, args, { PYTHONPATH: installed.client, ...env }), /Traceback/);
 }
 
 export const pythonChecks = {
@@ -130,15 +125,12 @@ export const pythonChecks = {
   },
   "it runs under gevent, eventlet, gunicorn, uWSGI, Celery and agents, and read-only": async (endpoint: string) => {
     const tools = requirementsIn(join(folder, "requirements-runtimes.txt"));
-    const found = await pythonEnvironment("python-runtimes", [
-      ...tools,
-      ...(await declared("project", "dependencies")),
-    ]);
+    const found = await pythonEnvironment("python-runtimes", [...tools, ...declared("dependencies")]);
     assert.ok(found.folder !== null, found.reason);
     await runTests("test_runtimes", { LOCKMGR_ENDPOINTS: endpoint }, join(found.folder, "python"));
   },
   "the node continues the spans of the OpenTelemetry SDK": async (endpoint: string, { spans = [] }: Service) => {
-    const env = { PYTHONPATH: join(folder, "src"), LOCKMGR_ENDPOINTS: endpoint };
+    const env = { PYTHONPATH: installed.client, LOCKMGR_ENDPOINTS: endpoint };
     const calls: Record<"call" | "traceId" | "spanId", string>[] = JSON.parse(
       await develop("python", ["tests/traced.py"], env),
     );
@@ -152,8 +144,8 @@ export const pythonChecks = {
 };
 
 export const pythonPageChecks = {
-  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON.md says": async () =>
-    checkReloading(installed.client, await declared("project", "dependencies")),
+  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON.md says": () =>
+    checkReloading(installed.client, declared("dependencies")),
   "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (
