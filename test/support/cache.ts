@@ -48,7 +48,7 @@ export async function installOnce(
   return null;
 }
 
-/** An empty folder in this checkout. Its path is the same in every run, which lets Go reuse compiled packages. */
+/** An empty folder in this checkout. */
 export function emptyBuildFolder(name: string): string {
   const folder = join(root, "node_modules", ".cache", "interop", name);
   rmSync(folder, { recursive: true, force: true });

@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { buildOnce, cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
 import type { Found } from "./debian.ts";
 import { fetchStep } from "./fetching.ts";
-import { isInstalled, type RunOptions, root, run } from "./run.ts";
+import { isInstalled, type RunOptions, type RunResult, root, run } from "./run.ts";
 
 export interface Toolchain {
   /** The command that starts the client, or null if it could not be installed. */
@@ -40,6 +40,17 @@ const missing = (reason: string): Toolchain => ({ command: null, reason });
 async function build(command: string, args: readonly string[], options: RunOptions = {}): Promise<void> {
   const { code, output } = await run(command, args, { withinMs: stepMsMax, ...options });
   if (code !== 0) throw new Error(`${command} ${args.join(" ")}\n${output}`);
+}
+
+let cgo: Promise<RunResult> | undefined;
+
+/**
+ * The flags of all builds from the working tree, so that each package is compiled once: also for other checkouts, because
+ * of -trimpath. The race detector needs cgo. Stack traces do not need the debugging data, which take long to link.
+ */
+export async function goFlags(): Promise<string[]> {
+  cgo ??= run("go", ["env", "CGO_ENABLED"]);
+  return ["-buildvcs=false", "-trimpath", "-ldflags=-w", `-race=${(await cgo).stdout.trim() === "1"}`];
 }
 
 export const installGrpcurl = (): Promise<Toolchain> => goProgram("grpcurl", grpcurl);
@@ -87,7 +98,7 @@ export async function buildGoClient(): Promise<Toolchain> {
   await build(buf, ["generate", "--template", template, ...paths], { cwd: root });
   const problem = await fetchStep("go", ["mod", "download"], { cwd: folder });
   if (problem !== null) return missing(problem);
-  await build("go", ["build", "-buildvcs=false", "-o", program, "."], { cwd: folder });
+  await build("go", ["build", ...(await goFlags()), "-o", program, "."], { cwd: folder });
   return { command: [program], reason: "" };
 }
 

@@ -11,7 +11,7 @@ import { runFetching } from "../../support/fetching.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { isInstalled, type RunOptions, type RunResult, root, run } from "../../support/run.ts";
-import type { Toolchain } from "../../support/toolchains.ts";
+import { goFlags, type Toolchain } from "../../support/toolchains.ts";
 import { kitEnvironment, kitExample } from "./kits.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
@@ -24,12 +24,8 @@ function stdoutOf({ code, output, stdout }: RunResult): string {
   return stdout;
 }
 
-/** The race detector needs cgo. */
-const hasRaceDetector = async () => stdoutOf(await run("go", ["env", "CGO_ENABLED"])).trim() === "1";
-
-/** All commands use the same flags, so that gRPC is compiled only once. */
 export async function go(command: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
-  const flags = ["-buildvcs=false", `-race=${await hasRaceDetector()}`];
+  const flags = await goFlags();
   return stdoutOf(await run("go", [command, ...flags, ...args], { cwd: folder, withinMs: compileMsMax, ...options }));
 }
 
@@ -37,7 +33,8 @@ export async function buildGoDriver(): Promise<Toolchain> {
   if (!isInstalled("go")) return { command: null, reason: "go is not installed" };
   const download = await runFetching("go", ["mod", "download"], { cwd: folder });
   if (download.code !== 0) return { command: null, reason: download.output };
-  if (!(await hasRaceDetector())) console.log("NOT TESTED: data races in the Go client: cgo is not available");
+  if ((await goFlags()).includes("-race=false"))
+    console.log("NOT TESTED: data races in the Go client: cgo is not available");
   const program = join(emptyBuildFolder("go-driver"), "driver");
   await go("build", ["-o", program, "./internal/driver"]);
   return { command: ["env", "GORACE=halt_on_error=1", program], reason: "" };
