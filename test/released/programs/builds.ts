@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { buildRelease, root, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isTested, root, testedReleases } from "../../../tools/releases.ts";
 import {
   kill,
   launch,
@@ -22,7 +22,8 @@ export const today = root;
 export const released = Object.fromEntries(
   await Promise.all(testedReleases.map(async (name) => [name, await buildRelease(name)])),
 ) as Readonly<Record<string, string>>;
-export const b606a57 = await buildRelease("b606a57");
+/** Null unless all releases are tested. */
+export const b606a57 = isTested("b606a57") ? await buildRelease("b606a57") : null;
 
 export const serverOf = (build: string): string => join(build, "dist/src/main.js");
 export const commandLineOf = (build: string): string => join(build, "dist/src/cli/main.js");

@@ -54,11 +54,14 @@ async function factsOf(help: Help, command: readonly string[] = []): Promise<str
 
 const actualHelp = factsOf(helpOfToday);
 
-test("those of b606a57 stay, except for the documented default of --wait", async () => {
-  assert.equal(missing(await factsOf(await helpOfRelease(b606a57)), await actualHelp), [
-    'run --wait VALUE default: "30s"',
-  ]);
-});
+if (b606a57 !== null) {
+  const build = b606a57;
+  test("those of b606a57 stay, except for the documented default of --wait", async () => {
+    assert.equal(missing(await factsOf(await helpOfRelease(build)), await actualHelp), [
+      'run --wait VALUE default: "30s"',
+    ]);
+  });
+}
 
 // biome-ignore lint/suspicious/noExplicitAny: the script reads single fields of the output
 type Json = any;

@@ -197,17 +197,20 @@ for (const [name, build] of Object.entries(released)) {
   });
 }
 
-test("the operations of b606a57 keep their ids, and only the documented schemas are gone", async () => {
-  const namesOf = (document: Json): string[] => [
-    ...factsOf(document.paths).filter((fact) => fact.includes(".operationId = ")),
-    ...Object.keys(document.components.schemas).sort(),
-  ];
-  assert.equal(missing(namesOf(await withNode(b606a57, documentOf)), namesOf(actual.document)), [
-    "LeasedRegionStatus",
-    "LeasedStats",
-    "NotAcquired",
-  ]);
-});
+if (b606a57 !== null) {
+  const build = b606a57;
+  test("the operations of b606a57 keep their ids, and only the documented schemas are gone", async () => {
+    const namesOf = (document: Json): string[] => [
+      ...factsOf(document.paths).filter((fact) => fact.includes(".operationId = ")),
+      ...Object.keys(document.components.schemas).sort(),
+    ];
+    assert.equal(missing(namesOf(await withNode(build, documentOf)), namesOf(actual.document)), [
+      "LeasedRegionStatus",
+      "LeasedStats",
+      "NotAcquired",
+    ]);
+  });
+}
 
 test("every number may be a string, as in b606a57", async () => {
   const ask = async (node: NodeProcess) => {
@@ -224,7 +227,7 @@ test("every number may be a string, as in b606a57", async () => {
       [200, 200, 409, 200],
     );
   };
-  await Promise.all([withNode(b606a57, ask), withNode(today, ask)]);
+  await Promise.all([b606a57 && withNode(b606a57, ask), withNode(today, ask)]);
 });
 
 test.run();

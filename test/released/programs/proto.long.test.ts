@@ -13,7 +13,7 @@ const buf = join(today, "node_modules/@bufbuild/buf/bin/buf");
 /** The other folders of b606a57 describe its log, its snapshots and the traffic between its nodes. */
 const internal = ["log", "peer", "snapshot"].map((name) => `proto/lockmgr/${name}`);
 
-for (const [name, build] of Object.entries({ ...released, b606a57 })) {
+for (const [name, build] of Object.entries({ ...released, ...(b606a57 && { b606a57 }) })) {
   const ignore = build === b606a57 ? internal : [];
   test(`clients that were generated from the schemas of ${name} keep working`, async () => {
     const config = JSON.stringify({ version: "v2", modules: [{ path: "proto" }], breaking: { use: ["FILE"], ignore } });

@@ -5,7 +5,6 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { isTested } from "../../../tools/releases.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { suite } from "../../support/suite.ts";
 import { b606a57, differences, missing, released, runNode, today, withNode } from "./builds.ts";
@@ -13,7 +12,7 @@ import { hasKits, kitTestOf, todaysServer } from "./kits.ts";
 
 const test = suite("released/programs/sdk");
 
-const releases = { ...released, ...(isTested("b606a57") && { b606a57 }) };
+const releases = { ...released, ...(b606a57 && { b606a57 }) };
 
 /** The entries of the package, and the file in which each release declares their names. */
 const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts", "/testing": "testing/index.d.cts" };

@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { buildRelease, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isTested, type Release, releases, testedReleases } from "../../../tools/releases.ts";
 import { suite } from "../../support/suite.ts";
 import { b606a57, missing, released, runNode, serverOf, today, withNode } from "./builds.ts";
 
@@ -17,18 +17,19 @@ interface Parser {
   readonly readSettings: (argv: readonly string[], env: Environment, own: object) => { problems?: string[] };
 }
 
-async function parserOf(build: string, ...modules: readonly string[]): Promise<Parser> {
+const olderModules: Partial<Record<Release, readonly string[]>> = {
+  b606a57: ["transport/settings-table.js", "transport/read-settings.js"],
+  "9e4d005c": ["transport/config/table.js", "transport/config/parse.js"],
+};
+
+async function parserOf(release: Release): Promise<Parser> {
+  const [build, modules] = [
+    await buildRelease(release),
+    olderModules[release] ?? ["config/table.js", "config/parse.js"],
+  ];
   const urls = modules.map((module) => pathToFileURL(join(build, "dist/src", module)).href);
   return Object.assign({}, ...(await Promise.all(urls.map((url) => import(url)))));
 }
-
-const parsers = {
-  "9e4d005c": await parserOf(await buildRelease("9e4d005c"), "transport/config/table.js", "transport/config/parse.js"),
-  a8c864a7: await parserOf(await buildRelease("a8c864a7"), "config/table.js", "config/parse.js"),
-  cfb76f88: await parserOf(await buildRelease("cfb76f88"), "config/table.js", "config/parse.js"),
-  "05462bb5": await parserOf(await buildRelease("05462bb5"), "config/table.js", "config/parse.js"),
-  b606a57: await parserOf(b606a57, "transport/settings-table.js", "transport/read-settings.js"),
-};
 
 const flagOf = (variable: string): string => `--${variable.toLowerCase().replaceAll("_", "-")}`;
 
@@ -46,15 +47,18 @@ for (const [name, build] of Object.entries(released)) {
   });
 }
 
-test("every flag and variable of b606a57 stays, and only the documented defaults differ", async () => {
-  assert.equal(missing(await listed(b606a57), await listed(today)), [
-    "--listen-host=0.0.0.0",
-    "--inflight-bytes-max=67108864",
-    "--streams-per-connection-max=4096",
-    "--snapshot-entries=65536",
-    "--requests-remembered=131072",
-  ]);
-});
+if (b606a57 !== null) {
+  const build = b606a57;
+  test("every flag and variable of b606a57 stays, and only the documented defaults differ", async () => {
+    assert.equal(missing(await listed(build), await listed(today)), [
+      "--listen-host=0.0.0.0",
+      "--inflight-bytes-max=67108864",
+      "--streams-per-connection-max=4096",
+      "--snapshot-entries=65536",
+      "--requests-remembered=131072",
+    ]);
+  });
+}
 
 /**
  * The names under which a node reports problems. A node reports all problems at once, so an unknown flag makes it check
@@ -69,7 +73,7 @@ async function problemsOf(build: string, argv: readonly string[], env: Environme
 
 for (const name of testedReleases) {
   test(`every variable of ${name} that can be invalid is still read`, async () => {
-    const env = Object.fromEntries(Object.keys(parsers[name].table).map((variable) => [variable, "?"]));
+    const env = Object.fromEntries(Object.keys((await parserOf(name)).table).map((variable) => [variable, "?"]));
     const names = async (build: string) => (await problemsOf(build, [], env)).map((line) => line.replace(/:.*/, ""));
     assert.equal(missing(await names(await buildRelease(name)), await names(today)), []);
   });
@@ -146,9 +150,9 @@ const unreachable: Readonly<Record<string, readonly string[]>> = {
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 
-for (const [name, parser] of Object.entries(parsers)) {
+for (const name of (Object.keys(releases) as Release[]).filter(isTested)) {
   test(`the limits, words and spellings of values that ${name} accepted are accepted`, async () => {
-    const { environments, untried } = acceptedEnvironments(parser);
+    const { environments, untried } = acceptedEnvironments(await parserOf(name));
     assert.equal(untried, unreachable[name]);
     for (const [index, env] of environments.entries()) {
       // Flags and variables take turns.
