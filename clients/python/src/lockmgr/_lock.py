@@ -109,7 +109,8 @@ class BaseLock:
         self._call.enter_block()
         was_seen, self._call.is_seen = self._call.is_seen, True
         if self.remaining:
-            enter(self, self._call.party)
+            if self._call.party.is_block or not self._call.link.settings.only_lock_blocks:
+                enter(self, self._call.party)
             return True
         self._call.is_seen = was_seen or self.loss_reason != "closed"
         return False

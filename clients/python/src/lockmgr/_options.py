@@ -105,6 +105,8 @@ class Settings:
     wait_for_release: bool
     close_timeout: float
     close_at_once: bool
+    only_lock_blocks: bool
+    """Whether a `with` on the result of `acquire` or `campaign` is no block for deadlocks."""
 
 
 def require(condition: object, message: str) -> None:
@@ -214,15 +216,18 @@ def settings_in(
         cover_returned_work=bool_in("cover_returned_work", cover_returned_work),
         wait_for_release=bool_in("wait_for_release", wait_for_release),
         close_timeout=seconds_in("close_timeout", close_timeout),
-        close_at_once=_closes_at_once(close_at_once),
+        close_at_once=(
+            _flag_variable("LOCKMGR_CLOSE_AT_ONCE")
+            if close_at_once is None
+            else bool_in("close_at_once", close_at_once)
+        ),
+        only_lock_blocks=_flag_variable("LOCKMGR_ONLY_LOCK_BLOCKS"),
     )
 
 
-def _closes_at_once(option: bool | None) -> bool:
-    if option is not None:
-        return bool_in("close_at_once", option)
-    text = os.environ.get("LOCKMGR_CLOSE_AT_ONCE", "").strip() or "false"
-    require(text in ("true", "false"), f"LOCKMGR_CLOSE_AT_ONCE must be true or false, not {text!r}")
+def _flag_variable(name: str) -> bool:
+    text = os.environ.get(name, "").strip() or "false"
+    require(text in ("true", "false"), f"{name} must be true or false, not {text!r}")
     return text == "true"
 
 
