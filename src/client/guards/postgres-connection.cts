@@ -53,44 +53,62 @@ export const hasSqlState = (error: unknown, state: string): boolean =>
 /** The SQLSTATE of every statement in a transaction in which one has failed. */
 export const inFailedTransaction = "25P02";
 
-/** Sends at least one statement, so that a BEGIN which another job has only queued counts too. */
-export async function isInTransaction(client: NodePostgresClient): Promise<boolean> {
-  const { connection } = client;
-  if (connection?.prependListener !== undefined) {
+/** Sends BEGIN. Returns false if another job has begun the transaction since the check. */
+export type Begin = () => Promise<boolean>;
+
+/**
+ * Returns how to begin a transaction, or null if one is open. Sends at least one statement, so that a BEGIN which
+ * another job has only queued counts too.
+ */
+export async function checkIdle(client: NodePostgresClient): Promise<Begin | null> {
+  // In a wrapper, `connection` can be something else, and then reports no status.
+  if (client.connection?.prependListener !== undefined) {
     // Unlike a query, an empty statement lets the other job still choose its isolation level.
-    let isOpen: boolean | undefined;
-    const listener: StatusListener = ({ status }) => {
-      isOpen = status !== "I";
-    };
-    connection.prependListener("readyForQuery", listener);
-    await client.query("").finally(() => connection.off?.("readyForQuery", listener));
-    // In a wrapper, `connection` can be something else.
-    if (isOpen !== undefined) return isOpen;
+    const status = (await statusesUntil(client, "")).at(-1);
+    if (status === "I") return async () => ((await statusesUntil(client, "BEGIN")).at(-2) ?? "I") === "I";
+    if (status !== undefined) return null;
   }
   try {
     // A local setting outlasts its statement only in a transaction.
     await client.query("SELECT set_config('lockmgr.probe', 'on', true)");
-    return rowOf(await client.query("SELECT current_setting('lockmgr.probe', true) = 'on' AS open")).open === true;
+    const { open, simple } = rowOf(
+      await client.query(`SELECT current_setting('lockmgr.probe', true) = 'on' AS open, ${isFirstMessage} AS simple`),
+    );
+    return open === true ? null : () => beginInWrapper(client, simple === true);
   } catch (error) {
-    if (hasSqlState(error, inFailedTransaction)) return true;
+    if (hasSqlState(error, inFailedTransaction)) return null;
     throw error;
   }
 }
 
-/** Sends BEGIN. Returns false if another job has queued its own BEGIN ahead of it, while `isInTransaction` waited. */
-export async function begin(client: NodePostgresClient): Promise<boolean> {
+/** The status of the transaction after each statement that is queued, and after this one. */
+async function statusesUntil(client: NodePostgresClient, text: string): Promise<string[]> {
   const statuses: string[] = [];
   const listener: StatusListener = ({ status }) => statuses.push(status);
   client.connection?.prependListener?.("readyForQuery", listener);
-  try {
-    await client.query("BEGIN");
-    return (statuses.at(-2) ?? "I") === "I";
-  } catch (error) {
-    if (hasSqlState(error, inFailedTransaction)) return false;
-    throw error;
-  } finally {
-    client.connection?.off?.("readyForQuery", listener);
-  }
+  await client.query(text).finally(() => client.connection?.off?.("readyForQuery", listener));
+  return statuses;
+}
+
+/** Whether this message has begun the transaction. In the extended protocol, a statement has several messages. */
+const isFirstMessage = "statement_timestamp() = transaction_timestamp()";
+
+/**
+ * G3: marks a transaction that is already open, in one step with BEGIN. That step is one message in the simple protocol.
+ * The extended protocol rejects such a text, so there both statements enter the queue of the driver together.
+ */
+async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Promise<boolean> {
+  // Several guards can come too late for one transaction.
+  const [id, marks] = [crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
+  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, '${id}'), true)`;
+  const texts = isSimple ? [`BEGIN; ${mark} WHERE NOT ${isFirstMessage}`] : [mark, "BEGIN"];
+  const answered: string[] = [];
+  await Promise.allSettled(texts.map(async (text) => client.query(text).then(() => answered.push(text))));
+  // A wrapper may fail at two results or at two calls. A second BEGIN changes nothing.
+  if (answered.length < texts.length) await client.query("BEGIN");
+  // A mark that was sent behind BEGIN says nothing.
+  if (answered[0] === "BEGIN") return true;
+  return rowOf(await client.query(`SELECT strpos(${marks}, '${id}') > 0 AS late`)).late !== true;
 }
 
 /**

@@ -4,11 +4,11 @@
 import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 import {
-  begin,
+  type Begin,
+  checkIdle,
   forbidWritesAfterEnd,
   hasSqlState,
   inFailedTransaction,
-  isInTransaction,
   lend,
   type PooledPostgresConnection,
   type PostgresConnection,
@@ -115,8 +115,9 @@ async function useAlone<Result>(
   inUse.add(connection);
   const stopListening = surviveErrors(connection);
   try {
-    if (await isInTransaction(connection)) throw alreadyOpen();
-    const result = await runTransaction(connection, options, change);
+    const begin = await checkIdle(connection);
+    if (begin === null) throw alreadyOpen();
+    const result = await runTransaction(connection, begin, options, change);
     // G9: after a failure the listener stays, because a broken connection emits again when its socket closes.
     stopListening();
     return result;
@@ -127,12 +128,14 @@ async function useAlone<Result>(
 
 async function runTransaction<Result>(
   connection: PostgresConnection,
+  begin: Begin,
   options: FencedTransactionOptions,
   change: () => Promise<Result>,
 ): Promise<Result> {
   // If this fails too, the connection is broken, and PostgreSQL rolls back.
   const rollBack = () => connection.query("ROLLBACK").catch(() => broken.add(connection));
-  const { id, taken } = await begin(connection)
+  const { id, taken } = await begin()
+    .catch((error: unknown) => (hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error)))
     .then(async (isOwn) => (isOwn ? rowOf(await connection.query(claim)) : { id: null, taken: true }))
     .catch(async (error: unknown) => {
       await rollBack();

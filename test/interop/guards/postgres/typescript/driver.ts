@@ -88,7 +88,10 @@ class Job {
           return this.#block("inside").finally(() => (this.#lent = null));
         });
       case "pause":
-        return this.#pauseBefore((database as { client: Postgres }).client, first.toUpperCase());
+        return this.#pauseBefore(
+          (database as { client: Postgres }).client,
+          first === "confirm" ? "SELECT txid_status" : first.toUpperCase(),
+        );
       case "table":
         return guards.postgresFenceTable;
       default:
@@ -99,7 +102,7 @@ class Job {
   #pauseBefore(client: Postgres, statement: string): void {
     const { query } = client;
     client.query = async (text, values) => {
-      if (text === statement) {
+      if (text.startsWith(statement)) {
         client.query = query;
         await this.#block("paused");
       }

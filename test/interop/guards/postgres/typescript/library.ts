@@ -1,7 +1,12 @@
 // What concerns only TypeScript's guard and node-postgres. ../scripts.ts has the rules of all languages.
 
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
-import { checkFencedPostgresUpdate, fencedPostgresTransaction } from "../../../../../src/client/guards/index.cts";
+import { setImmediate } from "node:timers/promises";
+import {
+  checkFencedPostgresUpdate,
+  fencedPostgresTransaction,
+  type PostgresConnection,
+} from "../../../../../src/client/guards/index.cts";
 import type { Report } from "../../../../support/report.ts";
 import { errorCodeOf, load, postgresUrl } from "../../packages.ts";
 import type { Database } from "../suite.ts";
@@ -34,11 +39,43 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     },
   );
 
-  await report.rule("typescript: a commit that cannot be confirmed has an unknown outcome", async () => {
-    const query = (text: string, values?: unknown[]) =>
-      text.includes("txid_status") ? Promise.reject(new Error("broken")) : client.query(text, values);
-    const guarded = fencedPostgresTransaction({ query }, fence, () => client.query(insert, ["unconfirmed"]));
-    deepEqual([await errorCodeOf(guarded), await writesOf("unconfirmed")], ["UNKNOWN_OUTCOME", 1]);
+  const wrappers: Readonly<Record<string, PostgresConnection["query"]>> = {
+    "delays its statements": (text, values) => setImmediate().then(() => client.query(text, values)),
+    "expects one result": (text, values) =>
+      client.query(text, values).then(({ rows }) => ({ rows, rowCount: rows.length })),
+    "prepares every statement": (text, values) => client.query({ text, queryMode: "extended" } as never, values),
+  };
+  for (const [how, send] of Object.entries(wrappers)) {
+    await report.rule(
+      `typescript: a wrapper that ${how} is refused only if an overtaking transaction lasts`,
+      async () => {
+        // The other job sends its text behind the first or the second statement of the guard's check.
+        const overtaken = (position: number, other: string) => {
+          let count = 0;
+          const query: typeof send = (text, values) =>
+            ++count === position ? send(text, values).finally(() => client.query(other)) : send(text, values);
+          return errorCodeOf(fencedPostgresTransaction({ query }, fence, () => client.query(insert, [how])));
+        };
+        for (const position of [1, 2]) {
+          equal(await overtaken(position, "BEGIN"), "INVALID");
+          await client.query("SAVEPOINT still_open; COMMIT");
+          equal(await overtaken(position, "BEGIN; COMMIT"), "no error");
+        }
+        equal(await writesOf(how), 2);
+      },
+    );
+  }
+
+  await report.rule("typescript: a wrapper may reorder or reject statements that are sent together", async () => {
+    for (const isRejected of [false, true]) {
+      let open = 0;
+      const query: PostgresConnection["query"] = async (text, values) => {
+        if (isRejected && open > 0) throw new Error("busy");
+        if (open++ === 0) await setImmediate();
+        return client.query({ text, queryMode: "extended" } as never, values).finally(() => open--);
+      };
+      await fencedPostgresTransaction({ query }, fence, async () => undefined);
+    }
   });
 
   await report.rule("typescript: a wrapper whose `connection` is the client is refused in a transaction", async () => {
