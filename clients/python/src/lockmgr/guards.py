@@ -130,8 +130,9 @@ def _allow_commit(connection: PostgresConnection, transaction_id: str | None) ->
 
 def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     """G7: after a rollback by another thread, a commit succeeds too."""
-    autocommit, connection.autocommit = connection.autocommit, True
+    autocommit = connection.autocommit
     try:
+        connection.autocommit = True
         status = _query(connection, "SELECT txid_status(%s::bigint)", transaction_id)
     except connection.Error as error:
         raise LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data") from error
@@ -193,9 +194,11 @@ def _psycopg_transaction(connection: Any) -> Iterator[None]:
         # If this fails too, the connection is broken, and PostgreSQL rolls back.
         with suppress(connection.Error):
             connection.rollback()
-            connection.autocommit = autocommit
         raise
-    connection.autocommit = autocommit
+    finally:
+        # After a commit, the same failure reaches the caller from _confirm_commit.
+        with suppress(connection.Error):
+            connection.autocommit = autocommit
 
 
 @contextmanager

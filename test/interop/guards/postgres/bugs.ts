@@ -16,6 +16,7 @@ const errorCommits = "an error of the block commits";
 const commitAllowed = "the block can commit";
 const endUnnoticed = "the end of the transaction is not noticed";
 const lateRollback = "a rollback just before the commit is not noticed";
+const unconfirmed = "an unconfirmed commit is reported as invalid";
 const idleLasts = "the idle limit outlasts the transaction";
 const outside = "a fence is raised outside a transaction";
 
@@ -29,12 +30,12 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ...inFile("src/client/guards/postgres.cts", [
       ["G1", unchecked, " WHERE fence.token <= EXCLUDED.token", ""],
       ["G2", ownSnapshot, "WHERE fence.token <=", `WHERE COALESCE(${earlierFence}, 0) <=`],
-      ["G3", openAccepted, "if (await isInTransaction(connection))", "if (false)"],
       ["G4", noClaim, "if (taken === true)", "if (false)"],
       ["G5", errorCommits, 'connection.query("ROLLBACK")', 'connection.query("CLOSE ALL; COMMIT")'],
       ["G6", commitAllowed, "await connection.query(forbidCommit);", ""],
       ["G7", endUnnoticed, "if (now.id !== id)", "if (false)"],
       ["G7", lateRollback, 'if (status === "aborted")', "if (false)"],
+      ["G7", unconfirmed, '"UNKNOWN_OUTCOME"', '"INVALID"'],
       ["G8", "the connection stays claimed", "inUse.delete(connection);", ""],
       ["G9", idleLasts, "$1, true)", "$1, false)"],
       ["G9", "a closed connection ends the process", "= surviveErrors(connection);", "= () => undefined;"],
@@ -42,7 +43,8 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       ["G10", outside, "if (inside !== true)", "if (false)"],
     ]),
     ...inFile("src/client/guards/postgres-connection.cts", [
-      ["G3", "a wrapper in a transaction is accepted", ".open === true", ".open === null"],
+      ["G3", openAccepted, 'if (status === "I")', "if (true)"],
+      ["G3", "a wrapper in a transaction is accepted", "open === true ? null", "open === true ? async () => true"],
       ["G7", "a write after a rollback commits by itself", 'if (status !== "I") return;', "return;"],
     ]),
   ],
@@ -56,7 +58,8 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ["G6", commitAllowed, "_execute(connection, _FORBID_COMMIT)", "pass"],
     ["G7", endUnnoticed, "elif _query(connection, _TRANSACTION_ID) != transaction_id:", "elif False:"],
     ["G7", lateRollback, 'if status == "aborted":', "if False:"],
-    ["G8", "autocommit stays off", "        raise\n    connection.autocommit = autocommit", "        raise"],
+    ["G7", unconfirmed, '"UNKNOWN_OUTCOME"', '"INVALID"'],
+    ["G8", "autocommit stays off", "= connection.autocommit, False", "= False, False"],
     ["G9", idleLasts, "%s, true)", "%s, false)"],
     ["G10", outside, "WHERE txid_current()::text = %s", "WHERE %s::text IS NOT NULL"],
   ]),
@@ -100,7 +103,8 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ["G6", commitAllowed, "execute(connection, FORBID_COMMIT);", ""],
     ["G7", endUnnoticed, "!transactionId.equals(query(connection, TRANSACTION_ID))", "false"],
     ["G7", lateRollback, '"aborted".equals(', '"".equals('],
-    ["G8", "auto-commit stays off", "    connection.setAutoCommit(true);\n    confirmCommit", "    confirmCommit"],
+    ["G7", unconfirmed, "Code.UNKNOWN_OUTCOME", "Code.INVALID"],
+    ["G8", "auto-commit stays off", "connection.setAutoCommit(true);\n      if (", "if ("],
     ["G9", idleLasts, "?, true)", "?, false)"],
     ["G10", outside, "if (connection.getAutoCommit()) {", "if (false) {"],
   ]),

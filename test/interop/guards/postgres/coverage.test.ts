@@ -26,7 +26,8 @@ for (const language of Object.keys(libraries) as Language[]) {
   });
 
   test(`each rule has a planted bug in ${language}, which replaces a text that occurs once`, () => {
-    const enforced = numbers.filter((number) => !keptByLibrary[language]?.includes(number));
+    // G11 is a trigger in the database.
+    const enforced = numbers.filter((number) => number !== "G11" && !keptByLibrary[language]?.includes(number));
     assert.deepEqual(numbersOf(bugs[language]), new Set(enforced));
     for (const bug of bugs[language]) assert.notEqual(planted(bug), readFileSync(join(root, bug.file), "utf8"));
   });

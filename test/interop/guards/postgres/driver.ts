@@ -10,8 +10,8 @@
 //   guard CONNECTION RESOURCE TOKEN IDLE  responds "inside" from the block, which then runs the commands of the job
 //   leave                                 ends the block, and responds with the result of the guard
 //   throw                                 the same with the job's last error, or else with the error "thrown"
-//   pause CONNECTION POINT                the next guard responds "paused" before it will "begin" or "commit", and
-//                                         continues at `leave`
+//   pause CONNECTION POINT                the next guard responds "paused" before it will "begin", "commit", or
+//                                         "confirm" its commit, and continues at `leave`
 //   table                                 responds with the statement that creates the table of fences
 //
 // The outcome is "ok", the code of an error of lockmgr, or "error". A driver adds no listener or handler that a

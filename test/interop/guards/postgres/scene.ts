@@ -22,7 +22,11 @@ export interface Route {
   readonly url: string;
 }
 
-export const writesTable = "CREATE TABLE writes (id serial, scene text, word text)";
+/** The rows of `protected` are also rows of `writes`. */
+export const writesTables = `CREATE TABLE writes (id serial, scene text, word text);
+  CREATE TABLE protected () INHERITS (writes);
+  CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON protected
+    EXECUTE FUNCTION require_fence()`;
 
 export class Scene {
   readonly id: string = randomUUID();
@@ -52,6 +56,10 @@ export class Scene {
 
   async close(): Promise<void> {
     for (const job of this.#owners) await job.does("close");
+  }
+
+  insert(word: string, table: "writes" | "protected" = "writes"): string {
+    return `INSERT INTO ${table} (scene, word) VALUES ('${this.id}', '${word}')`;
   }
 
   /** Checks the committed writes, in the order in which they were made. */
@@ -117,7 +125,7 @@ export class Job {
   }
 
   triesWrite(word: string): Promise<Response> {
-    return this.tries("sql", `INSERT INTO writes (scene, word) VALUES ('${this.#scene.id}', '${word}')`);
+    return this.tries("sql", this.#scene.insert(word));
   }
 
   async writes(word: string): Promise<void> {

@@ -22,6 +22,7 @@ const alreadyOpen = /already in a transaction/;
 const ended = /has ended the fenced transaction/;
 const top = 2n ** 63n - 1n;
 const showIdleLimit = "SHOW idle_in_transaction_session_timeout";
+const disconnect = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
 const tenMinutes = 600_000_000;
 
 /** The ways to end a transaction, as commands for a driver. */
@@ -112,7 +113,7 @@ export const scripts: readonly Script[] = [
     rule: "G3 a transaction that was left on a connection of the pool is not committed",
     only: isPool,
     run: async (job, scene) => {
-      await job.does("sql", `BEGIN; INSERT INTO writes (scene, word) VALUES ('${scene.id}', 'abandoned')`);
+      await job.does("sql", `BEGIN; ${scene.insert("abandoned")}`);
       // The guard refuses the connection, unless the pool replaces it.
       const entry = job.triesFence("guard", 1);
       if ((await entry).outcome === "inside") await job.does("leave");
@@ -310,6 +311,21 @@ export const scripts: readonly Script[] = [
     },
   },
   {
+    rule: "G7 a commit has an unknown outcome only if it cannot be confirmed",
+    only: isShared,
+    run: async (job, scene) => {
+      for (const outcome of ["ok", "UNKNOWN_OUTCOME"]) {
+        await job.enters(1);
+        await job.writes(outcome);
+        await job.does("pause", "confirm");
+        await expect(job.tries("leave"), "paused");
+        if (outcome !== "ok") await expect(job.tries("sql", disconnect), "error");
+        await expect(job.tries("leave"), outcome);
+      }
+      await scene.hasCommitted("ok", "UNKNOWN_OUTCOME");
+    },
+  },
+  {
     rule: "G8 the guard leaves the connection as it was, after each outcome",
     run: async (job, scene) => {
       await job.commits(2, "fenced");
@@ -361,7 +377,7 @@ export const scripts: readonly Script[] = [
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("half");
-      await expect(job.tries("sql", "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"), "error");
+      await expect(job.tries("sql", disconnect), "error");
       await expect(job.tries("throw"), "error");
       await (await scene.connect()).commits(1, "next");
       await scene.hasCommitted("next");
@@ -411,6 +427,40 @@ export const scripts: readonly Script[] = [
       await expect(job.triesFence("raise", 1, second), "STALE_TOKEN");
       await expect(job.tries("throw"), "STALE_TOKEN");
       await scene.hasCommitted("both");
+    },
+  },
+  {
+    rule: "G11 a protected table accepts no write after the end of the transaction, also in the same text",
+    run: async (job, scene) => {
+      const write = scene.insert("unfenced", "protected");
+      for (const texts of [
+        ["ROLLBACK", write],
+        [`ROLLBACK; ${write}`],
+        [`ROLLBACK; BEGIN READ WRITE; ${write}; COMMIT`],
+        [`CLOSE ALL; COMMIT; ${write}`],
+      ]) {
+        await job.enters(1);
+        for (const text of texts.slice(0, -1)) await job.does("sql", text);
+        await expect(job.tries("sql", texts.at(-1) ?? ""), "error", /needs a fenced transaction|read-only/);
+        assert.match((await job.tries("leave")).outcome, /^(INVALID|error)$/);
+      }
+      await scene.hasCommitted();
+    },
+  },
+  {
+    rule: "G11 a protected table accepts writes for as long as the fence is raised",
+    run: async (job, scene) => {
+      await job.enters(2);
+      await job.does("sql", `SAVEPOINT part; ROLLBACK TO part; ${scene.insert("guard", "protected")}`);
+      await job.does("leave");
+      for (const token of [2, 1]) {
+        await job.does("begin");
+        await expect(job.triesFence("raise", token), token === 2 ? "ok" : "STALE_TOKEN");
+        await expect(job.tries("sql", scene.insert("own", "protected")), token === 2 ? "ok" : "error");
+        await job.does(token === 2 ? "commit" : "rollback");
+      }
+      await expect(job.tries("sql", scene.insert("outside", "protected")), "error", /needs a fenced transaction/);
+      await scene.hasCommitted("guard", "own");
     },
   },
 ];

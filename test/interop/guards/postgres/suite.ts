@@ -1,12 +1,15 @@
 // Plays scripts to the driver of one language. The driver is reused until a script fails.
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { postgresFenceTable } from "../../../../src/client/guards/index.cts";
 import { findOrInstall, pgbouncer, postgres } from "../../../support/debian.ts";
 import type { Report } from "../../../support/report.ts";
+import { root } from "../../../support/run.ts";
 import { startPgBouncer, startPostgres } from "../../../support/servers.ts";
 import { type Environment, load, type Postgres, postgresUrl } from "../packages.ts";
 import { Driver } from "./driver.ts";
-import { type Library, type Route, Scene, writesTable } from "./scene.ts";
+import { type Library, type Route, Scene, writesTables } from "./scene.ts";
 import type { Script } from "./scripts.ts";
 
 export interface Database {
@@ -34,7 +37,8 @@ export async function withDatabase(report: Report, use: (database: Database) => 
     const observer = new (load("pg").Client)(postgresUrl(server.env));
     await observer.connect();
     cleanUps.unshift(() => observer.end());
-    await observer.query(`${postgresFenceTable}; ${writesTable}`);
+    const requireFence = readFileSync(join(root, "examples/fenced-write/require-fence.sql"), "utf8");
+    await observer.query(`${postgresFenceTable}; ${requireFence}; ${writesTables}`);
     await use({ env: server.env, routes, observer });
   } finally {
     for (const cleanUp of cleanUps) await cleanUp();

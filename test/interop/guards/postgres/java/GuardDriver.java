@@ -105,7 +105,7 @@ public final class GuardDriver {
       }
       case "raise" -> fenceOf(args).raise(connection);
       case "guard" -> fenceOf(args).transaction(connection, () -> block("inside"));
-      case "pause" -> PAUSES.put(args.get(0).equals("begin") ? "setAutoCommit" : "commit", this);
+      case "pause" -> PAUSES.put(args.get(0).equals("commit") ? "commit" : "setAutoCommit", this);
       case "table" -> {
         return PostgresFence.TABLE;
       }

@@ -23,7 +23,7 @@ django.setup()
 
 
 class Pausable:
-    """Calls `pauses[point]` once, before the first statement or before the commit."""
+    """Calls `pauses[point]` once, before the first statement, before the commit or after it."""
 
     pauses: dict[str, Callable[[], None]]
 
@@ -34,6 +34,7 @@ class Pausable:
     def commit(self) -> None:
         self.pauses.pop("commit", lambda: None)()
         super().commit()  # type: ignore[misc]
+        self.pauses.pop("confirm", lambda: None)()
 
 
 class Psycopg(Pausable, psycopg.Connection[Any]):
@@ -73,7 +74,8 @@ def connect(name: str, library: str, url: str, route: str) -> Any:
 
 def query(connection: Any, statement: str) -> object:
     with closing(connection.cursor()) as cursor:
-        cursor.execute(statement)
+        # Several statements in one text cannot be prepared.
+        cursor.execute(statement, **({"prepare": False} if isinstance(connection, Psycopg) else {}))
         row = cursor.fetchone() if cursor.description else [""]
     return next(iter(row.values() if isinstance(row, Mapping) else row))
 

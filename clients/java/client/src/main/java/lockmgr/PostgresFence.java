@@ -144,7 +144,6 @@ public final class PostgresFence {
       }
       throw error;
     }
-    connection.setAutoCommit(true);
     confirmCommit(connection, transactionId);
     return result;
   }
@@ -152,6 +151,7 @@ public final class PostgresFence {
   /** G7: after a rollback by another thread, a commit succeeds too. */
   private static void confirmCommit(Connection connection, String transactionId) {
     try {
+      connection.setAutoCommit(true);
       if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
         throw ended(null);
       }
