@@ -93,13 +93,15 @@ async function statusesUntil(client: NodePostgresClient, text: string): Promise<
 /** Whether this message has begun the transaction. In the extended protocol, a statement has several messages. */
 const isFirstMessage = "statement_timestamp() = transaction_timestamp()";
 
+/** Guards that begin at the same time need different marks. They are reused, because a driver may cache each text. */
+const spareIds: string[] = [];
+
 /**
- * G3: marks a transaction that is already open, in one step with BEGIN. That step is one message in the simple protocol.
+ * G3: marks a transaction that is already open, in one step with BEGIN. That is one message in the simple protocol.
  * The extended protocol rejects such a text, so there both statements enter the queue of the driver together.
  */
 async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Promise<boolean> {
-  // Several guards can come too late for one transaction.
-  const [id, marks] = [crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
+  const [id, marks] = [spareIds.pop() ?? crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
   const mark = `SELECT set_config('lockmgr.late', concat(${marks}, '${id}'), true)`;
   const texts = isSimple ? [`BEGIN; ${mark} WHERE NOT ${isFirstMessage}`] : [mark, "BEGIN"];
   const answered: string[] = [];
@@ -108,7 +110,9 @@ async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Pr
   if (answered.length < texts.length) await client.query("BEGIN");
   // A mark that was sent behind BEGIN says nothing.
   if (answered[0] === "BEGIN") return true;
-  return rowOf(await client.query(`SELECT strpos(${marks}, '${id}') > 0 AS late`)).late !== true;
+  const { late } = rowOf(await client.query(`SELECT strpos(${marks}, '${id}') > 0 AS late`));
+  spareIds.push(id);
+  return late !== true;
 }
 
 /**
