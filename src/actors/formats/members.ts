@@ -23,7 +23,7 @@ import {
  * Formats have levels, so that a cluster can be upgraded one node at a time. A row that is stored or sent to other
  * nodes never changes. A new version adds rows, and uses them only when the cluster has their level.
  */
-export const formatLevel = 5;
+export const formatLevel = 6;
 /** The level of a cluster whose log does not define one yet. */
 export const firstLevel = 1;
 /** Adds minimum holds: the fields `hold`, and the command `countdown`. */
@@ -40,6 +40,8 @@ export const raiseLevel = 4;
 export const aliasLevel = 4;
 /** Adds the field `loggedAt` of entries, and the field `waited` of held locks. */
 export const wallTimeLevel = 5;
+/** Adds the field `onlyUnused` of `endLease`, and the outcome `leaseInUse`. */
+export const unusedLeaseLevel = 6;
 
 const memberFields = {
   node,

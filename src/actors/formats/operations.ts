@@ -47,6 +47,7 @@ import {
   leaseTtlLevel,
   memberProblem,
   memberView,
+  unusedLeaseLevel,
 } from "./members.ts";
 import { principal, type Quotas, type Right } from "./principals.ts";
 
@@ -187,12 +188,17 @@ const operations = {
   endLease: row({
     number: 1,
     kind: "write",
-    fields: { lease, by },
+    fields: {
+      /** Spares a lease under which a lock is held or awaited. */
+      onlyUnused: taggedMark(1),
+      lease,
+      by,
+    },
     right: null,
     needsManages: true,
     cost: "free",
-    identity: ["lease"],
-    level: firstLevel,
+    identity: ["lease", "onlyUnused"],
+    level: ({ onlyUnused }) => (onlyUnused ? unusedLeaseLevel : firstLevel),
   }),
   /** Acquires one exclusive lock for the older interfaces, and never waits. */
   acquire: row({
@@ -913,6 +919,7 @@ export const outcomeRows = {
   cancelled: { number: 27, fields: { token: nullable(token) }, status: "OK" },
   /** `endLease`, with the number of locks that were released. */
   leaseClosed: { number: 28, fields: { locks: integer }, status: "OK" },
+  leaseInUse: { number: 52, fields: { lease }, status: "FAILED_PRECONDITION" },
   proclaimed: { number: 29, fields: { token }, status: "OK" },
   /** `askYield`: the grants whose holders have received the request. */
   yieldAsked: { number: 30, fields: { tokens: list(token) }, status: "OK" },

@@ -135,10 +135,10 @@ export function stopLease(keeper: Keeper, lease: Lease, phase: "lost" | "ended")
 }
 
 /** Ends the lease on the service, so that others need not wait until it expires. */
-export function revokeLease(keeper: Keeper, lease: Lease): void {
+export function revokeLease(keeper: Keeper, lease: Lease, condition?: { readonly onlyUnused: true }): void {
   if (lease.phase === "active") stopLease(keeper, lease, "ended");
   lease.phase = "ended";
-  const value = { leaseId: lease.id, requestId: newRequestId(keeper) };
+  const value = { leaseId: lease.id, requestId: newRequestId(keeper), ...condition };
   setCallTimeout(keeper, startCall(keeper, { type: "revoke" }, { $case: "revokeLease", value }), lease.ttlMs);
 }
 
@@ -159,5 +159,6 @@ export function onInspected(keeper: Keeper, lease: Lease, { leases: [listed] }: 
   if (!isIdle || listed?.leaseId !== lease.id || listed.locks + listed.waiting > 0) return;
   keeper.idleLeases.delete(lease.ttlMs);
   cancelTimer(keeper, "idle", lease.ttlMs);
-  revokeLease(keeper, lease);
+  // Another program may have acquired since the list.
+  revokeLease(keeper, lease, { onlyUnused: true });
 }

@@ -1849,7 +1849,7 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `member-rejected`, `history-off`, `conflict`. */
+    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `lease-in-use`, `member-rejected`, `history-off`, `conflict`. */
     readonly 409: {
       headers: {
         /** @description When to try again, in seconds. */
@@ -2076,6 +2076,8 @@ export interface operations {
       query?: {
         /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. */
         request_id?: string;
+        /** @description Fails with `lease-in-use` if a lock is held or awaited under the lease. Nodes up to 0.3.0 ignore this field. */
+        only_unused?: boolean;
       };
       path: {
         /**

@@ -137,6 +137,8 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
       return Number.isSafeInteger(result.lease) ? `lease ${result.lease} does not exist` : "the lease does not exist";
     case "leaseEnded":
       return `lease ${result.lease} has expired or was revoked; open a new one`;
+    case "leaseInUse":
+      return `lease ${result.lease} was not revoked, because a lock is held or awaited under it`;
     case "leaseOfAnother":
       return `the lease belongs to owner ${quote(result.owner)}, not to the owner in the request`;
     case "notHeld":

@@ -575,7 +575,9 @@ type RevokeLeaseRequest struct {
 	// The lease.
 	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// See LockService.
-	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Fails with `lease-in-use` if a lock is held or awaited under the lease. Nodes up to 0.3.0 ignore this field.
+	OnlyUnused    *bool `protobuf:"varint,3,opt,name=only_unused,json=onlyUnused,proto3,oneof" json:"only_unused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,6 +624,13 @@ func (x *RevokeLeaseRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *RevokeLeaseRequest) GetOnlyUnused() bool {
+	if x != nil && x.OnlyUnused != nil {
+		return *x.OnlyUnused
+	}
+	return false
 }
 
 // A lease that has been ended.
@@ -4711,11 +4720,14 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"I\n" +
 	"\x13SetLeaseTtlResponse\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\x1b\n" +
-	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\"N\n" +
+	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\"\x84\x01\n" +
 	"\x12RevokeLeaseRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"+\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12$\n" +
+	"\vonly_unused\x18\x03 \x01(\bH\x00R\n" +
+	"onlyUnused\x88\x01\x01B\x0e\n" +
+	"\f_only_unused\"+\n" +
 	"\x13RevokeLeaseResponse\x12\x14\n" +
 	"\x05locks\x18\x01 \x01(\rR\x05locks\"\x92\x02\n" +
 	"\x11ListLeasesRequest\x12\x14\n" +
@@ -5266,6 +5278,7 @@ func file_lockmgr_v1_lock_proto_init() {
 	}
 	file_lockmgr_v1_types_proto_init()
 	file_lockmgr_v1_lock_proto_msgTypes[3].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[6].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[8].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[10].OneofWrappers = []any{
 		(*AcquireRequest_LeaseId)(nil),

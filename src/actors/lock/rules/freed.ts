@@ -7,7 +7,7 @@ import { isWithin } from "../../formats/principals.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import { grantOn, grantUnder, leaseOf, locksOfGrant, type Table } from "../table/table.ts";
 import { asStored } from "./aliases.ts";
-import { grantOf, leaseRefusal } from "./commands.ts";
+import { grantOf, isInUse, leaseRefusal } from "./commands.ts";
 import { lastingHolds } from "./delays.ts";
 import { mayUseLease } from "./tenancy.ts";
 
@@ -21,6 +21,7 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
   if (!isReleaseOrRenewal(write)) return null;
   switch (write.type) {
     case "endLease": {
+      if (write.onlyUnused && isInUse(table, write.lease)) return null;
       const lease = table.leases.get(write.lease);
       const mayEnd = lease !== undefined && (mayUseLease(table, write.by, lease) || isWithin("", write.by?.manages));
       return mayEnd ? `lease ${write.lease}` : null;

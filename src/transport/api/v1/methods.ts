@@ -488,7 +488,11 @@ const rows = {
   revokeLease: row(locks.revokeLease, {
     routes: ["DELETE /v1/leases/{lease_id}"],
     limits: { leaseId: id, requestId },
-    toOperation: (request) => ({ type: "endLease", lease: anyLeaseNamed(request.leaseId) }),
+    toOperation: ({ leaseId, onlyUnused }) => ({
+      type: "endLease",
+      lease: anyLeaseNamed(leaseId),
+      ...(onlyUnused && { onlyUnused }),
+    }),
     scope: ofLease,
     withLease: underLease,
     response: (outcome) => (outcome.type === "leaseClosed" ? { locks: outcome.locks } : null),

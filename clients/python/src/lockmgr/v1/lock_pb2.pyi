@@ -97,12 +97,14 @@ class SetLeaseTtlResponse(_message.Message):
     def __init__(self, ttl_ms: _Optional[int] = ..., usable_ms: _Optional[int] = ...) -> None: ...
 
 class RevokeLeaseRequest(_message.Message):
-    __slots__ = ("lease_id", "request_id")
+    __slots__ = ("lease_id", "request_id", "only_unused")
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    ONLY_UNUSED_FIELD_NUMBER: _ClassVar[int]
     lease_id: int
     request_id: str
-    def __init__(self, lease_id: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
+    only_unused: bool
+    def __init__(self, lease_id: _Optional[int] = ..., request_id: _Optional[str] = ..., only_unused: bool = ...) -> None: ...
 
 class RevokeLeaseResponse(_message.Message):
     __slots__ = ("locks",)

@@ -161,6 +161,8 @@ export interface RevokeLeaseRequest {
   leaseId: bigint;
   /** See LockService. */
   requestId: string;
+  /** Fails with `lease-in-use` if a lock is held or awaited under the lease. Nodes up to 0.3.0 ignore this field. */
+  onlyUnused?: boolean | undefined;
 }
 
 /** A lease that has been ended. */
@@ -1244,7 +1246,7 @@ export const SetLeaseTtlResponse: MessageFns<SetLeaseTtlResponse> = {
 };
 
 function createBaseRevokeLeaseRequest(): RevokeLeaseRequest {
-  return { leaseId: 0n, requestId: "" };
+  return { leaseId: 0n, requestId: "", onlyUnused: undefined };
 }
 
 export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
@@ -1257,6 +1259,9 @@ export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
     }
     if (message.requestId !== "") {
       writer.uint32(18).string(message.requestId);
+    }
+    if (message.onlyUnused !== undefined) {
+      writer.uint32(24).bool(message.onlyUnused);
     }
     return writer;
   },
@@ -1288,6 +1293,14 @@ export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
             }
 
             message.requestId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.onlyUnused = reader.bool();
             continue;
           }
         }

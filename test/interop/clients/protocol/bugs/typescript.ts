@@ -60,6 +60,13 @@ export const typescriptBugs: readonly Bug[] = [
     rule: "L8 an idle further lease is revoked,",
   },
   {
+    name: "a lease is revoked although another program has acquired since the list",
+    file: "src/client/keeper/leases.ts",
+    search: "lease, { onlyUnused: true })",
+    replace: "lease)",
+    rule: "L8 an idle further lease is revoked,",
+  },
+  {
     name: "a lease with a waiter of another program is revoked",
     file: "src/client/keeper/leases.ts",
     search: "listed.locks + listed.waiting",

@@ -293,7 +293,8 @@ export const leaseScripts: readonly Script[] = [
       const next = request("b", { ttlMs: patient.ttlMs + 2 });
       const refused = await node.next("openLease");
       question.respond(listed({}));
-      assert.equal((await node.next("revokeLease")).value.leaseId, 2n);
+      const { leaseId, onlyUnused } = (await node.next("revokeLease")).value;
+      assert.deepEqual([leaseId, onlyUnused], [2n, true]);
       await session();
       refused.respond(error(status.RESOURCE_EXHAUSTED, "quota"));
       const { value, respond } = await node.next("openLease");

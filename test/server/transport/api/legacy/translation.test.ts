@@ -144,6 +144,7 @@ test("every reason has a gRPC status and an HTTP status", () => {
     ["grantEnded", FAILED_PRECONDITION, 409],
     ["leaseUnknown", NOT_FOUND, 404],
     ["leaseEnded", FAILED_PRECONDITION, 409],
+    ["leaseInUse", FAILED_PRECONDITION, 409],
     ["leaseOfAnother", PERMISSION_DENIED, 403],
     ["notHeld", NOT_FOUND, 404],
     ["grantExpired", FAILED_PRECONDITION, 409],

@@ -1,0 +1,34 @@
+// A revocation with `onlyUnused` checks and ends a lease in one entry, so that no acquire comes between the two (L8).
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { leaseId } from "../../../../src/actors/core/scalars.ts";
+import { levelOf, type Write } from "../../../../src/actors/formats/operations.ts";
+import { acquire, openLease, release } from "./build.ts";
+import { acquireAll, endLease, releaseAll } from "./queue-build.ts";
+import { as, holders, testCases } from "./steps.ts";
+
+const test = suite("actors/lock: unused leases");
+
+const endUnused: Write = { type: "endLease", lease: leaseId(1), onlyUnused: true };
+
+testCases(test, {
+  "a lease is spared while it waits and while it holds, and ends afterwards": [
+    [acquire("x", "bert"), "granted"],
+    [openLease("anna"), "leaseOpened"],
+    [as("waiting", acquireAll(1, "x")), "queued"],
+    [endUnused, "leaseInUse"],
+    [release("x", { token: 1 }), "released", { waiting: "granted" }],
+    [endUnused, "leaseInUse"],
+    holders("x", "anna 2"),
+    [releaseAll(1, 2), "released"],
+    [endUnused, { type: "leaseClosed", locks: 0 }],
+    [acquireAll(1, "x"), "leaseEnded"],
+  ],
+});
+
+test("only a revocation with the condition waits for the upgrade of all nodes", () => {
+  assert.equal([levelOf(endUnused), levelOf(endLease(1))], [6, 1]);
+});
+
+test.run();
