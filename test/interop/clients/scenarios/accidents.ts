@@ -43,7 +43,13 @@ async function wipe(context: Context, { outlastsLease }: { readonly outlastsLeas
   const passedMs = performance.now() - since;
   const after = await successor();
   assert.deepEqual([after.leaseId, after.token], [leaseId, token]);
-  assert.ok(after.remainingMs <= before.remainingMs - passedMs + 2, "the lease of the successor was renewed");
+  // Each pause of the node extends all leases.
+  const metrics = await (await fetch(`${at(cluster.sites, 0).http}/metrics`)).text();
+  const pausedMs = 1_000 * Number(/^lockmgr_lease_stalled_seconds\S* (\S+)$/m.exec(metrics)?.[1]);
+  assert.ok(
+    after.remainingMs <= before.remainingMs - passedMs + pausedMs + 2,
+    "the lease of the successor was renewed",
+  );
   await observer.releaseGrant(after);
   const { holder } = await observer.verify(name, await waiting.token());
   await expect(waiting.unlock());
