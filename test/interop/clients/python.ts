@@ -108,7 +108,7 @@ export const pythonChecks = {
   "the tests of the package pass": () =>
     withCluster({ size: 1 }, async ({ sites }) => {
       const { grpc, http } = at(sites, 0);
-      for (const file of ["test_client", "test_lifecycle"]) {
+      for (const file of ["test_client", "test_lifecycle", "test_blocks"]) {
         await runTests(file, { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
       }
     }),

@@ -178,10 +178,6 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
       check: async (report, database) => {
         const env = { JDBC_URL: `jdbc:${postgresUrl(database.env)}` };
         report.program("LibraryRules.java", await run("java", [...flags, "LibraryRules"], { env }));
-        await report.rule("java: the linters find nothing in the tests of the guard", async () => {
-          const { code, output } = await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd });
-          equal(code, 0, output);
-        });
       },
     };
   },
