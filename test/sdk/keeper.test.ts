@@ -514,7 +514,7 @@ const unused: ServerPayload = {
 
 test("an idle further lease is revoked if nothing uses it, and the next request opens another (L8)", () => {
   const { acquire, respond } = idling();
-  assert.equal([respond("listLeases", unused), acquire()], [["revokeLease"], ["openLease"]]);
+  assert.equal([respond("listLeases", unused), acquire()], [["revokeUnusedLease"], ["openLease"]]);
 });
 
 test("an idle further lease is not revoked if a request has come for it before the list (L8)", () => {
@@ -535,7 +535,7 @@ test("a quota refuses a further lease only when the idle ones have ended (L8)", 
   respond("listLeases", unused);
   assert.equal([refuse(), retry()], [[], ["openLease"]]);
   assert.not.equal(last("openLease").message, first, "the request id is new");
-  respond("revokeLease", { $case: "revoked", value: { locks: 0 } });
+  respond("revokeUnusedLease", { $case: "revoked", value: { locks: 0 } });
   assert.equal([refuse(), retry(), refuse()], [[], ["openLease"], ["QUOTA_EXCEEDED"]]);
 });
 

@@ -40,7 +40,7 @@ export const raiseLevel = 4;
 export const aliasLevel = 4;
 /** Adds the field `loggedAt` of entries, and the field `waited` of held locks. */
 export const wallTimeLevel = 5;
-/** Adds the field `onlyUnused` of `endLease`, and the outcome `leaseInUse`. */
+/** Adds the operation `endUnusedLease`, and the outcome `leaseInUse`. */
 export const unusedLeaseLevel = 6;
 
 const memberFields = {

@@ -188,17 +188,23 @@ const operations = {
   endLease: row({
     number: 1,
     kind: "write",
-    fields: {
-      /** Spares a lease under which a lock is held or awaited. */
-      onlyUnused: taggedMark(1),
-      lease,
-      by,
-    },
+    fields: { lease, by },
     right: null,
     needsManages: true,
     cost: "free",
-    identity: ["lease", "onlyUnused"],
-    level: ({ onlyUnused }) => (onlyUnused ? unusedLeaseLevel : firstLevel),
+    identity: ["lease"],
+    level: firstLevel,
+  }),
+  /** The same, unless a lock is held or awaited under the lease. */
+  endUnusedLease: row({
+    number: 31,
+    kind: "write",
+    fields: { lease, by },
+    right: null,
+    needsManages: true,
+    cost: "free",
+    identity: ["lease"],
+    level: unusedLeaseLevel,
   }),
   /** Acquires one exclusive lock for the older interfaces, and never waits. */
   acquire: row({

@@ -126,6 +126,7 @@ function isInVain({ type }: ReleaseOrRenewal, result: Result, hadWaiter: boolean
     case "release":
     case "releaseAll":
       return result.type !== "released";
+    case "endUnusedLease":
     case "endLease":
       return result.type !== "leaseClosed";
     case "renewLease":

@@ -135,11 +135,15 @@ export function stopLease(keeper: Keeper, lease: Lease, phase: "lost" | "ended")
 }
 
 /** Ends the lease on the service, so that others need not wait until it expires. */
-export function revokeLease(keeper: Keeper, lease: Lease, condition?: { readonly onlyUnused: true }): void {
+export function revokeLease(
+  keeper: Keeper,
+  lease: Lease,
+  $case: "revokeLease" | "revokeUnusedLease" = "revokeLease",
+): void {
   if (lease.phase === "active") stopLease(keeper, lease, "ended");
   lease.phase = "ended";
-  const value = { leaseId: lease.id, requestId: newRequestId(keeper), ...condition };
-  setCallTimeout(keeper, startCall(keeper, { type: "revoke" }, { $case: "revokeLease", value }), lease.ttlMs);
+  const value = { leaseId: lease.id, requestId: newRequestId(keeper) };
+  setCallTimeout(keeper, startCall(keeper, { type: "revoke" }, { $case, value }), lease.ttlMs);
 }
 
 /**
@@ -160,5 +164,5 @@ export function onInspected(keeper: Keeper, lease: Lease, { leases: [listed] }: 
   keeper.idleLeases.delete(lease.ttlMs);
   cancelTimer(keeper, "idle", lease.ttlMs);
   // Another program may have acquired since the list.
-  revokeLease(keeper, lease, { onlyUnused: true });
+  revokeLease(keeper, lease, "revokeUnusedLease");
 }

@@ -39,7 +39,7 @@ export const locksOf = (operation: Operation): readonly string[] =>
 export const isManagement = (operation: Operation): boolean =>
   rightFor(operation) === "manage" ||
   (operation.type === "cancel" && operation.onlyWaiting === true) ||
-  (operation.type === "endLease" && isWithin("", operation.by?.manages ?? []));
+  ((operation.type === "endLease" || operation.type === "endUnusedLease") && isWithin("", operation.by?.manages ?? []));
 
 /** Returns the operation as the principal may execute it, or the right that it lacks. */
 export function permit(identity: Identity, operation: Operation): Operation | Missing {

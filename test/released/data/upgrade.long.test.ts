@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/history/history.ts";
@@ -14,9 +14,6 @@ import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
-
-/** A node can return to this release, or to a later one, even after the whole upgrade. */
-const firstWithTodaysLevel = "05462bb5";
 
 async function upgradeFrom(release: Release): Promise<void> {
   const released = { program: join(await buildRelease(release), "dist", "src", "main.js") };
@@ -89,15 +86,19 @@ async function upgradeFrom(release: Release): Promise<void> {
         const times = await Promise.all(sites.map((site) => eventTimes(site, lock, 1)));
         return new Set([await grantTime(at(sites, last), lock), ...times.flat()]).size === 1;
       });
+      const revocation = `${at(sites, first).http}/v1/leases/${lease_id}?only_unused=true`;
+      await until("the cluster has today's level", async () =>
+        (await (await fetch(revocation, { method: "DELETE" })).text()).includes("lease-in-use"),
+      );
+      await post(last, "/v1/locks/final:acquire", { owner: "late", ttl_ms: 300_000 });
+      // The node has then stored that entry.
+      await eventTimes(at(sites, first), "final", 1);
       await stop(first);
       const outdated = launch(at(sites, first), released);
       nodes[first] = outdated;
-      if (isSince(firstWithTodaysLevel, release)) await untilReady(outdated);
-      else {
-        await until("the old node refuses to start", () => !outdated.isRunning());
-        await outdated.ended;
-        assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
-      }
+      await until("the old node refuses to start", () => !outdated.isRunning());
+      await outdated.ended;
+      assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
     });
   } finally {
     await workload.stop();

@@ -112,6 +112,7 @@ export class Table {
       case "proclaim":
         return { $case: "proclaimed", value: {} };
       case "revokeLease":
+      case "revokeUnusedLease":
         return { $case: "revoked", value: { locks: 0 } };
       case "ping":
         return { $case: "pong", value: {} };

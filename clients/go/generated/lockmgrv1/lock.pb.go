@@ -3394,6 +3394,7 @@ type ClientMessage struct {
 	//	*ClientMessage_OpenLease
 	//	*ClientMessage_ListLeaseWaiters
 	//	*ClientMessage_SetLeaseTtl
+	//	*ClientMessage_RevokeUnusedLease
 	Message isClientMessage_Message `protobuf_oneof:"message"`
 	// The W3C `traceparent` of the caller's span. A node that exports spans continues this trace.
 	Traceparent   *string `protobuf:"bytes,40,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
@@ -3643,6 +3644,15 @@ func (x *ClientMessage) GetSetLeaseTtl() *SetLeaseTtlRequest {
 	return nil
 }
 
+func (x *ClientMessage) GetRevokeUnusedLease() *RevokeLeaseRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_RevokeUnusedLease); ok {
+			return x.RevokeUnusedLease
+		}
+	}
+	return nil
+}
+
 func (x *ClientMessage) GetTraceparent() string {
 	if x != nil && x.Traceparent != nil {
 		return *x.Traceparent
@@ -3765,6 +3775,11 @@ type ClientMessage_SetLeaseTtl struct {
 	SetLeaseTtl *SetLeaseTtlRequest `protobuf:"bytes,23,opt,name=set_lease_ttl,json=setLeaseTtl,proto3,oneof"`
 }
 
+type ClientMessage_RevokeUnusedLease struct {
+	// `revoke_lease` with `only_unused`. Nodes up to 0.3.0, which would ignore that field, reject this message.
+	RevokeUnusedLease *RevokeLeaseRequest `protobuf:"bytes,24,opt,name=revoke_unused_lease,json=revokeUnusedLease,proto3,oneof"`
+}
+
 func (*ClientMessage_Hello) isClientMessage_Message() {}
 
 func (*ClientMessage_Renew) isClientMessage_Message() {}
@@ -3808,6 +3823,8 @@ func (*ClientMessage_OpenLease) isClientMessage_Message() {}
 func (*ClientMessage_ListLeaseWaiters) isClientMessage_Message() {}
 
 func (*ClientMessage_SetLeaseTtl) isClientMessage_Message() {}
+
+func (*ClientMessage_RevokeUnusedLease) isClientMessage_Message() {}
 
 // Begins a session: opens a lease, or resumes one. Until the stream ends, the events about the end of its grants and
 // about requests to yield arrive with the id of this message.
@@ -4917,8 +4934,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x0eBackUpResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"G\n" +
 	"\x0eSessionRequest\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xd8\n" +
-	"\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xaa\v\n" +
 	"\rClientMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05hello\x18\x02 \x01(\v2\x11.lockmgr.v1.HelloH\x00R\x05hello\x125\n" +
@@ -4946,7 +4962,8 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12S\n" +
 	"\x12list_lease_waiters\x18\x16 \x01(\v2#.lockmgr.v1.ListLeaseWaitersRequestH\x00R\x10listLeaseWaiters\x12D\n" +
-	"\rset_lease_ttl\x18\x17 \x01(\v2\x1e.lockmgr.v1.SetLeaseTtlRequestH\x00R\vsetLeaseTtl\x12%\n" +
+	"\rset_lease_ttl\x18\x17 \x01(\v2\x1e.lockmgr.v1.SetLeaseTtlRequestH\x00R\vsetLeaseTtl\x12P\n" +
+	"\x13revoke_unused_lease\x18\x18 \x01(\v2\x1e.lockmgr.v1.RevokeLeaseRequestH\x00R\x11revokeUnusedLease\x12%\n" +
 	"\vtraceparent\x18( \x01(\tH\x01R\vtraceparent\x88\x01\x01B\t\n" +
 	"\amessageB\x0e\n" +
 	"\f_traceparent\"\xed\x01\n" +
@@ -5195,80 +5212,81 @@ var file_lockmgr_v1_lock_proto_depIdxs = []int32{
 	3,  // 43: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
 	44, // 44: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
 	7,  // 45: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
-	3,  // 46: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
-	54, // 47: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
-	55, // 48: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
-	6,  // 49: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
-	56, // 50: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
-	16, // 51: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
-	21, // 52: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
-	23, // 53: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
-	25, // 54: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
-	27, // 55: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
-	29, // 56: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
-	31, // 57: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
-	12, // 58: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
-	33, // 59: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
-	35, // 60: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
-	37, // 61: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
-	39, // 62: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
-	41, // 63: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
-	10, // 64: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
-	58, // 65: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
-	59, // 66: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
-	57, // 67: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
-	4,  // 68: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
-	45, // 69: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
-	8,  // 70: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
-	4,  // 71: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
-	63, // 72: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
-	3,  // 73: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
-	5,  // 74: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	9,  // 75: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	11, // 76: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	13, // 77: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	20, // 78: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	22, // 79: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	24, // 80: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	26, // 81: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	28, // 82: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	30, // 83: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	32, // 84: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	34, // 85: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	36, // 86: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	38, // 87: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	40, // 88: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	42, // 89: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
-	44, // 90: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
-	46, // 91: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
-	48, // 92: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	50, // 93: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	4,  // 94: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	6,  // 95: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	10, // 96: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	12, // 97: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	16, // 98: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	21, // 99: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	23, // 100: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	25, // 101: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	27, // 102: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	29, // 103: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	31, // 104: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	33, // 105: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	35, // 106: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	37, // 107: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	39, // 108: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	41, // 109: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	43, // 110: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
-	45, // 111: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
-	47, // 112: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
-	49, // 113: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	53, // 114: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	94, // [94:115] is the sub-list for method output_type
-	73, // [73:94] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	9,  // 46: lockmgr.v1.ClientMessage.revoke_unused_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	3,  // 47: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
+	54, // 48: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
+	55, // 49: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
+	6,  // 50: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
+	56, // 51: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
+	16, // 52: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
+	21, // 53: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
+	23, // 54: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
+	25, // 55: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
+	27, // 56: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
+	29, // 57: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
+	31, // 58: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
+	12, // 59: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
+	33, // 60: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
+	35, // 61: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
+	37, // 62: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
+	39, // 63: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
+	41, // 64: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
+	10, // 65: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
+	58, // 66: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
+	59, // 67: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
+	57, // 68: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
+	4,  // 69: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
+	45, // 70: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
+	8,  // 71: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
+	4,  // 72: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
+	63, // 73: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
+	3,  // 74: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
+	5,  // 75: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
+	9,  // 76: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	11, // 77: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	13, // 78: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	20, // 79: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	22, // 80: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	24, // 81: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	26, // 82: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	28, // 83: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	30, // 84: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	32, // 85: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	34, // 86: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	36, // 87: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	38, // 88: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	40, // 89: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	42, // 90: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	44, // 91: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	46, // 92: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	48, // 93: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	50, // 94: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	4,  // 95: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	6,  // 96: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	10, // 97: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	12, // 98: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	16, // 99: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	21, // 100: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	23, // 101: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	25, // 102: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	27, // 103: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	29, // 104: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	31, // 105: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	33, // 106: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	35, // 107: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	37, // 108: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	39, // 109: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	41, // 110: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	43, // 111: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	45, // 112: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	47, // 113: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	49, // 114: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	53, // 115: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	95, // [95:116] is the sub-list for method output_type
+	74, // [74:95] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_lock_proto_init() }
@@ -5329,6 +5347,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_OpenLease)(nil),
 		(*ClientMessage_ListLeaseWaiters)(nil),
 		(*ClientMessage_SetLeaseTtl)(nil),
+		(*ClientMessage_RevokeUnusedLease)(nil),
 	}
 	file_lockmgr_v1_lock_proto_msgTypes[49].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[51].OneofWrappers = []any{

@@ -223,6 +223,7 @@ function applyNew(context: ApplyContext, write: Write, requestId: RequestId): Ou
       return openLease(context, write);
     case "setLeaseTtl":
       return setLeaseTtl(context, write);
+    case "endUnusedLease":
     case "endLease":
       return endLease(context, write);
     case "acquire":

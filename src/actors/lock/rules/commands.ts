@@ -85,12 +85,15 @@ export function openLease(context: ApplyContext, request: WriteOf<"openLease">):
 export const isInUse = ({ locksOf, waitersOf }: Table, lease: LeaseId): boolean =>
   locksOf.has(lease) || waitersOf.has(lease);
 
-export function endLease({ table, tasks }: ApplyContext, { lease, onlyUnused, by }: WriteOf<"endLease">): Outcome {
+export function endLease(
+  { table, tasks }: ApplyContext,
+  { type, lease, by }: WriteOf<"endLease" | "endUnusedLease">,
+): Outcome {
   const record = table.leases.get(lease);
   if (record === undefined) return noSuchLease(table, lease);
   // The lease may hold any lock.
   if (!mayUseLease(table, by, record) && !isWithin("", by?.manages)) return { type: "forbidden", lock: "" };
-  if (onlyUnused && isInUse(table, lease)) return { type: "leaseInUse", lease };
+  if (type === "endUnusedLease" && isInUse(table, lease)) return { type: "leaseInUse", lease };
   const held = table.locksOf.get(lease);
   tasks.push({ type: "endLease", lease, how: "revoked", by: by?.name });
   return { type: "leaseClosed", locks: held === undefined ? 0 : sizeOf(held) };

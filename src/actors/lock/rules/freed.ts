@@ -20,8 +20,9 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
   if (outcomeOf(table, requestId) !== undefined) return isGatewayRequestId(requestId) ? `retry ${requestId}` : null;
   if (!isReleaseOrRenewal(write)) return null;
   switch (write.type) {
+    case "endUnusedLease":
     case "endLease": {
-      if (write.onlyUnused && isInUse(table, write.lease)) return null;
+      if (write.type === "endUnusedLease" && isInUse(table, write.lease)) return null;
       const lease = table.leases.get(write.lease);
       const mayEnd = lease !== undefined && (mayUseLease(table, write.by, lease) || isWithin("", write.by?.manages));
       return mayEnd ? `lease ${write.lease}` : null;

@@ -140,6 +140,7 @@ function isUnsafeToRepeat({ type }: Outcome, write: Write | null): boolean {
       return type === "forced" && write.token === null;
     case "askYield":
       return type === "yieldAsked" && write.token === null && write.force;
+    case "endUnusedLease":
     case "endLease":
     case "releaseAll":
     case "cancel":

@@ -489,9 +489,8 @@ const rows = {
     routes: ["DELETE /v1/leases/{lease_id}"],
     limits: { leaseId: id, requestId },
     toOperation: ({ leaseId, onlyUnused }) => ({
-      type: "endLease",
+      type: onlyUnused ? "endUnusedLease" : "endLease",
       lease: anyLeaseNamed(leaseId),
-      ...(onlyUnused && { onlyUnused }),
     }),
     scope: ofLease,
     withLease: underLease,

@@ -80,5 +80,5 @@ const opensLease = (operation: Operation): boolean =>
   operation.type === "openLease" || ("under" in operation && "ttl" in operation.under);
 
 const usesLease = (operation: Operation): boolean =>
-  ["renewLease", "endLease", "release", "releaseAll", "proclaim"].includes(operation.type) ||
+  ["renewLease", "endLease", "endUnusedLease", "release", "releaseAll", "proclaim"].includes(operation.type) ||
   ("under" in operation && "lease" in operation.under);

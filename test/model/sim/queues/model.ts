@@ -108,6 +108,11 @@ function done(turn: Turn, asked: Write): Outcome {
       return openLease(turn, asked);
     case "setLeaseTtl":
       return withoutLease(turn.model, asked.lease) ?? setLeaseTtl(turn, asked);
+    case "endUnusedLease": {
+      const { lease } = asked;
+      const isUsed = [...turn.model.holds, ...turn.model.waiting].some((each) => each.lease === lease);
+      return withoutLease(turn.model, lease) ?? (isUsed ? { type: "leaseInUse", lease } : closeLease(turn, lease));
+    }
     case "endLease":
       return withoutLease(turn.model, asked.lease) ?? closeLease(turn, asked.lease);
     case "acquire":

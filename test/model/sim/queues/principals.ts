@@ -20,6 +20,7 @@ export function refusalOfForeign(model: Model, asked: Write): Outcome | null {
     case "releaseAll":
     case "proclaim":
       return unknown(asked.lease);
+    case "endUnusedLease":
     case "endLease":
       return isForeign(asked.lease) && !by.manages.includes("") ? { type: "forbidden", lock: "" } : null;
     case "release":

@@ -95,7 +95,16 @@ function holding(name: string) {
 
 test("the cases have every write that passes limits", () => {
   const free = Object.entries(operationRows).filter(([, { kind, cost }]) => kind === "write" && cost === "free");
-  assert.equal(Object.keys(releases).sort(), free.map(([name]) => name).sort());
+  assert.equal([...Object.keys(releases), "endUnusedLease"].sort(), free.map(([name]) => name).sort());
+});
+
+test("endUnusedLease passes the limits of the node only if its lease is unused", () => {
+  const { receive, run } = holding("anna");
+  receive({ type: "level", level: 6 });
+  run("anna", openLease);
+  receive(limit("disk-full"));
+  assert.is(times(100, () => run("anna", { type: "endUnusedLease", lease })).at(-1), "disk-full");
+  assert.is(run("anna", { type: "endUnusedLease", lease: leaseId(2) }), "leaseClosed");
 });
 
 test("a backup begins at a limit, however many releases of nothing arrive, and has a limit of its own", () => {

@@ -105,8 +105,8 @@ function compareWith(released: typeof current, canSetTtl: boolean): void {
       };
       for (const lease of [1, 2, 3, 4]) compare(writeCommand(state, openLease(ownerOf(lease))), principals[lease + 1]);
       for (const [index, step] of [...history, ...older].entries()) {
-        // The gateway rejects an operation of level 4 while a node of a lower level is a member.
-        if (canSetTtl || step.act !== "setTtl")
+        // The gateway rejects an operation while a node of a lower level is a member.
+        if (step.act !== "endUnused" && (canSetTtl || step.act !== "setTtl"))
           compare(entryOf(state, step), principals[step.other % principals.length]);
         const next = older[index % older.length] as Step;
         compare(olderWrite(state, next), principals[(next.one + index) % principals.length]);

@@ -104,6 +104,7 @@ export const cancel = (request: string, lease: number | null): Write => ({
   lease: lease === null ? null : leaseId(lease),
 });
 
+export const endUnusedLease = (lease: number): Write => ({ type: "endUnusedLease", lease: leaseId(lease) });
 export const endLease = (lease: number): Write => ({ type: "endLease", lease: leaseId(lease) });
 
 export const proclaim = (lock: string, lease: number, token: number, metadata: string): Write => ({

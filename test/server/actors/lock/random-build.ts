@@ -18,6 +18,7 @@ import {
   cancel,
   countdown,
   endLease,
+  endUnusedLease,
   exclusive,
   forceRelease,
   ownerOf,
@@ -53,6 +54,7 @@ const acts = [
   "alarm",
   "expire",
   "endLease",
+  "endUnused",
   "open",
   "setTtl",
   "older",
@@ -156,6 +158,8 @@ function writeOf(state: LockState, { act, one, other, demands, mistake, ...optio
     }
     case "endLease":
       return lease === undefined || leasesOf(state).length < 3 ? null : endLease(lease);
+    case "endUnused":
+      return lease === undefined || leasesOf(state).length < 3 ? null : endUnusedLease(lease);
     case "open":
       return openLease(ownerOf(1 + (other % 4)));
     case "setTtl":

@@ -1,4 +1,4 @@
-// A revocation with `onlyUnused` checks and ends a lease in one entry, so that no acquire comes between the two (L8).
+// `endUnusedLease` checks and ends a lease in one entry, so that no acquire comes between the two (L8).
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -10,7 +10,7 @@ import { as, holders, testCases } from "./steps.ts";
 
 const test = suite("actors/lock: unused leases");
 
-const endUnused: Write = { type: "endLease", lease: leaseId(1), onlyUnused: true };
+const endUnused: Write = { type: "endUnusedLease", lease: leaseId(1) };
 
 testCases(test, {
   "a lease is spared while it waits and while it holds, and ends afterwards": [

@@ -77,7 +77,9 @@ test("the gateway receives no operation on a lock for which the client has no ri
       if (received.type === "addMember" || received.type === "removeMember") assert.ok(isWithin("", may));
       if (!("by" in received)) return;
       // Only these can affect what belongs to others.
-      const manages = ["endLease", "cancel", "askYield"].includes(received.type) ? identity.may.manage : [];
+      const manages = ["endLease", "endUnusedLease", "cancel", "askYield"].includes(received.type)
+        ? identity.may.manage
+        : [];
       const named = requested.type === "cancel" && !requested.onlyWaiting && { plainId: requested.request };
       assert.equal(received.by, { ...identity.principal, manages, ...named });
     }),

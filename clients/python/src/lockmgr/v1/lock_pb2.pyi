@@ -499,7 +499,7 @@ class SessionRequest(_message.Message):
     def __init__(self, messages: _Optional[_Iterable[_Union[ClientMessage, _Mapping]]] = ...) -> None: ...
 
 class ClientMessage(_message.Message):
-    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "list_lease_waiters", "set_lease_ttl", "traceparent")
+    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "list_lease_waiters", "set_lease_ttl", "revoke_unused_lease", "traceparent")
     ID_FIELD_NUMBER: _ClassVar[int]
     HELLO_FIELD_NUMBER: _ClassVar[int]
     RENEW_FIELD_NUMBER: _ClassVar[int]
@@ -523,6 +523,7 @@ class ClientMessage(_message.Message):
     OPEN_LEASE_FIELD_NUMBER: _ClassVar[int]
     LIST_LEASE_WAITERS_FIELD_NUMBER: _ClassVar[int]
     SET_LEASE_TTL_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_UNUSED_LEASE_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     id: int
     hello: Hello
@@ -547,8 +548,9 @@ class ClientMessage(_message.Message):
     open_lease: OpenLeaseRequest
     list_lease_waiters: ListLeaseWaitersRequest
     set_lease_ttl: SetLeaseTtlRequest
+    revoke_unused_lease: RevokeLeaseRequest
     traceparent: str
-    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., list_lease_waiters: _Optional[_Union[ListLeaseWaitersRequest, _Mapping]] = ..., set_lease_ttl: _Optional[_Union[SetLeaseTtlRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., list_lease_waiters: _Optional[_Union[ListLeaseWaitersRequest, _Mapping]] = ..., set_lease_ttl: _Optional[_Union[SetLeaseTtlRequest, _Mapping]] = ..., revoke_unused_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("lease_id", "open", "after_revision", "cluster_uid", "without_lease")

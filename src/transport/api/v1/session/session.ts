@@ -190,6 +190,7 @@ export class Session {
       return;
     }
     if (request === undefined) return this.#sendFailure(id, unknownMessage);
+    if (request.$case === "revokeUnusedLease") request.value.onlyUnused = true;
     switch (request.$case) {
       case "hello":
         if (this.#mayOpen(id)) this.#sendFailure(id, invalid("hello was already sent"));

@@ -676,7 +676,9 @@ export interface ClientMessage {
     /** Lists the waiting requests of a lease. */
     | { $case: "listLeaseWaiters"; value: ListLeaseWaitersRequest } //
     /** Changes the ttl of a lease. */
-    | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest }
+    | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest } //
+    /** `revoke_lease` with `only_unused`. Nodes up to 0.3.0, which would ignore that field, reject this message. */
+    | { $case: "revokeUnusedLease"; value: RevokeLeaseRequest }
     | undefined;
   /** The W3C `traceparent` of the caller's span. A node that exports spans continues this trace. */
   traceparent?: string | undefined;
@@ -4219,6 +4221,9 @@ export const ClientMessage: MessageFns<ClientMessage> = {
       case "setLeaseTtl":
         SetLeaseTtlRequest.encode(message.message.value, writer.uint32(186).fork()).join();
         break;
+      case "revokeUnusedLease":
+        RevokeLeaseRequest.encode(message.message.value, writer.uint32(194).fork()).join();
+        break;
     }
     if (message.traceparent !== undefined) {
       writer.uint32(322).string(message.traceparent);
@@ -4424,6 +4429,14 @@ export const ClientMessage: MessageFns<ClientMessage> = {
             }
 
             message.message = { $case: "setLeaseTtl", value: SetLeaseTtlRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.message = { $case: "revokeUnusedLease", value: RevokeLeaseRequest.decode(reader, reader.uint32()) };
             continue;
           }
           case 40: {

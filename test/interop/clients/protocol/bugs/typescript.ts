@@ -62,7 +62,7 @@ export const typescriptBugs: readonly Bug[] = [
   {
     name: "a lease is revoked although another program has acquired since the list",
     file: "src/client/keeper/leases.ts",
-    search: "lease, { onlyUnused: true })",
+    search: 'lease, "revokeUnusedLease")',
     replace: "lease)",
     rule: "L8 an idle further lease is revoked,",
   },

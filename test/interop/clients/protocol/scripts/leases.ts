@@ -293,8 +293,8 @@ export const leaseScripts: readonly Script[] = [
       const next = request("b", { ttlMs: patient.ttlMs + 2 });
       const refused = await node.next("openLease");
       question.respond(listed({}));
-      const { leaseId, onlyUnused } = (await node.next("revokeLease")).value;
-      assert.deepEqual([leaseId, onlyUnused], [2n, true]);
+      await node.until("it revokes", () => node.all("revokeUnusedLease").length + node.all("revokeLease").length > 0);
+      assert.equal(node.values("revokeUnusedLease")[0]?.leaseId, 2n);
       await session();
       refused.respond(error(status.RESOURCE_EXHAUSTED, "quota"));
       const { value, respond } = await node.next("openLease");
@@ -311,7 +311,7 @@ export const leaseScripts: readonly Script[] = [
         // After the first query the client has the response, and the second follows what it has sent then.
         await context.session();
         await context.session();
-        assert.deepEqual(context.node.all("revokeLease"), []);
+        assert.deepEqual([...context.node.all("revokeLease"), ...context.node.all("revokeUnusedLease")], []);
       },
     }),
   ),

@@ -32,11 +32,7 @@ test("every request has its operation", () => {
   assertOperation(rows.openLease, { ...open, metadata: "m" }, { ...opening, metadata: "m" });
   assertOperation(rows.renewLease, { leaseId: 7n }, { type: "renewLease", lease: 7 });
   assertOperation(rows.revokeLease, { leaseId: 7n }, { type: "endLease", lease: 7 });
-  assertOperation(
-    rows.revokeLease,
-    { leaseId: 7n, onlyUnused: true },
-    { type: "endLease", lease: 7, onlyUnused: true },
-  );
+  assertOperation(rows.revokeLease, { leaseId: 7n, onlyUnused: true }, { type: "endUnusedLease", lease: 7 });
   const all = {
     type: "acquireAll",
     owner: "me",

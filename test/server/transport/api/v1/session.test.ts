@@ -51,6 +51,12 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   assert.equal([events.message.value.revision, events.message.value.events[0]?.text], [22n, "why"]);
 });
 
+test("revoke_unused_lease has its condition, whatever its fields say", () => {
+  const harness = newOpenSession();
+  harness.send({ $case: "revokeUnusedLease", value: { leaseId: 8n, requestId: "" } });
+  assert.equal(harness.requests().at(-1)?.operation, { type: "endUnusedLease", lease: 8 });
+});
+
 test("a session regularly gets the current revision, also without events, so that it can resume there", () => {
   const harness = newOpenSession();
   harness.watched(90_000);
