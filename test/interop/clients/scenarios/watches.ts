@@ -91,7 +91,9 @@ export const watchScenarios: readonly Scenario[] = [
   },
   {
     rule: "a watch of one lock or one lease leaves out the others",
-    run: async ({ name, watch, other }) => {
+    run: async ({ name, watch, cluster }) => {
+      // The usual other client may still hold locks of earlier scenarios.
+      await using other = await connect(at(cluster.sites, 0).grpc, patient);
       const [own, longer] = [await other.acquire(name), `${name}/longer`];
       const [byName, byLease] = [watch({ name }), watch({ leaseId: own.leaseId })];
       for (const events of [byName, byLease]) await expectEvents(events, [["present", name]]);

@@ -14,7 +14,7 @@ import { pythonEnvironment, requirementsIn } from "../../../support/toolchains.t
 import { go } from "../../clients/go.ts";
 import { buildJava, dependenciesOf, javac, maven, quickStart } from "../../clients/java-build.ts";
 import { languages as clients } from "../../clients/languages.ts";
-import { develop } from "../../clients/python.ts";
+import { develop, mypyCache } from "../../clients/python.ts";
 import { postgresUrl } from "../packages.ts";
 import type { Library } from "./scene.ts";
 import type { Database } from "./suite.ts";
@@ -115,7 +115,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
           const files = ["--no-cache", "--config", "pyproject.toml", tests, noteFolder];
           await develop("ruff", ["format", "--diff", ...files]);
           await develop("ruff", ["check", ...files]);
-          const cache = `--cache-dir=${join(root, "node_modules", ".cache", "interop", "guards-mypy")}`;
+          const cache = `--cache-dir=${mypyCache("guards")}`;
           // Django and psycopg2 have no types.
           const flags = [cache, "--disable-error-code=import-untyped", "--follow-imports=silent"];
           const MYPYPATH = join(root, sources);
