@@ -197,6 +197,14 @@ groups:
         annotations:
           summary: "{{ $labels.node }} cannot load its new {{ $labels.what }}, and still uses the former"
           runbook: "The node's log has the reason. Correct the file or the key set before a restart, and test files with lockmgr serve --check."
+      - alert: LockmgrAccessFilesDiffer
+        expr: max by (job, member) (lockmgr_member_access_differs) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} has another access file than other members of {{ $labels.job }}"
+          runbook: "Copy the current access file to every node, and check with lockmgr health."
       - alert: LockmgrCleartextAllowed
         expr: max by (job) (max_over_time(lockmgr_peer_cleartext_allowed[5m])) == 1
         for: 1d

@@ -65,7 +65,7 @@ function Console(): JSX.Element {
       <header class="top">
         <a class="brand" href="#/overview">
           <img src="console/icon.svg" alt="" width="26" height="26" />
-          lockmgr
+          <span class="wide-only">lockmgr</span>
         </a>
         <nav aria-label="Views">
           {tabs.map(({ label, views }) => (
@@ -156,8 +156,8 @@ function Controls({ node, principal, isOffline }: ControlsProps): JSX.Element {
         <span class="theme-icon" />
       </button>
       {principal && (
-        <span class="muted">
-          Signed in as <bdi class="name">{visibleName(principal)}</bdi>
+        <span class="muted principal" title={visibleName(principal)}>
+          <span class="wide-only">Signed in as</span> <bdi class="name">{visibleName(principal)}</bdi>
         </span>
       )}
       {token !== null && (

@@ -246,6 +246,7 @@ export const examples: Readonly<Record<string, Examples>> = {
       leader: "node-1",
       members: [leader, { ...learner, role: "follower" }],
       links: [{ node_id: "node-2", region_id: "default", connected: true, round_trip_ms: 0.4 }],
+      health: { warnings: [] },
     },
   },
   "GET /v1/usage": {

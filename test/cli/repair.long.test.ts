@@ -115,7 +115,7 @@ test("without a leader, health fails, status does not, and a client without a le
   withCluster({ size: 2 }, async (pair) => {
     const env = { LOCKMGR_ENDPOINTS: at(pair.sites, 0).grpc };
     const healthy = await command(["health", "--timeout", "1h"], env);
-    assert.equal(healthy, { code: 0, stdout: "healthy: the cluster has a leader\n", stderr: "" });
+    assert.equal([healthy.code, healthy.stdout], [0, "healthy: the cluster has a leader\n"]);
     // A short ttl makes it ping often.
     await using client = await connect(env.LOCKMGR_ENDPOINTS, { ...patient, ttlMs: 1_000, lease: false });
     await pair.kill(1);

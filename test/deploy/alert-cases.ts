@@ -78,6 +78,13 @@ export const alertCases: Readonly<Record<string, AlertCase>> = {
     },
     firing: { "178h": [], "179h": ["LockmgrBackupOld"] },
   },
+  "one member gets a new access file after ten minutes, and another is forgotten": {
+    series: {
+      [`lockmgr_member_access_differs{${a},member="b"}`]: "1x10 0x20",
+      [`lockmgr_member_access_differs{${a},member="c"}`]: "1x20 0x10",
+    },
+    firing: { "10m": [], "16m": ['LockmgrAccessFilesDiffer member="c"'], "22m": [] },
+  },
   "a file stays invalid": {
     series: {
       [`lockmgr_reload_failed{${a},what="access-file"}`]: "1x7 0x2",

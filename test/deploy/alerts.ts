@@ -1,9 +1,11 @@
 // Checks the alert rules with promtool: their syntax, and for which series of values each alert fires.
 
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { command as lockmgr } from "../cli/commands.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import type { Report } from "../support/report.ts";
 import { type RunResult, root, run } from "../support/run.ts";
 import { type AlertCase, alertCases } from "./alert-cases.ts";
@@ -14,6 +16,16 @@ export async function checkAlerts(report: Report): Promise<void> {
   const rules = readFileSync(join(root, "deploy", "prometheus", "rules.yml"), "utf8");
   await report.rule("Prometheus loads the alert rules", async () => {
     const { code, output } = await promtool("check", { "rules.yml": rules });
+    equal(code, 0, output);
+  });
+  await report.rule("Prometheus accepts the job for a cluster of init, with the folder of its principal", async () => {
+    const cwd = join(temporaryDirectory(), "cluster");
+    const check = (): Promise<RunResult> => run("promtool", ["check", "config", "init-cluster.yml"], { cwd });
+    equal((await lockmgr(["init", cwd, "--nodes", "n1=n1.example"])).code, 0);
+    cpSync(join(root, "deploy", "prometheus"), cwd, { recursive: true });
+    notEqual((await check()).code, 0);
+    equal((await lockmgr(["add-principal", cwd, "prometheus", "--see", ""])).code, 0);
+    const { code, output } = await check();
     equal(code, 0, output);
   });
   await report.rule("Prometheus rejects invalid alert rules", async () => {

@@ -81,7 +81,8 @@ test.after(async () => {
   await Promise.all(nodes.map(kill));
 });
 
-const health = ["health", "--timeout", `${patienceMs}ms`];
+/** With --json, the warnings about the cluster stay out of standard error. */
+const health = ["health", "--json", "--timeout", `${patienceMs}ms`];
 
 /** Both kinds of command succeed, without a warning. */
 async function reaches(endpoint: string, env: Record<string, string>): Promise<void> {

@@ -1,58 +1,25 @@
 // `lockmgr status`: the status of each endpoint. Asks every node directly and without a session, so that it also works
-// while there is no leader. `lockmgr health`: whether there is one.
+// while there is no leader.
 
 import type { Command } from "commander";
 import { formatDuration } from "../../client/durations.ts";
 import { type GetStatusResponse, LockServiceService } from "../../transport/generated/lowkey/v1/lock.ts";
-import { type Call, durationOf, setAction } from "../command.ts";
-import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
-import { CommandError, exitCodes, failureOf } from "../exit.ts";
+import { type Call, setAction } from "../command.ts";
+import { endpointsOf } from "../connection.ts";
+import { CommandError, exitCodes } from "../exit.ts";
 import { accessError, callNode, callProblem } from "../node-client.ts";
 import { escaped, type Output } from "../output.ts";
 import { writeTable } from "../tables.ts";
+import { addHealthCommand } from "./health.ts";
 
 const timeoutMs = 3_000;
-/** How long `health` looks for the cause after it has failed. */
-const diagnosisMs = 1_000;
 
 export function addStatusCommand(program: Command): void {
   setAction(
     program.command("status").description("show the status of each endpoint, and of the other regions"),
     status,
   );
-  const healthCommand = program
-    .command("health")
-    .description("check that the cluster has a leader: exit code 0 if an endpoint reaches it, else 70")
-    .option("--timeout <duration>", "how long to try (default: 10s, or until all endpoints refuse the connection)");
-  setAction(healthCommand, health);
-}
-
-/** A session begins only when a quorum has confirmed the leader. A node's own status may name one that is gone. */
-async function health(call: Call): Promise<undefined> {
-  const options =
-    call.options.timeout === undefined ? {} : { connectTimeoutMs: durationOf(call, "timeout", "--timeout") };
-  try {
-    await withClient(call.shared, options, async () => undefined);
-  } catch (error) {
-    // After a short timeout, the SDK knows only the errors of the nodes that are down.
-    const leaderless = failureOf(error).code === "UNREACHABLE" ? await leaderlessEndpoints(call.shared) : [];
-    if (leaderless.length === 0) throw error;
-    const message = `no leader is known at ${leaderless.join(", ")}; find the missing nodes: lockmgr status`;
-    throw new CommandError("NO_QUORUM", exitCodes.server, message);
-  }
-  call.output.either({ healthy: true }, () => call.output.line("healthy: the cluster has a leader"));
-}
-
-async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
-  const endpoints = endpointsOf(shared);
-  const options = { request: {}, timeoutMs: diagnosisMs };
-  const results = await Promise.allSettled(
-    endpoints.map((endpoint) => callNode(shared, endpoint, LockServiceService.getStatus, options)),
-  );
-  return endpoints.filter((_, index) => {
-    const result = results[index];
-    return result?.status === "fulfilled" && result.value.leaderAddress === "";
-  });
+  addHealthCommand(program);
 }
 
 /** The status of a node, or the error that kept it away. */

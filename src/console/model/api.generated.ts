@@ -777,6 +777,8 @@ export interface components {
       readonly links: readonly components["schemas"]["Link"][];
       /** @description The nodes of other clusters that members have met in the last minute; at most 8. */
       readonly strangers?: readonly components["schemas"]["Stranger"][];
+      /** @description What needs the attention of an operator. Absent if the node has an earlier version. */
+      readonly health?: components["schemas"]["Health"];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {
@@ -838,6 +840,22 @@ export interface components {
       readonly token: number;
       /** @description How it ended. */
       readonly how: components["schemas"]["Ending"];
+    };
+    /** @description The health of all members, from the reports that they send each other every five seconds. */
+    readonly Health: {
+      /** @description Empty only if every member has reported, and none has a problem. */
+      readonly warnings: readonly components["schemas"]["HealthWarning"][];
+    };
+    /** @description A problem of some members. */
+    readonly HealthWarning: {
+      /** @description For programs: "unknown", "access-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds. */
+      readonly kind: string;
+      /** @description The ids of these members, as in Member. */
+      readonly node_ids: readonly string[];
+      /** @description What is wrong, for people. */
+      readonly message: string;
+      /** @description What to do, for people. */
+      readonly remedy: string;
     };
     /** @description Attempts that have failed in the same way. */
     readonly HistoryAttempts: {

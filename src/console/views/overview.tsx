@@ -7,7 +7,7 @@ import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
 import { Chart } from "../parts/chart.tsx";
-import { type Column, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
+import { type Column, Empty, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
 import { Meter } from "../parts/values.tsx";
 
 const slowPollMs = 5_000;
@@ -51,6 +51,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           {node && `${bytes(node.data_bytes)} of data`}
         </Tile>
       </dl>
+      <Warnings cluster={cluster} />
       <Charts />
       <Panel
         title="Nodes"
@@ -71,6 +72,27 @@ const Tile = (props: { title: string; value: string | null | undefined; children
     <dd class="value">{props.value ?? unknown}</dd>
     <dd class="muted">{props.children}</dd>
   </div>
+);
+
+const Warnings = ({ cluster }: { cluster: Live<Cluster> }): JSX.Element => (
+  <Panel title="Warnings" note="Of all members, as in lockmgr health" live={cluster}>
+    {({ health }) =>
+      // Behind a load balancer, a node of an earlier version may respond.
+      health === undefined ? (
+        <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
+      ) : health.warnings.length === 0 ? (
+        <Empty>No warnings.</Empty>
+      ) : (
+        <ul class="warnings">
+          {health.warnings.map(({ node_ids, message, remedy }) => (
+            <li key={`${node_ids} ${message}`}>
+              <b>{node_ids.join(", ")}:</b> {message}; <span class="muted">{remedy}</span>
+            </li>
+          ))}
+        </ul>
+      )
+    }
+  </Panel>
 );
 
 function Charts(): JSX.Element {

@@ -7,6 +7,7 @@ import { type NodeId, wallTime } from "../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
+import { writeLastBackup } from "../last-backup.ts";
 import { openAccess } from "../security/access.ts";
 import { auditLog, newAudit } from "../security/audit.ts";
 import { clientSettingNames, openCertificates } from "../security/certificates.ts";
@@ -99,7 +100,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
 
-  const metrics = newMetrics();
+  const metrics = newMetrics((time) => void writeLastBackup(settings.dataDir, time, actor.log));
   access.onChange(() => metrics.keepPrincipals(access.principals().map(({ name }) => name)));
   const services: Services = new Map();
   addLegacyServices(services, context, metrics);

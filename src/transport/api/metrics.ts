@@ -64,7 +64,7 @@ export const callsKey = (principal: string): string => `calls ${principal}`;
 
 const streamMethods = /\/(Session|Watch|Observe|BackUp)$/;
 
-export function newMetrics(): Metrics {
+export function newMetrics(onBackup?: (time: number) => void): Metrics {
   const rows = new Map<string, { labels: Reading["labels"]; counts: number[]; durations: number[] }>();
   const principals = new Map<string, number[]>();
   let lastBackupAt = 0;
@@ -92,7 +92,9 @@ export function newMetrics(): Metrics {
           increment(counts, code * lockStatuses + (isOverLimit ? lockStatuses - 1 : lockStatus));
           record(durations, took);
           if (caller?.problem === null && caller.identity !== null) countFor(caller.identity.name, isStream, reason);
-          if (isBackup && code === status.OK) lastBackupAt = Date.now();
+          if (!isBackup || code !== status.OK) return;
+          lastBackupAt = Date.now();
+          onBackup?.(lastBackupAt);
         },
       };
     },

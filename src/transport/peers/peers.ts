@@ -26,6 +26,7 @@ import { hostCalledBy, newOwnAddress, type OwnAddress } from "./own-address.ts";
 import { isNodeCertificate, trustsEveryCaller } from "./proof.ts";
 import { type Answer, type Hello, inquiryVersion, type PeerItem } from "./protocol.ts";
 import { lastAnswer, newNotices, newQuestions } from "./questions.ts";
+import { type Reports, startReports } from "./reports.ts";
 import { openServer, type PeerServer } from "./server.ts";
 import { newStrangers } from "./strangers.ts";
 import { defaultTimeouts } from "./stream.ts";
@@ -70,14 +71,16 @@ const outdated = (cause: Error): Error =>
   new Error(`${cause.message}; this node needs a newer version of lockmgr`, { cause });
 
 /** Tells the actors when a connection is established or lost. */
-const linkReports = ({ post }: ActorContext<"peers">) => ({
+const linkReports = ({ post }: ActorContext<"peers">, reports: Reports) => ({
   onUp: (node: NodeId, clientAddress: string, httpUrl: string | undefined) => {
     post("gateway", { type: "link", node, clientAddress });
     post("region", { type: "link", node, isUp: true, ...(httpUrl && { httpUrl }) });
+    void reports.send();
   },
   onDown: (node: NodeId) => {
     post("gateway", { type: "link", node, clientAddress: null });
     post("region", { type: "link", node, isUp: false });
+    reports.forget(node);
   },
 });
 
@@ -87,6 +90,7 @@ function deliver(
   from: NodeId,
   items: readonly PeerItem[],
   onStranger: (stranger: Stranger, metBy: NodeId) => void,
+  reports: Reports,
 ): void {
   const requests: ForwardedRequest[] = [];
   const results: AttemptResult[] = [];
@@ -97,6 +101,7 @@ function deliver(
     else if (item.type === "raft") post("raft", { type: "received", from, message: item.message });
     else if (item.type === "region") post("region", { type: "received", from, message: item.message });
     else if (item.type === "stranger") onStranger(item.stranger, from);
+    else if (item.type === "report") reports.receive(from, item.report);
   }
   if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
   if (results.length > 0) post("gateway", { type: "replied", from, results });
@@ -136,6 +141,7 @@ export async function startPeers(
   const hello = (target: Pick<Target, "regionId" | "nodeId">): Hello => ({
     ...helloTo(target, settings, { ...(identity as PeerIdentity), hasLeader }),
     address: ownAddress.get(),
+    knowsReports: true,
     ...(createdFile.hasAppeared() && { neverFounds: true }),
   });
   const ownAddress: OwnAddress = newOwnAddress({
@@ -182,10 +188,10 @@ export async function startPeers(
       });
   }
 
-  let onItems = (from: NodeId, items: readonly PeerItem[]): void => deliver(context, from, items, onStranger);
+  let onItems = (from: NodeId, items: readonly PeerItem[]): void => deliver(context, from, items, onStranger, reports);
 
   /** Which messages each node reads, by its last handshake. */
-  const readers = new Map<NodeId, Pick<Hello, "isTracing" | "knowsStrangers">>();
+  const readers = new Map<NodeId, Hello>();
   /** Only for the list of members: the host of a founder may be in the settings of the others alone. */
   let calledAt: string | undefined;
 
@@ -221,6 +227,7 @@ export async function startPeers(
     onUnreadableEntry: (error) => fail(outdated(error)),
   });
 
+  const reports: Reports = startReports(context, readers, (node) => connections.to(node));
   const connections = openConnections({
     timeouts,
     log,
@@ -232,7 +239,7 @@ export async function startPeers(
     isTlsOptional,
     check,
     onItems: (from, items) => onItems(from, items),
-    ...linkReports(context),
+    ...linkReports(context, reports),
     onConnected: (theirs, ends) => void ownAddress.onConnected(theirs, ends),
     onAsked: (target, hasCluster) => post("founding", { type: "asked", place: addressText(target), hasCluster }),
   });
@@ -323,6 +330,7 @@ export async function startPeers(
     inspect: () => ({
       ...inspect(server, connections, certificates),
       ...strangers.inspect(),
+      ...reports.inspect(),
       ...(createdFile.hasAppeared() && { hasCreatedFile: 1 }),
       addresses: [
         ...connections.addresses(),
@@ -338,6 +346,7 @@ export async function startPeers(
       stopJoining();
       ownAddress.stop();
       createdFile.stop();
+      reports.stop();
       clearTimeout(leaving);
       const links = connections.links();
       await Promise.all(links.map((link) => link.close()));

@@ -94,6 +94,8 @@ export interface Hello {
   readonly knowsStrangers?: true;
   /** The address that it has called, if that is in its settings. Absent if it has an earlier version. */
   readonly toAddress?: string;
+  /** It sends and reads the message `report`. */
+  readonly knowsReports?: true;
 }
 
 /**
@@ -134,6 +136,7 @@ const leaderMark = 0xfc;
 const founderMark = 0xfb;
 const strangersMark = 0xfa;
 const addressMark = 0xf9;
+const reportsMark = 0xf8;
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
@@ -148,6 +151,7 @@ export const helloCodec: Codec<Hello> = {
     mayHaveFounded: added(constant<true>(true)),
     knowsStrangers: added(constant<true>(true)),
     toAddress: added(text),
+    knowsReports: added(constant<true>(true)),
   }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
@@ -166,6 +170,7 @@ export const helloCodec: Codec<Hello> = {
       writer.byte(addressMark);
       text.write(writer, hello.toAddress);
     }
+    if (hello.knowsReports) writer.byte(reportsMark);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
@@ -178,6 +183,7 @@ export const helloCodec: Codec<Hello> = {
       ...(reader.skipIf(founderMark) && { mayHaveFounded: true as const }),
       ...(reader.skipIf(strangersMark) && { knowsStrangers: true as const }),
       ...(reader.skipIf(addressMark) && { toAddress: text.read(reader) }),
+      ...(reader.skipIf(reportsMark) && { knowsReports: true as const }),
     });
     const marked = readMarked();
     const isComplete = reader.isAtEnd || Object.keys(marked).length > 0;
@@ -235,6 +241,32 @@ export const decodeHello = (bytes: Uint8Array): Hello => decode(helloCodec, byte
 export const encodeAnswer = (answer: Answer): Uint8Array => encodeMessage(answerCodec, answer, true);
 export const decodeAnswer = (bytes: Uint8Array): Answer => decode(answerCodec, bytes, "handshake");
 
+/** What a member tells the others about itself; see reports.ts. */
+export interface HealthReport {
+  /** Of the access file in use; empty without one. Clients never get it, because it could confirm a guessed token. */
+  readonly accessDigest: string;
+  readonly hasAccessFailed: boolean;
+  readonly haveKeysFailed: boolean;
+  readonly hasCertificateFailed: boolean;
+  /** How long its certificates are valid; null without TLS. */
+  readonly certificateSeconds: number | null;
+  readonly isDiskLow: boolean;
+  /** See last-backup.ts. */
+  readonly lastBackupAt: number;
+  readonly backupAgeMaxHours: number;
+}
+
+const healthReport = record<HealthReport>({
+  accessDigest: text,
+  hasAccessFailed: flag,
+  haveKeysFailed: flag,
+  hasCertificateFailed: flag,
+  certificateSeconds: nullable(real),
+  isDiskLow: flag,
+  lastBackupAt: integer,
+  backupAgeMaxHours: integer,
+});
+
 /** All messages after the handshake contain any number of these, one after the other. */
 export type PeerItem =
   | { readonly type: "raft"; readonly message: RaftMessage }
@@ -246,7 +278,8 @@ export type PeerItem =
   /** With this, a node of 0.2.0 asks the other members to stop. It is ignored. */
   | { readonly type: "secondCluster"; readonly uid: string; readonly caller: NodeId }
   /** The sender has met a node of another cluster. */
-  | { readonly type: "stranger"; readonly stranger: Stranger };
+  | { readonly type: "stranger"; readonly stranger: Stranger }
+  | { readonly type: "report"; readonly report: HealthReport };
 
 export const peerItem = checked(
   union<PeerItem>("message", {
@@ -258,6 +291,7 @@ export const peerItem = checked(
     tracedRequest: [5, { request: forwardedRequest, trace: text }],
     secondCluster: [6, { uid: text, caller: text }],
     stranger: [7, { stranger: record<Stranger>({ node: text, address: text, uid: text }) }],
+    report: [8, { report: healthReport }],
   }),
   (item) => (item.type === "raft" && item.message.type === "appendRequest" ? entriesProblem(item.message) : null),
 );

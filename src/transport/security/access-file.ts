@@ -1,6 +1,7 @@
 // Parses the access file: which principals exist, how they prove their identity, and what they may do.
 // docs/operate/SECURITY.md describes it.
 
+import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 import type { ErrorObject, JSONSchemaType } from "ajv";
 
@@ -51,6 +52,8 @@ export interface AccessRules {
   /** For clients without credentials. Null: they are rejected. */
   readonly anonymous: Identity | null;
   readonly jwt: JwtIssuer | null;
+  /** Equal for files that differ only in layout, order, and where a node finds the keys of the issuer. */
+  readonly digest: string;
   /** Parts of the file that are lost, each with its line. Releases accepted such files, so only `--check` fails. */
   readonly faults: readonly string[];
   /** Entries that cannot match what they seem to, each with its line. */
@@ -147,9 +150,24 @@ export function parseAccessFile(json: string): AccessRules {
     principals: withoutCredentials === null ? principals : [...principals, withoutCredentials],
     anonymous: withoutCredentials,
     jwt: file.jwt ?? null,
+    digest: digestOf(file),
     faults: repeated,
     warnings: doubtsAbout(file).map(([field, doubt]) => `line ${lines.get(field)}: ${field} ${doubt}`),
   };
+}
+
+/** Nodes of different versions compare it, so it must stay the same for the same file. */
+function digestOf({ jwt, ...file }: AccessFile): string {
+  const content = { ...file, ...(jwt && { jwt: { issuer: jwt.issuer, audience: jwt.audience } }) };
+  return createHash("sha256").update(sortedText(content)).digest("hex");
+}
+
+function sortedText(value: unknown): string {
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  const items = Array.isArray(value)
+    ? value.map(sortedText)
+    : Object.entries(value).map(([key, inner]) => `${key}:${sortedText(inner)}`);
+  return `[${items.sort().join()}]`;
 }
 
 const lists = [...rights, "certificates", "tokens", "subjects"] as const;

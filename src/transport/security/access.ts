@@ -38,7 +38,11 @@ export interface Access {
   /** All principals of the current access file. */
   readonly principals: () => readonly Identity[];
   /** For the metrics: 1 while the access file is invalid, or while the keys of the issuer cannot be fetched. */
-  readonly inspect: () => { readonly accessReloadFailed?: number; readonly keysReloadFailed?: number };
+  readonly inspect: () => {
+    readonly accessReloadFailed?: number;
+    readonly keysReloadFailed?: number;
+    readonly accessDigest?: string;
+  };
   /** Reads the access file now. */
   readonly check: () => void;
   readonly stop: () => void;
@@ -159,6 +163,7 @@ export function openAccess(
     onChange: (listener) => void listeners.push(listener),
     principals: () => files.value().principals,
     inspect: () => ({
+      accessDigest: current.digest,
       accessReloadFailed: Number(files.hasFailed()),
       ...(fetched !== null && { keysReloadFailed: Number(fetched.hasFailed()) }),
     }),

@@ -11,7 +11,7 @@ import { remoteHostOf } from "../../system/hosts.ts";
 import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
 import { textFrom } from "../../system/text-files.ts";
 import { checkMs, readCurrentFiles, SettingError } from "./current-files.ts";
-import { type Chain, certificatesOf, chainExpiresAt, trustedUntil } from "./trust.ts";
+import { type Chain, certificatesOf, chainExpiresAt, hostsOf, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
   /** For new connections. */
@@ -22,6 +22,8 @@ export interface Certificates {
   readonly maintain: (server: Server) => void;
   /** When the certificate of this node expires, or an authority that it needs. In milliseconds since 1970. */
   readonly expiresAt: () => number;
+  /** Whether the certificate of this node lists this DNS name. A wildcard also covers the sites of others. */
+  readonly hasName: (name: string) => boolean;
   /** The certificates in the files that are not used, each with its setting. */
   readonly warnings: () => readonly string[];
   /** The seconds are negative after the expiry. `tlsReloadFailed` is 1 while the files are invalid. */
@@ -127,6 +129,7 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
       });
     },
     expiresAt: () => current.value().expiresAt,
+    hasName: (name) => hostsOf([current.value().own]).includes(name.toLowerCase()),
     warnings: () => current.value().warnings,
     inspect: () => ({
       tlsExpiresSeconds: Math.floor((current.value().expiresAt - Date.now()) / 1_000),

@@ -308,6 +308,7 @@ async function faults({ rule, http }: Setting, cluster: Cluster): Promise<void> 
     await cluster.kill(first);
     await untilShown(page, `1 node unreachable: ${nodeId}.`);
     await stateOf("unreachable").getByText(nodeId).waitFor();
+    await panel(page, "Warnings").getByText(`${nodeId}: the state is unknown`).waitFor();
     await stateOf("leader").waitFor();
     await cluster.kill(at(others(cluster, own, first), 0));
     await page.getByRole("alert").getByText("No leader").waitFor();
@@ -324,6 +325,13 @@ async function faults({ rule, http }: Setting, cluster: Cluster): Promise<void> 
 }
 
 async function accidents({ rule, call }: Setting, { sites }: Cluster): Promise<void> {
+  await rule("the overview has the warnings of lockmgr health", async ({ page, visit }) => {
+    await visit("overview");
+    await untilShown(page, "no backup is known");
+    const shown = await panel(page, "Warnings").getByRole("listitem").allTextContents();
+    const { stderr } = await command(["health", "--timeout", "1h", "--endpoints", at(sites, 0).grpc]);
+    equal(shown.map((text) => `lockmgr: warning: ${text}\n`).join(""), stderr);
+  });
   await rule("a cycle between leases is a possible deadlock until a request is cancelled", async ({ page, visit }) => {
     const [billing, mailer] = [await openLease(call, "billing"), await openLease(call, "mailer")];
     await acquire(call, "ledger", billing, { context: "first" });
@@ -425,6 +433,8 @@ async function fullTable({ rule, call }: Setting): Promise<void> {
     await panel(page, "Principals").locator("td a").first().getByText("leaky").click();
     await untilRows(page, "Leases", ["importer", "leaky"]);
     await page.setViewportSize({ width: 375, height: 800 });
+    await page.evaluate(`document.querySelector(".principal .name").append("-with a long name".repeat(3))`);
+    ok(Number((await page.getByRole("banner").boundingBox())?.height) < 100, "the header has two rows");
     deepEqual(await accessibilityProblems(page), []);
   });
 }

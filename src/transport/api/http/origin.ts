@@ -9,9 +9,13 @@ import type { IncomingHttpHeaders } from "node:http";
  *
  * Browsers send `Origin` with every request that can change something, so it must equal the requested host. A page can
  * also point its own name to the node's address (DNS rebinding), and then the two are equal. So a browser must use an
- * IP address, or a name that cannot be registered publicly.
+ * IP address, a name that cannot be registered publicly, or, over TLS, a name in the node's own certificate.
  */
-export function foreignPageProblem(headers: IncomingHttpHeaders, allowed: ReadonlySet<string>): string | null {
+export function foreignPageProblem(
+  headers: IncomingHttpHeaders,
+  allowed: ReadonlySet<string>,
+  isCertified?: (name: string) => boolean,
+): string | null {
   const { host = "", origin } = headers;
   if (origin !== undefined) {
     const originHost = hostOf(origin);
@@ -20,6 +24,7 @@ export function foreignPageProblem(headers: IncomingHttpHeaders, allowed: Readon
   }
   const isBrowser = origin !== undefined || "sec-fetch-site" in headers || namesBrowser(headers["user-agent"] ?? "");
   if (!isBrowser || isPrivate(host) || allowed.has(host)) return null;
+  if (!origin?.startsWith("http:") && isCertified?.(host.replace(/\.?(:\d+)?$/, ""))) return null;
   return `browser requests to the host ${host} are not allowed; add its origin to HTTP_ORIGINS`;
 }
 

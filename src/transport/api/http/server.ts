@@ -95,7 +95,9 @@ export function newHttpServer(
   app.addHook("onRequest", (request, reply, done) => {
     // The path of the route, because a client can write the same path in several ways.
     const { url: path = "" } = request.routeOptions;
-    const problem = path.startsWith("/v1/") ? foreignPageProblem(request.headers, allowed) : null;
+    const problem = path.startsWith("/v1/")
+      ? foreignPageProblem(request.headers, allowed, certificates?.hasName)
+      : null;
     if (problem !== null) return sendProtocolError(reply, 403, problem);
     const { socket, headersDistinct } = request.raw;
     // Two of these headers are not valid, and together they are no valid token.

@@ -6,7 +6,7 @@ import type { RegionView } from "../../../actors/core/messages.ts";
 import { type Millis, memberId, memberName, type NodeId, nodeId } from "../../../actors/core/scalars.ts";
 import type { Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
-import { authorityOf } from "../../../system/hosts.ts";
+import { authorityOf, hostAndPortOf } from "../../../system/hosts.ts";
 import * as lock from "../../generated/lowkey/v1/lock.ts";
 import type { WatchResult } from "../calls.ts";
 import { errorMessage } from "../error-messages.ts";
@@ -166,8 +166,10 @@ const regionStatus = (
   silenceMs: rounded(sinceLastContact),
 });
 
-/** The address at which clients reach this node. If it listens on every interface, that is the name of the host. */
-function ownAddress({ grpcAddress: { host, port } }: Settings): string {
+/** The address at which clients reach this node. If possible, it has the host by which the followers name it. */
+function ownAddress({ grpcAddress: { host, port }, regionAddress, config: { node } }: Settings): string {
   const isEverywhere = host === "0.0.0.0" || host === "::";
+  if (node.address !== null && (isEverywhere || host === regionAddress.host))
+    return authorityOf({ host: hostAndPortOf(node.address).host, port });
   return authorityOf({ host: isEverywhere ? hostname() : host, port });
 }

@@ -6,10 +6,12 @@ import type { Inspection } from "../../../actors/core/actor.ts";
 import type { Term } from "../../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../../host/control.ts";
+import { certificateSecondsOf } from "../../peers/reports.ts";
 import type { Identity } from "../../security/access-file.ts";
 import type { Metrics } from "../metrics.ts";
 import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
+import { newExpiryLog } from "./certificate-expiry.ts";
 import { newLeadLog } from "./counter-lead.ts";
 import { type CriticalMembers, checkMs, memberRisks, newCriticalMembers } from "./member-risks.ts";
 import { linesOf } from "./metric.ts";
@@ -84,11 +86,13 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
 function startChecking(options: MonitoringOptions, critical: CriticalMembers): NodeJS.Timeout {
   const { context, inspectNode } = options;
   const logLead = newLeadLog(options.log);
+  const logExpiry = newExpiryLog(options.log);
   const check = shared(async () => {
     const node = await inspectNode().catch(() => null);
     if (node === null) return;
     critical.update(node, context.now());
     logLead(node, context.wallNow());
+    logExpiry(certificateSecondsOf(node));
   });
   return setInterval(check, checkMs).unref();
 }

@@ -8,6 +8,7 @@ import { secondsAhead } from "./counter-lead.ts";
 import type { MemberRisks } from "./member-risks.ts";
 import { by, counter, derived, gauge, histogram, long, type Metric, type Source, short } from "./metric.ts";
 import { type PrincipalUsage, type Resource, resources } from "./principals.ts";
+import { accessGroups, healthOfMembers } from "./warnings.ts";
 
 const isRequest = ({ isStream }: Reading): boolean => !isStream;
 const isStream = ({ isStream }: Reading): boolean => isStream;
@@ -40,6 +41,14 @@ const byMember = (risk: keyof MemberRisks): Source => ({
   read: ({ members }) =>
     [...members].map(([member, { [risk]: has }]) => [[member], has === undefined ? null : Number(has)]),
 });
+
+const accessDiffers: Source = {
+  labels: ["member"],
+  read: ({ node, settings }) =>
+    accessGroups(healthOfMembers(node, settings)).flatMap((group, index) =>
+      group.map((member) => [[member], Math.sign(index)] as const),
+    ),
+};
 
 const strangers: Source = {
   labels: ["stranger", "address", "cluster_uid"],
@@ -239,6 +248,7 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
   "Other nodes and regions": [
     gauge("member_critical", byMember("critical"), "1 if its loss would stop a cluster of three or more members."),
     gauge("member_may_create_cluster", byMember("mayCreateCluster"), "1 if it lacks CREATE_CLUSTER=false and JOIN."),
+    gauge("member_access_differs", accessDiffers, "1 if its access file differs from that of most members."),
     gauge("peers_stranger", strangers, "1 for a node of another cluster that was met in the last minute; at most 8."),
     gauge("peers_links_up", "peers.linksUp", "Nodes to which this node has a connection."),
     gauge("peers_streams_open", "peers.streamsOpen", "Connections from other nodes."),

@@ -1,5 +1,5 @@
-// `GetCluster`: the members as the leader sees them, and what only this node knows: its disk and its connections.
-// Without a leader it responds with the second part alone. Nothing is collected before a client calls it. This node
+// `GetCluster`: the members as the leader sees them, and what only this node knows: its disk, its connections
+// and the warnings about the health of all members. Without a leader it responds with the second part alone. This node
 // also adds the risks of the members, and the addresses that are not in the log, here and in `ListMembers`.
 
 import type { Inspection } from "../../../actors/core/actor.ts";
@@ -18,6 +18,7 @@ import {
 } from "../../generated/lockmgr/v1/cluster.ts";
 import { strangersIn } from "../../peers/strangers.ts";
 import { idsIn, memberRisks } from "../monitoring/member-risks.ts";
+import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
 import { beginNative, type NativeCall } from "./invoke.ts";
@@ -113,7 +114,10 @@ async function clusterState(context: RequestContext, listed: readonly Member[]):
     address,
     clusterUid: uid,
   }));
-  return { node: nodeState(context, storage), leader, members, links: links.map(toLink), strangers };
+  const { settings, wallNow } = context;
+  const circumstances = { wallNow: wallNow(), isDev: settings.config.node.isDev === true };
+  const health = { warnings: warningsOf(healthOfMembers(node, settings), circumstances) };
+  return { node: nodeState(context, storage), leader, members, links: links.map(toLink), strangers, health };
 }
 
 const nodeState = (

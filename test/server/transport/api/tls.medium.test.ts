@@ -30,7 +30,7 @@ const ofClient = authority.issue({ name: "web", dns: ["a.example"], uris: ["spif
 /** The body of a response over HTTPS. */
 const get = (port: number, path: string, ca: string, client?: Certificate, headers = {}): Promise<string> =>
   new Promise((resolve, reject) => {
-    const sent = request({ host, port, path, ca, headers, ...client, agent: false }, (response) => {
+    const sent = request({ host, servername: "", port, path, ca, headers, ...client, agent: false }, (response) => {
       let text = "";
       response.setEncoding("utf8").on("data", (part: string) => {
         text += part;
@@ -60,6 +60,29 @@ test("gRPC and HTTP work over TLS, with and without a certificate of the client,
   const [, seconds] = /^lockmgr_tls_expires_seconds\{for="clients"\} (\d+)$/m.exec(metrics) ?? [];
   assert.ok(Number(seconds) > 3_000 && Number(seconds) <= 3_600, seconds);
   await server.stop();
+});
+
+test("a browser may use the names that the node's certificate lists, and no other public name", async () => {
+  const own = authority.issue({ ips: [host], dns: ["N1.example", "*.sites.example"] });
+  const server = await startServer({ tls: writeCertificates(freshDirectory(), own, authority) });
+  try {
+    for (const [name, origin, isServed] of [
+      ["n1.example:8080", "", true],
+      ["n1.example.", "", true],
+      ["n1.example:8080", "https://n1.example:8080", true],
+      ["n1.example:8080", "https://n1.example:3000", false],
+      ["n1.example", "http://n1.example", false],
+      ["n1.example", "https://other.example", false],
+      ["other.example", "https://other.example", false],
+      ["other.sites.example", "", false],
+    ] as const) {
+      const headers = { host: name, "sec-fetch-site": "same-origin", ...(origin && { origin }) };
+      const body = await get(server.httpPort, "/v1/activity", authority.cert, undefined, headers);
+      assert.match(body, isServed ? "samples" : "HTTP_ORIGINS", `${origin} → ${name}`);
+    }
+  } finally {
+    await server.stop();
+  }
 });
 
 test("the HTTP server uses replaced certificates, and knows the names of its clients", async () => {

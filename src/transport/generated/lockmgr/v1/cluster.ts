@@ -96,6 +96,29 @@ export interface GetClusterResponse {
   links: Link[];
   /** The nodes of other clusters that members have met in the last minute; at most 8. */
   strangers: Stranger[];
+  /** What needs the attention of an operator. Absent if the node has an earlier version. */
+  health: Health | undefined;
+}
+
+/** The health of all members, from the reports that they send each other every five seconds. */
+export interface Health {
+  /** Empty only if every member has reported, and none has a problem. */
+  warnings: HealthWarning[];
+}
+
+/** A problem of some members. */
+export interface HealthWarning {
+  /**
+   * For programs: "unknown", "access-differs", "reload-failed", "certificate-expiring", "mixed-versions",
+   * "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds.
+   */
+  kind: string;
+  /** The ids of these members, as in Member. */
+  nodeIds: string[];
+  /** What is wrong, for people. */
+  message: string;
+  /** What to do, for people. */
+  remedy: string;
 }
 
 /** A node of another cluster. It is rejected. */
@@ -344,7 +367,7 @@ export const GetClusterRequest: MessageFns<GetClusterRequest> = {
 };
 
 function createBaseGetClusterResponse(): GetClusterResponse {
-  return { node: undefined, leader: "", members: [], links: [], strangers: [] };
+  return { node: undefined, leader: "", members: [], links: [], strangers: [], health: undefined };
 }
 
 export const GetClusterResponse: MessageFns<GetClusterResponse> = {
@@ -363,6 +386,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     for (const v of message.strangers) {
       Stranger.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.health !== undefined) {
+      Health.encode(message.health, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -418,6 +444,139 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.strangers.push(Stranger.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.health = Health.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHealth(): Health {
+  return { warnings: [] };
+}
+
+export const Health: MessageFns<Health> = {
+  encode(message: Health, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.warnings) {
+      HealthWarning.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Health {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHealth();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.warnings.push(HealthWarning.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHealthWarning(): HealthWarning {
+  return { kind: "", nodeIds: [], message: "", remedy: "" };
+}
+
+export const HealthWarning: MessageFns<HealthWarning> = {
+  encode(message: HealthWarning, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    for (const v of message.nodeIds) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.message !== "") {
+      writer.uint32(26).string(message.message);
+    }
+    if (message.remedy !== "") {
+      writer.uint32(34).string(message.remedy);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HealthWarning {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHealthWarning();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodeIds.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.remedy = reader.string();
             continue;
           }
         }

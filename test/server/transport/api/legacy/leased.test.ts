@@ -6,6 +6,7 @@ import { fencingToken, leaseId, millis } from "../../../../../src/actors/core/sc
 import type { Refusal, Result } from "../../../../../src/actors/formats/operations.ts";
 import type { GetStatusResponse } from "../../../../../src/transport/generated/lowkey/v1/lock.ts";
 import { suite } from "../../../../support/suite.ts";
+import { settingsOf } from "../../actor-context.ts";
 import {
   callUnary,
   clusterStatus,
@@ -187,6 +188,15 @@ test("a lease id that no client's lease can have matches no lease", async ({ ser
     await post(server, "/v1/lease/renew", `{"lease_id":${id}}`);
     assert.equal(server.lastRequest().operation, { type: "renewLease", lease: 2 ** 52 });
   }
+});
+
+test("a leader names itself by the host of its REGION_ADDRESS, as its followers do", async () => {
+  const { cluster, node } = settingsOf().config;
+  const leader = await startServer({ config: { cluster, node: { ...node, address: "n1.example:9091" } } });
+  leader.setClusterStatus(clusterStatus({ role: "leader", leader: node.nodeId }));
+  const { text } = await http(leader, "GET", "/v1/status");
+  await leader.stop();
+  assert.is(JSON.parse(text).leaderAddress, leader.grpcAddress.replace("127.0.0.1", "n1.example"));
 });
 
 test("GetStatus returns the status of the cluster with exact numbers", async ({ server }) => {

@@ -1,0 +1,79 @@
+// `lockmgr health`: whether the cluster has a leader, and the warnings about its members. A node decides the warnings.
+// They go to standard error, and change the exit code only with --strict.
+
+import type { Command } from "commander";
+import { ClusterServiceService, type HealthWarning } from "../../transport/generated/lockmgr/v1/cluster.ts";
+import { LockServiceService } from "../../transport/generated/lowkey/v1/lock.ts";
+import { type Call, durationOf, setAction } from "../command.ts";
+import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
+import { CommandError, exitCodes, failureOf } from "../exit.ts";
+import { callNode, callProblem } from "../node-client.ts";
+
+/** How long `health` looks for the cause after it has failed. */
+const diagnosisMs = 1_000;
+const warningsMsDefault = 10_000;
+
+export function addHealthCommand(program: Command): void {
+  const command = program
+    .command("health")
+    .description(
+      "check that the cluster has a leader, and show warnings: exit code 0 if an endpoint reaches it, else 70",
+    )
+    .option("--timeout <duration>", "how long to try (default: 10s, or until all endpoints refuse the connection)")
+    .option("--strict", "also exit with 70 if there is a warning");
+  setAction(command, health);
+}
+
+async function health(call: Call): Promise<number> {
+  const { shared, options, output } = call;
+  const timeoutMs = options.timeout === undefined ? undefined : durationOf(call, "timeout", "--timeout");
+  await checkLeader(shared, timeoutMs);
+  const warnings = await firstWarnings(shared, timeoutMs);
+  output.either({ healthy: true, warnings }, () => {
+    output.line("healthy: the cluster has a leader");
+    for (const { nodeIds, message, remedy } of warnings)
+      output.note(`warning: ${nodeIds.join(", ") || "all nodes"}: ${message}; ${remedy}`);
+  });
+  return options.strict === true && warnings.length > 0 ? exitCodes.server : exitCodes.done;
+}
+
+/** A session begins only when a quorum has confirmed the leader. A node's own status may name one that is gone. */
+async function checkLeader(shared: GlobalOptions, connectTimeoutMs: number | undefined): Promise<void> {
+  try {
+    const options = connectTimeoutMs === undefined ? {} : { connectTimeoutMs };
+    await withClient(shared, options, async () => undefined);
+  } catch (error) {
+    // After a short timeout, the SDK knows only the errors of the nodes that are down.
+    const leaderless = failureOf(error).code === "UNREACHABLE" ? await leaderlessEndpoints(shared) : [];
+    if (leaderless.length === 0) throw error;
+    const message = `no leader is known at ${leaderless.join(", ")}; find the missing nodes: lockmgr status`;
+    throw new CommandError("NO_QUORUM", exitCodes.server, message);
+  }
+}
+
+async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
+  const endpoints = endpointsOf(shared);
+  const options = { request: {}, timeoutMs: diagnosisMs };
+  const results = await Promise.allSettled(
+    endpoints.map((endpoint) => callNode(shared, endpoint, LockServiceService.getStatus, options)),
+  );
+  return endpoints.filter((_, index) => {
+    const result = results[index];
+    return result?.status === "fulfilled" && result.value.leaderAddress === "";
+  });
+}
+
+/** The first list of a node that has a leader. A node that is cut off would call all others unknown. */
+function firstWarnings(shared: GlobalOptions, timeoutMs = warningsMsDefault): Promise<readonly HealthWarning[]> {
+  const lists = endpointsOf(shared).map(async (endpoint) => {
+    const fail = (problem: string): Promise<never> => Promise.reject(new Error(`${endpoint}: ${problem}`));
+    const call = callNode(shared, endpoint, ClusterServiceService.getCluster, { request: {}, timeoutMs });
+    const response = await call.catch((error) => fail(callProblem(error)));
+    if (response.leader === "") return fail("no leader");
+    return response.health?.warnings ?? fail("this version reports none");
+  });
+  return Promise.any(lists).catch(({ errors }: AggregateError) => {
+    const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
+    return [{ kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" }];
+  });
+}

@@ -1,0 +1,62 @@
+// The warnings of `lockmgr health`, with real nodes.
+
+import { deepEqual, equal, match } from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
+import { at, until, withCluster } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
+import { command } from "./commands.ts";
+
+const test = suite("cli/health");
+
+test("one node knows the warnings of all members, and a backup still counts after they restart", async () => {
+  const folder = temporaryDirectory();
+  const [file, forgotten] = [join(folder, "access.json"), join(folder, "forgotten.json")];
+  const operator = { manage: [""] };
+  writeFileSync(file, accessFileOf({ operator }));
+  writeFileSync(forgotten, accessFileOf({ operator, revoked: { hold: [""] } }));
+  await withCluster({ size: 2, env: { ACCESS_FILE: file, THREADS: "shared" } }, async (cluster) => {
+    const [first, second] = [at(cluster.sites, 0), at(cluster.sites, 1)];
+    const get = async (url: string): Promise<string> =>
+      (await fetch(url, { headers: authorizationOf("operator") })).text();
+    const listed = async (): Promise<{ kind: string; node_ids: string[] }[]> =>
+      JSON.parse(await get(`${first.http}/v1/cluster`)).health.warnings;
+    const untilListed = (expected: string): Promise<void> =>
+      until(
+        `the warnings are "${expected}"`,
+        async () => (await listed()).map(({ kind, node_ids }) => `${kind} ${node_ids}`).join("; ") === expected,
+      );
+    const health = (...args: string[]) =>
+      command(["health", "--timeout", "1h", "--endpoints", first.grpc, ...args], {
+        LOCKMGR_TOKEN: "token-of-operator",
+      });
+    const healthy = "healthy: the cluster has a leader\n";
+
+    await untilListed("may-create-cluster node-1,node-2; backup-missing node-1,node-2");
+    await get(`${second.http}/v1/backup`);
+    await untilListed("may-create-cluster node-1,node-2");
+    await until("both nodes keep its time", () =>
+      cluster.sites.every(({ dataDir }) => existsSync(join(dataDir, "last-backup"))),
+    );
+    await cluster.kill(1);
+    await untilListed("may-create-cluster node-1,node-2; unknown node-2");
+    await cluster.kill(0);
+    const env = { CREATE_CLUSTER: "false" };
+    await Promise.all([cluster.restart(0, env), cluster.restart(1, { ...env, ACCESS_FILE: forgotten })]);
+    await untilListed("access-differs node-2");
+    match(await get(`${first.http}/metrics`), /_access_differs\{member="node-1"\} 0\n.*"node-2"\} 1\n/);
+    const [plain, strict] = await Promise.all([health(), health("--strict", "--json")]);
+    deepEqual([plain.code, plain.stdout], [0, healthy]);
+    match(plain.stderr, /^lockmgr: warning: node-2: the access file differs from that of node-1.*; copy .*\n$/);
+    equal(strict.code, 70);
+    deepEqual(JSON.parse(strict.stdout), { healthy: true, warnings: await listed() });
+
+    writeFileSync(forgotten, accessFileOf({ operator }));
+    await untilListed("");
+    deepEqual(await health("--strict"), { code: 0, stdout: healthy, stderr: "" });
+  });
+});
+
+test.run();

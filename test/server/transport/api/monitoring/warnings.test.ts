@@ -1,0 +1,129 @@
+// The warnings of `lockmgr health`, each beside a state that only looks like it, and the reports that they come from.
+
+import { deepEqual, equal, notEqual } from "node:assert/strict";
+import { instant, nodeId } from "../../../../../src/actors/core/scalars.ts";
+import { newExpiryLog } from "../../../../../src/transport/api/monitoring/certificate-expiry.ts";
+import { type MemberHealth, warningsOf } from "../../../../../src/transport/api/monitoring/warnings.ts";
+import type { HealthReport } from "../../../../../src/transport/peers/protocol.ts";
+import { reportersIn, startReports } from "../../../../../src/transport/peers/reports.ts";
+import { parseAccessFile } from "../../../../../src/transport/security/access-file.ts";
+import { suite } from "../../../../support/suite.ts";
+import { settingsOf, testContext } from "../../actor-context.ts";
+
+const test = suite("transport/api/monitoring/warnings");
+
+const [wallNow, hourMs, daySeconds] = [1e12, 3_600_000, 86_400];
+const well: HealthReport = {
+  accessDigest: "same",
+  hasAccessFailed: false,
+  haveKeysFailed: false,
+  hasCertificateFailed: false,
+  certificateSeconds: null,
+  isDiskLow: false,
+  lastBackupAt: wallNow,
+  backupAgeMaxHours: 0,
+};
+
+type Change = Partial<HealthReport & MemberHealth>;
+const all = (change: Change): Change[] => [change, change, change];
+const saved = (hoursAgo: number, backupAgeMaxHours = 0): Change => ({
+  lastBackupAt: wallNow - hoursAgo * hourMs,
+  backupAgeMaxHours,
+});
+
+function found(changes: readonly Change[], isDev = false): string[] {
+  const members = ["a", "b", "c"].map(
+    (node, at): MemberHealth => ({
+      node,
+      version: "1.0.0+x",
+      mayCreateCluster: false,
+      report: { ...well, ...changes[at] },
+      ...changes[at],
+    }),
+  );
+  return warningsOf(members, { wallNow, isDev }).map(({ kind, nodeIds }) => `${kind} ${nodeIds}`);
+}
+
+const cases: Readonly<Record<string, readonly [changes: Change[], ...expected: string[]]>> = {
+  "equal members": [[]],
+  "another access file": [[{ accessDigest: "other" }], "access-differs a"],
+  "two access files and none": [
+    [{}, { accessDigest: "other" }, { accessDigest: "" }],
+    "access-differs b",
+    "access-differs c",
+  ],
+  "files that do not load": [
+    [{ hasAccessFailed: true }, { haveKeysFailed: true }, { hasCertificateFailed: true }],
+    "reload-failed a",
+    "reload-failed b",
+    "reload-failed c",
+  ],
+  "certificates for 30 days": [all({ certificateSeconds: 30 * daySeconds }), "certificate-expiring a,b,c"],
+  "certificates for longer": [all({ certificateSeconds: 30 * daySeconds + 1 })],
+  "an expired certificate": [[{ certificateSeconds: 0 }], "certificate-expiring a"],
+  "an older member": [[{ version: "0.3.0", report: "older" }], "unknown a", "mixed-versions a"],
+  "another commit": [[{ version: "1.0.0+y" }], "mixed-versions a"],
+  "a build that does not know its commit": [[{ version: "1.0.0" }]],
+  "a member that is down": [[{ version: "", report: "silent" }], "unknown a"],
+  "no backup": [all({ lastBackupAt: 0 }), "backup-missing a,b,c"],
+  "a backup through one member": [[{ lastBackupAt: 0 }, saved(9, 3), saved(3, 3)]],
+  "a backup beyond the limit": [all(saved(4, 3)), "backup-old a,b,c"],
+  "a backup of a week without a limit": [all(saved(168))],
+  "an older backup without a limit": [all(saved(169)), "backup-old a,b,c"],
+  "an old backup, and one in the future": [[saved(-24), saved(169), saved(169)], "backup-old a,b,c"],
+  "a low disk": [[{ isDiskLow: true }], "disk-low a"],
+  "a founder": [[{ mayCreateCluster: true }], "may-create-cluster a"],
+};
+for (const [name, [changes, ...expected]] of Object.entries(cases))
+  test(`${name}: ${expected.join("; ") || "no warning"}`, () => deepEqual(found(changes), expected));
+
+test("a node for tests needs no backup", () => deepEqual(found(all({ lastBackupAt: 0 }), true), []));
+
+test("access files differ by their rules, not by layout, order or paths", () => {
+  const digestOf = (principals: object, keys = "a.json", indent = 0): string =>
+    parseAccessFile(JSON.stringify({ principals, jwt: { issuer: "i", audience: "a", keys } }, null, indent)).digest;
+  const digest = digestOf({ p: { hold: ["x", "y"] }, q: {} });
+  equal(digestOf({ q: {}, p: { hold: ["y", "x"] } }, "b.json", 2), digest);
+  for (const p of [{ hold: ["x,y"] }, { see: ["x", "y"] }]) notEqual(digestOf({ p, q: {} }), digest);
+});
+
+test("an expiring certificate is logged once a day, and its end as an error", () => {
+  const { log, logged } = testContext(settingsOf());
+  const note = newExpiryLog(log);
+  for (const days of [31, 30, 29.5, 29, 0, -2, 730]) note(days * daySeconds);
+  deepEqual(
+    logged.map(({ level, expiresSeconds }) => `${level} ${Number(expiresSeconds) / daySeconds}`),
+    ["40 30", "40 29", "50 0"],
+  );
+});
+
+test("an older node gets no report, and a report is valid for 20 seconds", async () => {
+  const [newer, older] = [nodeId("newer"), nodeId("older")];
+  const sent: unknown[] = [];
+  let time = 0;
+  const node = {
+    clients: { lastBackupAt: 0, accessDigest: "same", accessReloadFailed: 2, tlsExpiresSeconds: 9 },
+    peers: { lastBackupAt: wallNow, tlsExpiresSeconds: 7 },
+    storage: { spaceLow: 1 },
+  };
+  const reports = startReports(
+    { ...testContext<"peers">(settingsOf()), now: () => instant(time), inspectNode: async () => node },
+    new Map([
+      [newer, { software: "2", knowsReports: true }],
+      [older, { software: "1" }],
+    ]),
+    (to) => ({ send: (item) => void sent.push([to, item]) }),
+  );
+  reports.stop();
+  await reports.send();
+  const report = { ...well, hasAccessFailed: true, certificateSeconds: 7, isDiskLow: true };
+  deepEqual(sent, [[newer, { type: "report", report }]]);
+  reports.receive(newer, well);
+  const known = (): unknown[] => reportersIn(reports.inspect()).map((each) => each.report);
+  time = 20_000;
+  deepEqual(known(), [well, "older"]);
+  time++;
+  deepEqual(known(), ["silent", "older"]);
+});
+
+test.run();
