@@ -51,6 +51,7 @@ type Client struct {
 	latestLog  atomic.Pointer[chan struct{}] // Closed when the Logger has returned.
 	watches    atomic.Int64                  // The open ones.
 
+	profile       *string // Nil unless the program asks for one.
 	sharesTask    bool
 	staysAtNode   bool
 	closesAtOnce  bool
@@ -134,7 +135,14 @@ func configure(endpoints string, config Config, options []ConnectOption) (*Clien
 	for _, option := range options {
 		option(c)
 	}
-	nodes, invalid := config.parseEndpoints(endpoints)
+	if c.profile != nil {
+		listed, err := c.config.useProfile(*c.profile)
+		if err != nil {
+			return nil, nil, err
+		}
+		endpoints = cmp.Or(endpoints, listed)
+	}
+	nodes, invalid := c.config.parseEndpoints(endpoints)
 	c.start = sync.OnceFunc(func() { c.goroutines.start(func() { (&keeper{Client: c}).run(nodes) }) })
 	return c, nodes, cmp.Or(err, invalid, checkRange("CloseTimeout", c.closeTimeout, 0, spanMax))
 }

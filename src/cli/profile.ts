@@ -1,11 +1,11 @@
 // `--profile`: takes the addresses and credentials from a folder. The environment, which `run` passes on, is unchanged.
 
 import type { Command } from "commander";
-import { readEnvFile } from "../config/env-file.ts";
+import { type Profile, readProfile } from "../system/profile.ts";
 import type { GlobalOptions } from "./connection.ts";
 import { usageError } from "./exit.ts";
 
-const optionOf = new Map([
+const optionOf = new Map<keyof Profile, keyof GlobalOptions>([
   ["LOCKMGR_ENDPOINTS", "endpoints"],
   ["LOCKMGR_CA", "ca"],
   ["LOCKMGR_CERT", "cert"],
@@ -19,13 +19,7 @@ export function profileOptions(command: Command, env: NodeJS.ProcessEnv): Partia
   const isTyped = (option: string): boolean => command.getOptionValueSourceWithGlobals(option) === "cli";
   if (profile === "" && isTyped("profile")) throw usageError("--profile must not be empty");
   if (!profile) return {};
-  const { values, problems } = readEnvFile(profile, {
-    env,
-    isPath: (name) => name !== "LOCKMGR_ENDPOINTS" && optionOf.has(name),
-    problemOf: (name) => (optionOf.has(name) ? null : `a profile can only set ${[...optionOf.keys()].join(", ")}`),
-  });
-  if (problems[0] !== undefined) throw usageError(problems[0]);
-  if (!values.LOCKMGR_ENDPOINTS) throw usageError(`the profile ${profile} does not set LOCKMGR_ENDPOINTS`);
+  const values = readProfile(profile, env, usageError);
   const isSet = (name: string): boolean => Boolean(env[name] || (name === "LOCKMGR_TOKEN_FILE" && env.LOCKMGR_TOKEN));
   const applying = [...optionOf].filter(([name, option]) => !isTyped(option) && (isTyped("profile") || !isSet(name)));
   return Object.fromEntries(applying.map(([name, option]) => [option, values[name] ?? ""]));

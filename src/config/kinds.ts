@@ -3,6 +3,7 @@
 
 import { isIP } from "node:net";
 import { type RegionId, regionId } from "../actors/core/scalars.ts";
+import { quoted, unquoted } from "../system/quotes.ts";
 import type { Address } from "./settings.ts";
 
 /** A type of value: a description of the accepted texts, and their parser. A problem is printed after "NAME: ". */
@@ -19,16 +20,10 @@ interface PlainKind<Value> extends Kind<Value> {
 
 type Parsed<Value> = { readonly value: Value } | { readonly problem: string };
 
-export const quoted = (text: string): string => JSON.stringify(text.length > 80 ? `${text.slice(0, 77)}…` : text);
+export { quoted, unquoted };
 
 /** The text on one line, with `?` for control characters and invisible ones. */
 export const printable = (text: string): string => text.slice(0, 80).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "?");
-
-/** The text without a pair of quotes around it, which `docker --env-file` and others leave in a value. */
-export function unquoted(text: string): string {
-  const parts = /^(?:"([^"]*)"|'([^']*)'|\u201c([^\u201d]*)\u201d|\u2018([^\u2019]*)\u2019)$/.exec(text);
-  return parts === null ? text : parts.slice(1).join("").trim();
-}
 
 /** The items of a comma-separated list. */
 const itemsOf = (text: string): string[] => text.split(",").flatMap((part) => unquoted(part.trim()) || []);
@@ -141,7 +136,7 @@ const isId = (text: string): boolean => /^[A-Za-z0-9._-]{1,64}$/.test(text);
 const idAccepts = "1 to 64 characters of A-Z a-z 0-9 . _ -";
 export const id: Kind<string> = kind(idAccepts, (text) => (isId(text) ? text : null));
 
-/** See paths.ts for quotes and `~`. */
+/** See src/system/paths.ts for quotes and `~`. */
 export const path: Kind<string> = kind("a path", (text) => (text.includes("\0") ? null : text));
 
 /** A host name, an IPv4 or an IPv6 address. Brackets around an IPv6 address are removed. */

@@ -1,7 +1,7 @@
 // `serve --dir`: the variables that the folder of a node adds to its environment.
 
 import { resolve } from "node:path";
-import { type EnvFile, readEnvFile } from "./env-file.ts";
+import { type EnvFile, readEnvFile } from "../system/env-file.ts";
 import { path, unquoted } from "./kinds.ts";
 import { nearMisses } from "./near-misses.ts";
 import { type Environment, table, variables } from "./table.ts";

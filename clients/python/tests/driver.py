@@ -41,7 +41,7 @@ def fields(source: object, names: str) -> Json:
 
 def connect_options(command: Json) -> Json:
     files = options(command, "ca_file cert_file key_file")
-    known = "endpoints owner ttl request_timeout token token_file follow_leader close_timeout close_at_once"
+    known = "endpoints profile owner ttl request_timeout token token_file follow_leader close_timeout close_at_once"
     given = options(command, known if command.get("isLazy") else f"{known} connect_timeout")
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 

@@ -65,7 +65,7 @@ const contentsOf = ({ locks, leases }: BackupSummary): string =>
 
 /** The directory that a node would use with this DATA_DIR. With another one, it would start without the restored data. */
 async function directoryOf({ output }: Call, written: string, flag = "--data-dir"): Promise<string> {
-  const { resolvePath } = await import("../../config/paths.ts");
+  const { resolvePath } = await import("../../system/paths.ts");
   const meant = resolvePath(written, process.env, existsSync);
   if ("problem" in meant) throw usageError(`${flag}: ${meant.problem}`);
   if (meant.warning !== undefined) output.note(`warning: ${flag}: ${meant.warning}`);

@@ -69,6 +69,8 @@ export interface ConnectOptions {
   readonly closeAtOnce?: boolean;
   /** Aborts `connect`. */
   readonly signal?: AbortSignal;
+  /** A folder of `lockmgr add-principal`. It gives the endpoints if they are `[]`, and the files that are not set. */
+  readonly profile?: string;
   /**
    * Enables TLS for endpoints without a scheme: `true` to trust the certificate authorities of the system, or an object
    * with certificates. Endpoints that start with `https://` always use TLS, and those with `http://` never do.

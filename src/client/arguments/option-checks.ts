@@ -79,6 +79,7 @@ const connectOptionNames: ReadonlySet<string> = new Set(
     shareTask: 0,
     closeTimeoutMs: 0,
     closeAtOnce: 0,
+    profile: 0,
     tls: 0,
     token: 0,
     tokenFile: 0,

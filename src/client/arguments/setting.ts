@@ -4,6 +4,7 @@
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { hostAndPortOf, isThisMachine } from "../../system/hosts.ts";
+import { type Profile, readProfile } from "../../system/profile.ts";
 import type { ConnectOptions, TlsOptions } from "../api/options.ts";
 import type { Security, Setting, Source } from "../threads/messages.ts";
 import { version } from "../version.ts";
@@ -12,7 +13,7 @@ import { booleanIn, invalid, metadataIn, nameBytesMax, spanMsMax, textIn, ttlMsM
 function endpointsIn(endpoints: unknown): readonly string[] {
   const given = typeof endpoints === "string" ? endpoints.split(",") : endpoints;
   if (!Array.isArray(given) || !given.every((endpoint) => typeof endpoint === "string")) {
-    throw invalid("endpoints must be a list of host:port, or a string with commas");
+    throw invalid("endpoints must be a list of host:port, or a string with commas; or pass [], { profile }");
   }
   const list = given
     .map((endpoint: string) => endpoint.trim().replace(/\/+$/, ""))
@@ -26,8 +27,17 @@ function endpointsIn(endpoints: unknown): readonly string[] {
   return list;
 }
 
+function profileIn(folder: unknown): Profile | undefined {
+  if (folder === undefined) return undefined;
+  if (typeof folder !== "string" || folder === "") throw invalid("profile must be the path of a folder");
+  return readProfile(folder, process.env, invalid);
+}
+
 export function settingOf(endpoints: string | readonly string[], options: ConnectOptions): Setting {
-  const list = endpointsIn(endpoints);
+  const profile = profileIn(options.profile);
+  const list = endpointsIn(
+    profile !== undefined && (endpoints ?? "").length === 0 ? profile.LOCKMGR_ENDPOINTS : endpoints,
+  );
   const ttlMs = wholeIn("ttlMs", options.ttlMs ?? 10_000, ttlMsMin, spanMsMax);
   const third = Math.floor(ttlMs / 3);
   const atRiskMs = options.atRiskMs ?? third;
@@ -43,7 +53,7 @@ export function settingOf(endpoints: string | readonly string[], options: Connec
     requestTimeoutMs: wholeIn("requestTimeoutMs", options.requestTimeoutMs ?? 10_000, 1, spanMsMax),
     ...(!booleanIn("lease", options.lease ?? true) && { withoutLease: true }),
     ...(!booleanIn("followLeader", options.followLeader ?? true) && { staysAtNode: true }),
-    security: securityOf(list, options),
+    security: securityOf(list, options, profile),
   };
 }
 
@@ -63,6 +73,7 @@ const tlsOptionNames: ReadonlySet<string> = new Set(
 export function securityOf(
   endpoints: readonly string[],
   { tls = false, token, tokenFile }: Pick<ConnectOptions, "tls" | "token" | "tokenFile">,
+  profile: Partial<Profile> = {},
 ): Security {
   if (typeof tls !== "boolean" && (typeof tls !== "object" || tls === null)) {
     throw invalid("tls must be true, false or an object with certificates");
@@ -70,12 +81,14 @@ export function securityOf(
   const given = typeof tls === "object" ? tls : {};
   const unknown = Object.keys(given).find((name) => !tlsOptionNames.has(name));
   if (unknown !== undefined) throw invalid(`unknown option tls.${unknown}; use ${[...tlsOptionNames].join(", ")}`);
+  const inProfile = (name: keyof Profile): Source | null =>
+    profile[name] ? { option: `${name} of the profile`, path: profile[name] } : null;
   const security = {
-    isTlsDefault: tls !== false,
-    ca: sourceIn("tls.ca", given.ca, given.caFile),
-    cert: sourceIn("tls.cert", given.cert, given.certFile),
-    key: sourceIn("tls.key", given.key, given.keyFile),
-    token: sourceIn("token", token, tokenFile),
+    isTlsDefault: tls !== false || Boolean(profile.LOCKMGR_CA || profile.LOCKMGR_CERT),
+    ca: sourceIn("tls.ca", given.ca, given.caFile) ?? inProfile("LOCKMGR_CA"),
+    cert: sourceIn("tls.cert", given.cert, given.certFile) ?? inProfile("LOCKMGR_CERT"),
+    key: sourceIn("tls.key", given.key, given.keyFile) ?? inProfile("LOCKMGR_KEY"),
+    token: sourceIn("token", token, tokenFile) ?? inProfile("LOCKMGR_TOKEN_FILE"),
   };
   if (security.cert === null && security.key !== null) throw invalid(`${security.key.option} needs a certificate`);
   if (security.key === null && security.cert !== null) throw invalid(`${security.cert.option} needs a private key`);

@@ -10,7 +10,9 @@ import { signalChild } from "../../support/stalls.ts";
 
 /** An absent field means the default of the client. */
 export interface ConnectFields {
-  readonly endpoints: string;
+  /** Absent or empty: those of the profile. */
+  readonly endpoints?: string;
+  readonly profile?: string;
   readonly owner?: string;
   readonly ttlMs?: number;
   readonly connectTimeoutMs?: number;

@@ -21,6 +21,7 @@ import { holderScenarios } from "./scenarios/holders.ts";
 import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
 import { moveScenarios } from "./scenarios/moves.ts";
+import { profileScenarios } from "./scenarios/profiles.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
 import { releaseScenarios } from "./scenarios/releases.ts";
 import { watchScenarios } from "./scenarios/watches.ts";
@@ -65,6 +66,7 @@ const scenarios = [
   ...releaseScenarios,
   ...moveScenarios,
   ...lifecycleScenarios,
+  ...profileScenarios,
 ];
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
@@ -76,6 +78,7 @@ const variantScenarios = [
   ...lockScenarios,
   ...releaseScenarios,
   ...lifecycleScenarios,
+  ...profileScenarios,
 ].filter(({ nodes }) => nodes === undefined);
 
 /** Scenarios mostly wait, so several run at a time on the shared node. */

@@ -154,7 +154,7 @@ function cancellable(id: number): AbortSignal {
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
 
 async function open(fields: ConnectFields): Promise<Client> {
-  const { endpoints, isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
+  const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
   const logger = { warn: (message: string) => void warnings.push(message) };
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
   return (isLazy ? createClient : connect)(endpoints, { ...options, tls, ...(hasLogger && { logger }) });

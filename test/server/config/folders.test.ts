@@ -2,6 +2,7 @@
 
 import { deepEqual, equal, match, throws } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { addGlobalOptions } from "../../../src/cli/command.ts";
@@ -9,6 +10,7 @@ import { profileOptions } from "../../../src/cli/profile.ts";
 import { readFlags } from "../../../src/config/flags.ts";
 import { readNodeFolder } from "../../../src/config/node-folder.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { badProfiles, goodProfiles, tokenName } from "../../support/profiles.ts";
 import { suite } from "../../support/suite.ts";
 import { problemsOf, settingsOf } from "./builders.ts";
 
@@ -86,10 +88,18 @@ test("options override --profile, which overrides variables, which override LOCK
 
 test("a wrong profile never leads to the default address", () => {
   throws(() => profileOptions(typed("--profile", ""), {}), /must not be empty/);
-  save("NODE_ID=n1");
-  throws(() => profileOptions(typed("--profile", folder), {}), /line 1: NODE_ID: a profile can only set/);
-  save("LOCKMGR_CA=ca");
-  throws(() => profileOptions(typed("--profile", folder), {}), /does not set LOCKMGR_ENDPOINTS/);
+  for (const [content, cause] of badProfiles("a:1")) {
+    save(content);
+    throws(() => profileOptions(typed("--profile", folder), {}), cause);
+  }
+});
+
+test("a profile means the same, however it was saved", () => {
+  const files = { ca: join(folder, "ca.pem"), cert: "", key: "", tokenFile: join(folder, tokenName) };
+  for (const [name, content] of Object.entries(goodProfiles("a:1", folder))) {
+    save(content);
+    deepEqual(profileOptions(typed("--profile", folder), { HOME: homedir() }), { endpoints: "a:1", ...files }, name);
+  }
 });
 
 test.run();

@@ -24,7 +24,7 @@ import (
 type command struct {
 	mode
 	Value, Traceparent                        string
-	Name, Prefix                              *string
+	Name, Prefix, Profile                     *string
 	LeaseID                                   *int64 // A negative number becomes too large for the client.
 	AfterRevision                             int64
 	ID, Watch, Lock                           int
@@ -227,6 +227,9 @@ func connect(ctx context.Context, c command) (*lockmgr.Client, error) {
 	}
 	if c.CloseAtOnce != nil {
 		options = append(options, lockmgr.CloseAtOnce(*c.CloseAtOnce))
+	}
+	if c.Profile != nil {
+		options = append(options, lockmgr.Profile(*c.Profile))
 	}
 	config := lockmgr.Config{
 		Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),

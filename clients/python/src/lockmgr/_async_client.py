@@ -55,7 +55,7 @@ class Opening(Coroutine[Any, Any, Resource], OnlyAsyncWith):
 
 
 def connect_async(
-    endpoints: str | Sequence[str],
+    endpoints: str | Sequence[str] = "",
     *,
     owner: str | None = None,
     ttl: float = 10,
@@ -70,13 +70,14 @@ def connect_async(
     wait_for_release: bool = True,
     close_timeout: float = 10,
     close_at_once: bool | None = None,
+    profile: File | None = None,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
     async def connect() -> AsyncClient:
         settings = settings_in(
             endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
-            cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once,
+            cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile,
         )  # fmt: skip
         client = AsyncClient(settings)
         link = client._current_link()
@@ -92,7 +93,7 @@ def connect_async(
     return Opening(connect())
 
 
-def create_async_client(endpoints: str | Sequence[str], **options: Unpack[ClientOptions]) -> "AsyncClient":
+def create_async_client(endpoints: str | Sequence[str] = "", **options: Unpack[ClientOptions]) -> "AsyncClient":
     """As `create_client`, for asyncio. It needs no running event loop, and is not awaited."""
     return AsyncClient(checked_settings(endpoints, options))
 

@@ -23,7 +23,7 @@ from ._watch import Watch
 
 
 def connect(
-    endpoints: str | Sequence[str],
+    endpoints: str | Sequence[str] = "",
     *,
     owner: str | None = None,
     ttl: float = 10,
@@ -38,16 +38,18 @@ def connect(
     wait_for_release: bool = True,
     close_timeout: float = 10,
     close_at_once: bool | None = None,
+    profile: File | None = None,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
+    `profile` is a folder of `lockmgr add-principal`. It gives the endpoints and the credentials that are not set.
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
     With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
     region of its node.
     """
     settings = settings_in(
         endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
-        cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once,
+        cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile,
     )  # fmt: skip
     client = Client(settings)
     try:
@@ -58,7 +60,7 @@ def connect(
     return client
 
 
-def create_client(endpoints: str | Sequence[str], **options: Unpack[ClientOptions]) -> "Client":
+def create_client(endpoints: str | Sequence[str] = "", **options: Unpack[ClientOptions]) -> "Client":
     """As `connect`, but only checks the arguments. The client connects at its first call, in each process.
 
     Until it is connected, calls behave as in an outage.

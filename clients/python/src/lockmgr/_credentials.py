@@ -7,6 +7,7 @@ from pathlib import Path
 
 from ._errors import LockError
 from ._options import Settings, require
+from ._text_files import is_utf16, read_as_utf8
 
 _JOINED_END = re.compile(rb"-----END [A-Z0-9 ]+-----(?=[^\r\n])")
 
@@ -30,7 +31,7 @@ def tls_files(settings: Settings) -> tuple[bytes | None, bytes | None, bytes | N
             cert_file, key_file = Path(settings.files["cert_file"]), Path(settings.files["key_file"])
             # This check only takes paths, and cannot read UTF-16 or joined lines.
             contents = (cert_file.read_bytes(), key_file.read_bytes())
-            if not any(_is_utf16(content) or _JOINED_END.search(content) for content in contents):
+            if not any(is_utf16(content) or _JOINED_END.search(content) for content in contents):
                 context.load_cert_chain(cert_file, key_file, password="")
     except OSError as error:
         raise LockError("INVALID", f"{problem} in PEM format: {error}") from None
@@ -56,13 +57,6 @@ def _read(option: str, settings: Settings) -> bytes | None:
     if option not in settings.files:
         return None
     try:
-        content = Path(settings.files[option]).read_bytes()
-        if _is_utf16(content):
-            content = content.decode("utf-16", "replace").encode()
-        return content.replace(codecs.BOM_UTF8, b"")  # Concatenated PEM files have marks in the middle, too.
+        return read_as_utf8(settings.files[option])
     except OSError as error:
         raise LockError("INVALID", f"cannot read {option}: {error}") from None
-
-
-def _is_utf16(content: bytes) -> bool:
-    return content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

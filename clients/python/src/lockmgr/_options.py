@@ -10,6 +10,7 @@ from threading import Event
 from typing import Any, TypedDict
 
 from ._errors import LockError
+from ._profile import read_profile
 from ._proxies import Proxy, is_loopback, proxy_for
 
 VERSION = "0.4.0"
@@ -85,6 +86,7 @@ class ClientOptions(TypedDict, total=False):
     wait_for_release: bool
     close_timeout: float
     close_at_once: bool | None
+    profile: File | None
 
 
 @dataclass(frozen=True)
@@ -171,10 +173,10 @@ def endpoint_in(endpoint: str, *, has_tls: bool, has_token: bool) -> str:
     return (scheme or ("https://" if has_tls else "http://")) + address
 
 
-def files_in(tls: bool | Tls, token_file: File | None) -> dict[str, str]:
+def files_in(tls: bool | Tls, token_file: File | None, of_profile: dict[str, str]) -> dict[str, str]:
     require(isinstance(tls, bool | Tls), f"tls must be True, False or a lockmgr.Tls, not {type(tls).__name__}")
     given = {"token_file": token_file, **(vars(tls) if isinstance(tls, Tls) else {})}
-    files = {option: os.path.abspath(path) for option, path in given.items() if path is not None}
+    files = of_profile | {option: os.path.abspath(path) for option, path in given.items() if path is not None}
     require(("cert_file" in files) == ("key_file" in files), "tls needs both cert_file and key_file, or neither")
     return files
 
@@ -194,13 +196,20 @@ def settings_in(
     wait_for_release: bool = True,
     close_timeout: float = 10,
     close_at_once: bool | None = None,
+    profile: File | None = None,
 ) -> Settings:
+    profile_endpoints, profile_files = ("", {}) if profile is None else read_profile(profile)
+    if token is not None:
+        profile_files.pop("token_file", None)
+    files = files_in(tls, token_file, profile_files)
+    endpoints = endpoints or profile_endpoints
     listed = [one for one in endpoints.split(",") if one.strip()] if isinstance(endpoints, str) else endpoints
     require(isinstance(listed, Sequence) and listed, "endpoints must name at least one host:port")
     require(token is None or token_file is None, "token and token_file cannot be combined")
     if connect_timeout is not None:
         seconds_in("connect_timeout", connect_timeout, 0.001)
-    checked = [endpoint_in(one, has_tls=bool(tls), has_token=bool(token or token_file)) for one in listed]
+    has_tls = bool(tls) or "ca_file" in files or "cert_file" in files
+    checked = [endpoint_in(one, has_tls=has_tls, has_token=bool(token) or "token_file" in files) for one in listed]
     return Settings(
         endpoints=checked,
         proxies={endpoint: proxy for endpoint in checked if (proxy := proxy_for(endpoint, os.environ))},
@@ -209,7 +218,7 @@ def settings_in(
         ttl=seconds_in("ttl", ttl, 1),
         request_timeout=seconds_in("request_timeout", request_timeout, 0.001),
         token=None if token is None else text_in("token", token, 1, 65_536),
-        files=files_in(tls, token_file),
+        files=files,
         follow_leader=bool_in("follow_leader", follow_leader),
         cover_returned_work=bool_in("cover_returned_work", cover_returned_work),
         wait_for_release=bool_in("wait_for_release", wait_for_release),

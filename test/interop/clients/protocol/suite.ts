@@ -9,6 +9,7 @@ import { batchScripts } from "./scripts/batches.ts";
 import { closingScripts } from "./scripts/closing.ts";
 import { comparisonScripts } from "./scripts/comparisons.ts";
 import { connectionScripts } from "./scripts/connections.ts";
+import { credentialScripts } from "./scripts/credentials.ts";
 import { leaseScripts } from "./scripts/leases.ts";
 import { lockScripts } from "./scripts/locks.ts";
 import { moveScripts } from "./scripts/moves.ts";
@@ -17,6 +18,7 @@ import { watchScripts } from "./scripts/watches.ts";
 
 export const scripts: readonly Script[] = [
   ...connectionScripts,
+  ...credentialScripts,
   ...leaseScripts,
   ...closingScripts,
   ...moveScripts,

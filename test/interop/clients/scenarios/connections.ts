@@ -91,7 +91,7 @@ export const connectionScenarios: readonly Scenario[] = [
     },
   },
   {
-    rule: "the certificates and the token of lockmgr init are accepted, also renewed ones",
+    rule: "a profile of lockmgr init is accepted, also with renewed certificates",
     connect: null,
     run: async ({ driver, connect, hold }) => {
       await using cluster = secureCluster();
@@ -99,7 +99,7 @@ export const connectionScenarios: readonly Scenario[] = [
       for (const command of ["serve --dir cluster/n1", "renew-certificates cluster"]) {
         await cluster.type(`lockmgr ${command}`);
         await cluster.untilServing("n1");
-        await expect(connect(cluster.profile("operator")));
+        await expect(connect({ endpoints: "", profile: cluster.path("operator") }));
         await expect((await hold()).unlock());
         await expect(driver.send({ op: "close" }).response);
       }

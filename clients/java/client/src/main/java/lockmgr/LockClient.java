@@ -37,6 +37,11 @@ public interface LockClient extends AutoCloseable {
     return new LockClientBuilder(endpoints);
   }
 
+  /** Returns the settings of a client whose endpoints are in its {@code profile}. */
+  static LockClientBuilder builder() {
+    return builder("");
+  }
+
   /** Returns the name that other clients see as the holder. */
   String owner();
 

@@ -8,6 +8,7 @@ import javax.net.ssl.SSLContext;
 import lockmgr.internal.net.Credentials;
 import lockmgr.internal.net.Directory;
 import lockmgr.internal.net.NetException;
+import lockmgr.internal.net.Profile;
 
 /** The settings of a {@link LockClient}. Files are read again for every new connection. */
 public final class LockClientBuilder {
@@ -30,6 +31,7 @@ public final class LockClientBuilder {
   private Path keyFile;
   private String token;
   private Path tokenFile;
+  private Path profile;
 
   LockClientBuilder(String endpoints) {
     this.endpoints = Checks.present("the endpoints", endpoints);
@@ -161,6 +163,15 @@ public final class LockClientBuilder {
   }
 
   /**
+   * Takes the endpoints and the credentials from a folder that {@code lockmgr add-principal} has
+   * written. The other settings take precedence, in any order.
+   */
+  public LockClientBuilder profile(Path folder) {
+    profile = Checks.present("the profile", folder);
+    return this;
+  }
+
+  /**
    * Opens a lease with one of the endpoints. An interrupt ends it with {@code ABORTED}, and stays
    * set.
    */
@@ -179,10 +190,11 @@ public final class LockClientBuilder {
 
   private LockClient build(BiFunction<Keeper, Tasks, Client> start) {
     try {
+      var own = new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile);
       var directory =
-          Directory.of(
-              endpoints,
-              new Credentials(usesTls, sslContext, caFile, certFile, keyFile, token, tokenFile));
+          profile == null
+              ? Directory.of(endpoints, own)
+              : new Profile(profile).directoryFor(endpoints, own);
       var settings =
           Settings.of(
               owner,

@@ -2,11 +2,14 @@ package lockmgr;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import javax.net.ssl.SSLContext;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class StartTest extends NodeTestBase {
 
@@ -26,6 +29,14 @@ class StartTest extends NodeTestBase {
   void wrongSettingsFailAtOnce() {
     assertFails(Code.INVALID, () -> LockClient.create(""));
     assertFails(Code.INVALID, patient(ENDPOINT).tokenFile(Path.of(name))::create);
+  }
+
+  @Test
+  void sslContextReplacesTheFilesOfTheProfile(@TempDir Path folder) throws Exception {
+    var content = "LOCKMGR_ENDPOINTS=localhost:1\nLOCKMGR_CA=a\nLOCKMGR_CERT=b\nLOCKMGR_KEY=c";
+    Files.writeString(folder.resolve("lockmgr.env"), content);
+    assertFails(Code.INVALID, LockClient.builder().profile(folder)::create);
+    LockClient.builder().sslContext(SSLContext.getDefault()).profile(folder).create().close();
   }
 
   @Test

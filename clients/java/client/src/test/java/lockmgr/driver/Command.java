@@ -47,7 +47,9 @@ record Command(JsonObject fields) {
   }
 
   LockClientBuilder settings() {
-    var builder = LockClient.builder(text("endpoints"));
+    var builder =
+        fields.has("endpoints") ? LockClient.builder(text("endpoints")) : LockClient.builder();
+    path("profile").ifPresent(builder::profile);
     field("owner").map(JsonElement::getAsString).ifPresent(builder::owner);
     field("token").map(JsonElement::getAsString).ifPresent(builder::token);
     span("ttlMs").ifPresent(builder::ttl);

@@ -4,9 +4,8 @@
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { linesNotInUtf8, textFrom } from "../system/text-files.ts";
-import { resolvePath } from "./paths.ts";
-import type { Environment } from "./table.ts";
+import { meaningOf } from "./paths.ts";
+import { linesNotInUtf8, textFrom } from "./text-files.ts";
 
 export interface EnvFile {
   /** Paths are absolute. */
@@ -15,7 +14,7 @@ export interface EnvFile {
 }
 
 interface Rules {
-  readonly env: Environment;
+  readonly env: NodeJS.ProcessEnv;
   readonly isPath: (name: string) => boolean;
   readonly problemOf: (name: string, value: string) => string | null;
 }
@@ -44,7 +43,7 @@ export function readEnvFile(folder: string, { env, isPath, problemOf }: Rules): 
     else if (name === undefined) problems.set(index, `${place}: expected NAME=value, or a comment that begins with #`);
     else if (value === null) problems.set(index, `${place}: ${name}: write the value and its quotes on one line`);
     else {
-      const meant = isPath(name) ? resolvePath(value, env, () => false) : { text: value };
+      const meant = isPath(name) ? meaningOf(value, env) : { text: value };
       const problem = "problem" in meant ? meant.problem : problemOf(name, meant.text);
       if (problem === null) problems.delete(name);
       else problems.set(name, `${place}: ${name}: ${problem}`);

@@ -2,12 +2,11 @@
 // leave quotes, `~` or `$HOME` in a value. Such a path is understood or refused, and never creates a folder named `~`.
 
 import { join } from "node:path";
-import { quoted, unquoted } from "./kinds.ts";
-import type { Environment } from "./table.ts";
+import { quoted, unquoted } from "./quotes.ts";
 
 export type ResolvedPath = { readonly text: string; readonly warning?: string } | { readonly problem: string };
 
-export function resolvePath(text: string, env: Environment, exists: (path: string) => boolean): ResolvedPath {
+export function resolvePath(text: string, env: NodeJS.ProcessEnv, exists: (path: string) => boolean): ResolvedPath {
   const meant = meaningOf(text, env);
   if (("text" in meant && meant.text === text) || !exists(text)) return meant;
   // A node may have stored its data there. With the path that was meant, it would start without them.
@@ -15,7 +14,7 @@ export function resolvePath(text: string, env: Environment, exists: (path: strin
   return { text, warning: `${quoted(text)} is taken literally, because a file or folder has this name; ${remedy}` };
 }
 
-function meaningOf(text: string, env: Environment): ResolvedPath {
+export function meaningOf(text: string, env: NodeJS.ProcessEnv): ResolvedPath {
   const bare = unquoted(text);
   const refuse = (cause: string): ResolvedPath => ({ problem: `${quoted(text)} ${cause}` });
   if (/^["'`\u201c\u201d\u2018\u2019]|^[^"'\u201c\u2018]*["'\u201d\u2019]$/.test(bare))
