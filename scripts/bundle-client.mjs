@@ -9,8 +9,8 @@ import { build } from "esbuild";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const client = "dist/src/client";
-/** The index of grpc-js only re-exports this file, which a client never uses. */
-const grpcServer = /grpc-js.build.src.server\.js$/;
+/** The index of grpc-js only re-exports these files, which a client never uses. */
+const grpcServer = /grpc-js.build.src.server(-credentials|-interceptors)?\.js$/;
 
 const read = (path) => readFileSync(join(root, path), "utf8");
 const matches = (text, pattern) => [...text.matchAll(pattern)].map(([, found]) => found);
