@@ -651,6 +651,7 @@ const foundingNotice = oneOf("notice", {
   clusterFound: 1,
   joinedByOthers: 2,
   doubtfulCall: 3,
+  restoredWithJoin: 4,
 });
 export type FoundingNotice = ValueOf<typeof foundingNotice>;
 

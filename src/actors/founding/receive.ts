@@ -10,6 +10,7 @@ import {
   type FoundingState,
   hasPeers,
   type Phase,
+  restoredWithJoin,
   restoreIdOf,
   start,
   startsAlone,
@@ -68,6 +69,7 @@ function onMembers(state: FoundingState, { membership, since }: Message<"members
   if (phase.type === before.type) return effects;
   if (phase.type === "asking") effects.push(setTimer("listen", listenMs));
   if (phase.type === "waiting" && membership === null && before.type === "loading") effects.push(note("neverCreates"));
+  if (phase.type === "joining" && config.node.isRestored) effects.push(note("restoredWithJoin"));
   if (phase.type === "joining" || before.type === "joining")
     effects.push(send("peers", { type: "joining", isOn: phase.type === "joining" }));
   return effects;
@@ -192,10 +194,12 @@ function waitingReason({ config, phase }: FoundingState): string | null {
   const missing = phase.type === "asking" ? [...phase.places].filter((place) => place !== ownPort) : [];
   if (config.node.needsAllFounders && missing.length > 0)
     return `this node has no data, and creates a cluster only with all its peers. It waits for ${missing.join(", ")}`;
+  if (phase.type === "joining" && config.node.isRestored) return restoredWithJoin;
   if (phase.type === "joining")
     return "this node has no data, and waits until the cluster in JOIN adds it. If that takes long, see the log of this node";
   if (phase.type !== "waiting") return null;
   const remedy = "If it is a member, start a quorum of the others. If it is new, start it with JOIN";
-  if (phase.hasFoundCluster) return `this node has no data, and waits for the cluster that it has found. ${remedy}`;
+  const data = config.node.isRestored ? "only a backup" : "no data";
+  if (phase.hasFoundCluster) return `this node has ${data}, and waits for the cluster that it has found. ${remedy}`;
   return `this node has no data, and waits for a call of its cluster. ${remedy}. Only if no cluster exists yet, start it without CREATE_CLUSTER=false, and delete its CREATED_FILE if it has one`;
 }

@@ -38,6 +38,10 @@ export const start = (config: Config): FoundingState => ({
 /** The id of the backup with which this node has started, or null. */
 export const restoreIdOf = ({ node }: Config): string | null => (node.isRestored ? node.newClusterUid : null);
 
+/** Such a node keeps asking, because the cluster from its backup may exist already. */
+export const restoredWithJoin =
+  "this node was restored from a backup, but has JOIN, so it creates no cluster. To restore a whole cluster, give its nodes RAFT_PEERS (and REGION_PEERS) instead of JOIN; lockmgr restore-cluster does that for a cluster of init. To join a cluster that serves, start this node with an empty DATA_DIR";
+
 export const hasPeers = ({ node }: Config): boolean => (node.peerAddresses?.length ?? 0) > 0;
 
 /** Whether its settings let this node create a cluster without any other. */
