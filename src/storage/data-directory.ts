@@ -25,7 +25,7 @@ const identityFile = "identity.json";
 const databaseFile = "snapshots.mdb";
 const logDirectory = "log";
 /** A backup with which the node starts. `lockmgr snapshot restore` creates it, and the first start imports it. */
-const restoredFile = "restored.backup";
+export const restoredFile = "restored.backup";
 /** Exists when another cluster has named this node, which had created its own. It names the caller. */
 const otherClusterFile = "other-cluster";
 

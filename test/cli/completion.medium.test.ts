@@ -18,7 +18,7 @@ async function completionsOf(...words: string[]): Promise<string[]> {
 }
 
 test("bash completes commands, subcommands and options", async () => {
-  assert.equal(await completionsOf("lockmgr", "re"), ["renew-certificates", "release"]);
+  assert.equal(await completionsOf("lockmgr", "rep"), ["replace-ca", "replace-token"]);
   assert.equal(await completionsOf("lockmgr", "lease", ""), [
     "ls",
     "revoke",

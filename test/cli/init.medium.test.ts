@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { exclusively } from "../../src/cli/init/files.ts";
 import { nodeText, parseNode, placeNodes } from "../../src/cli/init/nodes.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { suite } from "../support/suite.ts";
@@ -107,8 +108,26 @@ test("a command that is refused, or fails halfway, changes nothing", async () =>
   rmSync(path("n2/node.pem"));
   mkdirSync(path("n2/node.pem"));
   await refuses(["renew-certificates"], 74, /nothing has changed/);
-  writeFileSync(path(".changing"), "");
-  await refuses(["renew-certificates"], 74, /another command/);
+  await exclusively(path(""), () => refuses(["renew-certificates"], 74, /another command/));
+});
+
+test("the next command undoes or completes the change of one that was killed", async () => {
+  const parent = temporaryDirectory();
+  const [directory, preload] = [join(parent, "cluster"), join(parent, "kill.cjs")];
+  const killedAt = async (target: string, args: readonly string[]) => {
+    const rename = `to.endsWith("${target}") ? process.kill(process.pid, "SIGKILL") : renameSync(from, to)`;
+    writeFileSync(preload, `const fs = require("fs"), { renameSync } = fs; fs.renameSync = (from, to) => ${rename};`);
+    equal((await command(args, { NODE_OPTIONS: `--require=${preload}` })).code, "SIGKILL");
+  };
+  await killedAt(".journal.replacing", ["init", directory, "--nodes", "first=x"]);
+  await killedAt("ca/ca.pem", ["init", directory, "--nodes", "second=x"]);
+  const { code, stderr } = await command(["renew-certificates", directory]);
+  match(stderr, /an interrupted command is now complete/);
+  equal(code, 0);
+  deepEqual(
+    namesIn(directory).filter((name) => !/\/\w/.test(name)),
+    ["ca", "operator", "second"],
+  );
 });
 
 test("a node begins a further region only on request", async () => {

@@ -37,7 +37,7 @@ export function addSnapshotCommands(program: Command): void {
 }
 
 /** Converts the errors of files and backups to those of the command line. */
-const withFiles =
+export const withFiles =
   (action: Action): Action =>
   async (call) => {
     try {
@@ -60,7 +60,7 @@ const shown = ({ id, savedAt, fencingToken, leaseId, ...summary }: BackupSummary
   ...summary,
 });
 
-const contentsOf = ({ locks, leases }: BackupSummary): string =>
+export const contentsOf = ({ locks, leases }: BackupSummary): string =>
   `${locks} ${locks === 1 ? "lock" : "locks"} and ${leases} ${leases === 1 ? "lease" : "leases"}`;
 
 /** The directory that a node would use with this DATA_DIR. With another one, it would start without the restored data. */
@@ -163,12 +163,17 @@ const writeSummaries = (summaries: readonly ({ readonly file: string } & ReturnT
     ]),
   );
 
-async function restore(call: Call): Promise<undefined> {
-  const [file = null] = call.args;
-  const directory = await directoryOf(call, requiredText(call, "dataDir", "--data-dir"));
+export function firstTokenOf(call: Call, file: string | null): number {
   const first = textOf(call, "firstToken");
   if (file === null && first === "") throw usageError("give a backup, or --first-token for an empty cluster");
   if (!/^\d*$/.test(first)) throw usageError(`--first-token must be a whole number, not "${escaped(first)}"`);
+  return Number(first);
+}
+
+async function restore(call: Call): Promise<undefined> {
+  const [file = null] = call.args;
+  const directory = await directoryOf(call, requiredText(call, "dataDir", "--data-dir"));
+  const firstToken = firstTokenOf(call, file);
   const { hasNodeData, restoreBackup } = await import("../../storage/backup/restore.ts");
   if (call.options.ifEmpty === true && hasNodeData(directory)) {
     call.output.either({ directory, skipped: true }, () =>
@@ -180,7 +185,7 @@ async function restore(call: Call): Promise<undefined> {
   process.umask(0o077);
   const { sourceOf } = await import("./snapshot-files.ts");
   const source = file === null ? null : await sourceOf(file);
-  const summary = await restoreBackup({ file: source, directory, firstToken: Number(first) });
+  const summary = await restoreBackup({ file: source, directory, firstToken });
   call.output.either({ directory, ...shown(summary) }, () => {
     call.output.line(`restored ${contentsOf(summary)} to ${escaped(directory)}`);
     call.output.line(`restore id ${summary.restoreId}; all fencing tokens will be above ${summary.fencingToken}`);

@@ -1,7 +1,7 @@
 // Creates the certificate authority (CA) of a cluster, and the certificates of its nodes.
 
 import "reflect-metadata";
-import { createPrivateKey, createPublicKey, generateKeyPairSync, webcrypto } from "node:crypto";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import type { Node } from "./nodes.ts";
@@ -67,8 +67,11 @@ const partyOf = ({ certificate, key }: Credentials): Party => ({
 
 export const expiryOf = ({ certificate }: Credentials): Date => new x509.X509Certificate(certificate).notAfter;
 
+/** How the names of all CAs of a cluster begin. Their ends differ, because some clients find an issuer by its name. */
+export const authorityName = (clusterId: string): string => `CN=CA of ${clusterId}`;
+
 export const newAuthority = (clusterId: string): Promise<Credentials> =>
-  signAuthority({ name: `CN=CA of ${clusterId}`, key: newKey() });
+  signAuthority({ name: `${authorityName(clusterId)} ${randomBytes(4).toString("hex")}`, key: newKey() });
 
 /** Name and key stay, so both certificates of the CA verify all certificates of nodes. */
 export const extendAuthority = (authority: Credentials): Promise<Credentials> => signAuthority(partyOf(authority));

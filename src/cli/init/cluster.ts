@@ -17,19 +17,51 @@ export interface Cluster {
   readonly nodes: readonly Node[];
   /** Of the access file that all nodes were last given. It tells an outdated copy from an edited one. */
   readonly accessHash: string;
+  /** Of other access files that commands have written. A folder that was elsewhere for a while may have one. */
+  readonly otherAccessHashes: readonly string[];
+  /** The hashes of the tokens that `replace-token --finish` revokes. */
+  readonly replacedTokens: readonly string[];
+  /** For the settings of new nodes. */
+  readonly backupAgeMaxHours: number;
+  /** The CA that signs. */
   readonly authority: Credentials;
+  /** The last step of an unfinished `replace-ca`, with the second CA that nodes and clients trust meanwhile. */
+  readonly caChange: ({ readonly step: 1 } & Credentials) | { readonly step: 2; readonly certificate: string } | null;
 }
 
 export interface Access {
   readonly text: string;
   readonly principals: readonly string[];
+  /** The hashes of all valid tokens. */
+  readonly tokens: ReadonlySet<string>;
 }
+
+const accessHashesMax = 100;
 
 export const jsonFile = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
-export const descriptionFile = ({ id, nodes, accessHash }: Cluster): Files => ({
-  "ca/cluster.json": jsonFile({ id, nodes: nodes.map(nodeText), access_hash: accessHash }),
+export const descriptionOf = (cluster: Cluster): string =>
+  jsonFile({
+    id: cluster.id,
+    nodes: cluster.nodes.map(nodeText),
+    backup_age_max_hours: cluster.backupAgeMaxHours,
+    access_hash: cluster.accessHash,
+    other_access_hashes: [...new Set(cluster.otherAccessHashes)].slice(0, accessHashesMax),
+    replaced_tokens: cluster.replacedTokens,
+  });
+
+export const descriptionFile = (cluster: Cluster): Files => ({ "ca/cluster.json": descriptionOf(cluster) });
+
+/** The cluster after its nodes were given this access file. */
+export const withAccess = (cluster: Cluster, access: string): Cluster => ({
+  ...cluster,
+  accessHash: hashOf(access),
+  otherAccessHashes: [cluster.accessHash, ...cluster.otherAccessHashes],
 });
+
+/** The `ca.pem` of nodes and clients. */
+export const trustedBy = ({ authority, caChange }: Cluster): string =>
+  authority.certificate + (caChange?.certificate ?? "");
 
 function read<Value>(directory: string, name: string, parse: (text: string) => Value): Value {
   const path = join(directory, "ca", name);
@@ -42,34 +74,61 @@ function read<Value>(directory: string, name: string, parse: (text: string) => V
   }
 }
 
-export function readCluster(directory: string): Cluster {
-  const description = read(directory, "cluster.json", (text) => {
-    const { id, nodes, access_hash: accessHash }: Record<string, unknown> = JSON.parse(text);
-    if (typeof id !== "string" || typeof accessHash !== "string" || !Array.isArray(nodes) || nodes.length === 0)
-      throw new Error("must have id, access_hash and a list of nodes");
-    checkName(id);
-    return { id, accessHash, nodes: placeNodes(nodes.map(String).map(parseNode), []) };
-  });
-  const certificate = read(directory, "ca.pem", (text) => new X509Certificate(text));
-  if (Date.now() < Date.parse(certificate.validFrom))
-    throw usageError(`the CA is valid only from ${certificate.validFrom}; check the clock of this machine`);
-  const key = read(directory, "ca.key", (text) => {
-    if (!certificate.checkPrivateKey(createPrivateKey(text))) throw new Error("is not the key of ca.pem");
-    return text;
-  });
-  return { ...description, authority: { certificate: certificate.toString(), key } };
+function parseDescription(text: string): Omit<Cluster, "authority" | "caChange"> {
+  const fields: Record<string, unknown> = JSON.parse(text);
+  const { id, nodes, access_hash: accessHash, backup_age_max_hours: backupAgeMaxHours = 0 } = fields;
+  if (typeof id !== "string" || typeof accessHash !== "string" || !Array.isArray(nodes) || nodes.length === 0)
+    throw new Error("must have id, access_hash and a list of nodes");
+  checkName(id);
+  if (typeof backupAgeMaxHours !== "number") throw new Error("backup_age_max_hours must be a number");
+  const hashes = (field: string): string[] => {
+    const list = fields[field] ?? [];
+    if (!Array.isArray(list)) throw new Error(`${field} must be a list`);
+    return list.map(String);
+  };
+  return {
+    id,
+    nodes: placeNodes(nodes.map(String).map(parseNode), []),
+    backupAgeMaxHours,
+    accessHash,
+    otherAccessHashes: hashes("other_access_hashes"),
+    replacedTokens: hashes("replaced_tokens"),
+  };
 }
 
+function readAuthority(directory: string, name: string): Credentials {
+  const certificate = read(directory, `${name}.pem`, (text) => new X509Certificate(text));
+  if (Date.now() < Date.parse(certificate.validFrom))
+    throw usageError(`the CA is valid only from ${certificate.validFrom}; check the clock of this machine`);
+  const key = read(directory, `${name}.key`, (text) => {
+    if (!certificate.checkPrivateKey(createPrivateKey(text))) throw new Error(`is not the key of ${name}.pem`);
+    return text;
+  });
+  return { certificate: certificate.toString(), key };
+}
+
+function readCaChange(directory: string): Cluster["caChange"] {
+  if (existsSync(join(directory, "ca", "next.pem"))) return { step: 1, ...readAuthority(directory, "next") };
+  if (!existsSync(join(directory, "ca", "former.pem"))) return null;
+  return { step: 2, certificate: read(directory, "former.pem", (text) => new X509Certificate(text).toString()) };
+}
+
+export const readCluster = (directory: string): Cluster => ({
+  ...read(directory, "cluster.json", parseDescription),
+  authority: readAuthority(directory, "ca"),
+  caChange: readCaChange(directory),
+});
+
 /** Refuses if a node's copy has edits that the original lacks, because they would be lost. */
-export function readAccess(directory: string, { nodes, accessHash }: Cluster): Access {
+export function readAccess(directory: string, { nodes, accessHash, otherAccessHashes }: Cluster): Access {
   const access = read(directory, "access.json", (text) => {
-    const { faults, principals } = parseAccessFile(text);
+    const { faults, principals, tokens } = parseAccessFile(text);
     if (faults.length > 0) throw new Error(faults.join("; "));
-    return { text, principals: principals.map(({ name }) => name) };
+    return { text, principals: principals.map(({ name }) => name), tokens: new Set(tokens.keys()) };
   });
   for (const { name } of nodes) {
     const copy = join(directory, name, "access.json");
-    if (existsSync(copy) && ![accessHash, hashOf(access.text)].includes(hashOf(readText(copy))))
+    if (existsSync(copy) && ![accessHash, ...otherAccessHashes, hashOf(access.text)].includes(hashOf(readText(copy))))
       throw usageError(
         `${copy} has been edited; make the changes in ${join(directory, "ca", "access.json")}, and copy that file over it`,
       );

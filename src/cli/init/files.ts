@@ -1,13 +1,15 @@
 // Changes the files of a cluster's directory together. All are written under temporary names before the first one is
-// replaced, so a full disk or a missing permission changes nothing, and a running node never reads half a file.
+// replaced, so a full disk or a missing permission changes nothing, and a running node never reads half a file. A
+// journal lets the next command undo or complete the work of one that was killed.
+// biome-ignore-all lint/style/noRestrictedImports: the lock of a data directory also ends with its process
 
-import { randomUUID } from "node:crypto";
 import {
   chmodSync,
   chownSync,
   existsSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   realpathSync,
   renameSync,
   rmdirSync,
@@ -16,76 +18,123 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { exitCodes as nodeExitCodes, type StartError } from "../../host/io-actor.ts";
+import { lockDirectory } from "../../storage/directory-lock.ts";
+import { lockFile } from "../../storage/lock-file.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 
-/** Texts by their paths within the directory, in the order in which they are replaced. `NAME/` is an empty folder. */
-export type Files = Record<string, string>;
+/**
+ * Contents by their paths within the directory, in the order in which they are replaced. `NAME/` is an empty folder,
+ * and null deletes a file.
+ */
+export type Files = Record<string, string | Uint8Array | null>;
+
+interface Journal {
+  /** Those that the change creates, parents first. */
+  readonly folders: readonly string[];
+  readonly written: readonly string[];
+  readonly deleted: readonly string[];
+}
+
+/** The name of the journal says how far the change is. */
+const journalNames = { draft: ".journal", staging: ".journal.staging", replacing: ".journal.replacing" } as const;
 
 const ioError = (message: string): CommandError => new CommandError("IO", exitCodes.io, message);
 
-/** Runs `work` while no other command changes the directory. Creates the directory, and removes it after a failure. */
+/** Runs `work` while no other command changes the directory. Creates the directory, and removes it if it stays empty. */
 export async function exclusively<Result>(directory: string, work: () => Promise<Result>): Promise<Result> {
-  const marker = join(directory, markerName);
-  let created: string | undefined;
+  const created = missingFolders(directory, resolve(directory));
   try {
-    created = mkdirSync(directory, { recursive: true });
-    writeFileSync(marker, "", { flag: "wx" });
-  } catch (error) {
-    const { code, path, message } = error as NodeJS.ErrnoException;
-    const isBusy = code === "EEXIST" && path === marker;
-    throw ioError(isBusy ? `another command is changing ${directory}; if none runs, remove ${marker}` : message);
-  }
-  try {
-    return await work();
-  } catch (error) {
-    if (created !== undefined) removeEmpty(marker, created);
-    throw error instanceof Error && "syscall" in error ? ioError(error.message) : error;
+    mkdirSync(directory, { recursive: true });
+    const release = await lockDirectory(directory, () => undefined).catch(({ exitCode, message }: StartError) => {
+      const isBusy = exitCode === nodeExitCodes.unavailable;
+      throw ioError(isBusy ? `another command is changing ${directory}` : message.replace("DATA_DIR ", ""));
+    });
+    return await work().finally(release);
   } finally {
-    rmSync(marker, { force: true });
+    removeEmpty(directory, created);
   }
 }
 
-export const markerName = ".changing";
+/** An interrupted command of 0.3.0 leaves `.changing` behind. */
+export const isEmpty = (directory: string): boolean =>
+  readdirSync(directory).every((name) => name.startsWith(lockFile) || name === ".changing");
 
-/** Removes the marker and its parents up to `top`, unless another program has put something there. */
-function removeEmpty(marker: string, top: string): void {
-  rmSync(marker);
-  let path = resolve(dirname(marker));
-  for (; path.startsWith(resolve(top)) && readdirSync(path).length === 0; path = dirname(path)) rmdirSync(path);
+const missingFolders = (directory: string, folder: string): string[] =>
+  folder === dirname(folder) || existsSync(resolve(directory, folder))
+    ? []
+    : [...missingFolders(directory, dirname(folder)), folder];
+
+function removeEmpty(directory: string, folders: readonly string[]): void {
+  for (const path of folders.map((folder) => resolve(directory, folder)).reverse())
+    if (existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
+}
+
+function placeOf(directory: string, name: string): { readonly target: string; readonly temporary: string } {
+  const path = join(directory, name);
+  const target = existsSync(path) ? realpathSync(path) : path;
+  return { target, temporary: join(dirname(target), `.${basename(target)}.staged`) };
+}
+
+function stage(directory: string, name: string, content: string | Uint8Array): void {
+  const { target, temporary } = placeOf(directory, name);
+  const former = statSync(target, { throwIfNoEntry: false });
+  if (former?.isFile() === false) throw ioError(`${join(directory, name)} is not a file`);
+  // Several names can be links to one file.
+  rmSync(temporary, { force: true });
+  writeFileSync(temporary, content, { flag: "wx", mode: name.endsWith(".pem") ? 0o644 : 0o600, flush: true });
+  if (former === undefined) return;
+  // A node that runs as another user must still be able to read the file.
+  chownSync(temporary, former.uid, former.gid);
+  chmodSync(temporary, former.mode & (name.endsWith(".key") ? 0o660 : 0o666));
+}
+
+function complete(directory: string, { written, deleted }: Journal, replaced: string[] = []): void {
+  for (const { temporary, target } of written.map((name) => placeOf(directory, name))) {
+    if (existsSync(temporary)) renameSync(temporary, target);
+    replaced.push(target);
+  }
+  for (const name of [...deleted, journalNames.replacing]) rmSync(join(directory, name), { force: true });
+}
+
+function undo(directory: string, { folders, written }: Journal): void {
+  for (const { temporary } of written.map((name) => placeOf(directory, name)))
+    if (existsSync(temporary)) rmSync(temporary);
+  removeEmpty(directory, folders);
+  for (const name of Object.values(journalNames)) rmSync(join(directory, name), { force: true });
+}
+
+/** Ends the change of a command that was killed. Returns the files of that change if it has taken effect. */
+export function recover(directory: string): readonly string[] {
+  const [staging, replacing] = [journalNames.staging, journalNames.replacing]
+    .map((name) => join(directory, name))
+    .map((path): Journal | undefined => (existsSync(path) ? JSON.parse(readFileSync(path, "utf8")) : undefined));
+  if (replacing !== undefined) complete(directory, replacing);
+  if (staging !== undefined) undo(directory, staging);
+  rmSync(join(directory, journalNames.draft), { force: true });
+  return replacing?.written ?? [];
 }
 
 export function writeFiles(directory: string, files: Files): void {
-  const created: string[] = [];
-  const stage = ([name, text]: [string, string]) => {
-    const path = join(directory, name);
-    const isFolder = name.endsWith("/");
-    const folder = mkdirSync(isFolder ? path : dirname(path), { recursive: true, mode: 0o700 });
-    if (folder !== undefined) created.push(folder);
-    if (isFolder) return [];
-    const former = statSync(path, { throwIfNoEntry: false });
-    if (former?.isFile() === false) throw ioError(`${path} is not a file`);
-    const target = former === undefined ? path : realpathSync(path);
-    const temporary = join(dirname(target), `.${basename(target)}.${randomUUID()}`);
-    created.push(temporary);
-    writeFileSync(temporary, text, { flag: "wx", mode: name.endsWith(".pem") ? 0o644 : 0o600, flush: true });
-    if (former !== undefined) {
-      // A node that runs as another user must still be able to read the file.
-      chownSync(temporary, former.uid, former.gid);
-      chmodSync(temporary, former.mode & (name.endsWith(".key") ? 0o660 : 0o666));
-    }
-    return { temporary, target };
+  const names = Object.keys(files);
+  const folders = names.map((name) => name.slice(0, name.lastIndexOf("/")));
+  const journal: Journal = {
+    folders: [...new Set(folders.flatMap((folder) => missingFolders(directory, folder)))],
+    written: names.filter((name) => files[name] !== null && !name.endsWith("/")),
+    deleted: names.filter((name) => files[name] === null),
   };
+  const pathOf = (phase: keyof typeof journalNames): string => join(directory, journalNames[phase]);
   const replaced: string[] = [];
   try {
-    for (const { temporary, target } of Object.entries(files).flatMap(stage)) {
-      renameSync(temporary, target);
-      replaced.push(target);
-    }
+    writeFileSync(pathOf("draft"), JSON.stringify(journal), { flush: true });
+    renameSync(pathOf("draft"), pathOf("staging"));
+    for (const folder of journal.folders) mkdirSync(join(directory, folder), { mode: 0o700 });
+    for (const name of journal.written) stage(directory, name, files[name] as string | Uint8Array);
+    renameSync(pathOf("staging"), pathOf("replacing"));
+    complete(directory, journal, replaced);
   } catch (error) {
-    for (const path of created) rmSync(path, { recursive: true, force: true });
-    const changed = replaced.filter((path) => existsSync(path)).join(", ");
-    throw ioError(
-      `${(error as Error).message}; ${changed ? `only these have changed: ${changed}` : "nothing has changed"}`,
-    );
+    undo(directory, journal);
+    const result = replaced.length > 0 ? `only these have changed: ${replaced.join(", ")}` : "nothing has changed";
+    throw ioError(`${(error as Error).message}; ${result}`);
   }
 }

@@ -1,12 +1,15 @@
 // The contents of the folders of nodes and principals. Paths in them are relative, so a folder can be moved.
 // biome-ignore-all lint/style/noRestrictedImports: the files of a node must follow the node's own definitions
 
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { isIP } from "node:net";
+import { join } from "node:path";
 import { addressText } from "../../config/kinds.ts";
 import type { Variable } from "../../config/table.ts";
 import { isThisMachine } from "../../system/hosts.ts";
+import { usageError } from "../exit.ts";
 import { issue } from "./certificates.ts";
-import type { Cluster } from "./cluster.ts";
+import { type Cluster, trustedBy } from "./cluster.ts";
 import type { Files } from "./files.ts";
 import { type Node, portsOf } from "./nodes.ts";
 
@@ -21,12 +24,10 @@ const peerAddress = ({ host, port }: Node): string => addressText({ host, port: 
 
 export const endpointOf = (node: Node): string => `https://${addressText(node)}`;
 
-export function founderSettings({ nodes }: Cluster, node: Node): NodeSettings {
+export function peerSettings({ nodes }: Cluster, node: Node): NodeSettings {
   const near = nodes.filter((other) => other.region === node.region && other !== node);
   const far = nodes.filter((other) => other.region !== node.region);
   return {
-    CREATE_CLUSTER: "once",
-    CREATED_FILE: "state/created",
     RAFT_PEERS: near.map((other) => `${other.name}:${peerAddress(other)}`).join(),
     REGION_PEERS: far.map((other) => `${other.region}:${peerAddress(other)}`).join(),
   };
@@ -52,7 +53,7 @@ export async function nodeFolder(
   const { name, region, host, port } = node;
   return {
     ...(await certificateFiles(cluster, node, expiry)),
-    [`${name}/ca.pem`]: cluster.authority.certificate,
+    [`${name}/ca.pem`]: trustedBy(cluster),
     ...(settings.CREATED_FILE !== undefined && { [`${name}/state/`]: "" }),
     [`${name}/access.json`]: access,
     [`${name}/lockmgr.env`]: envFile({
@@ -68,16 +69,29 @@ export async function nodeFolder(
       TLS_KEY: "node.key",
       TLS_CA: "ca.pem",
       ACCESS_FILE: "access.json",
+      BACKUP_AGE_MAX_HOURS: cluster.backupAgeMaxHours || "",
     } satisfies NodeSettings),
   };
 }
 
-export const principalFolder = ({ nodes, authority }: Cluster, name: string, token: string): Files => ({
+export const profileSettings = (nodes: readonly Node[]): string =>
+  envFile({ LOCKMGR_ENDPOINTS: nodes.map(endpointOf).join(), LOCKMGR_CA: "ca.pem", LOCKMGR_TOKEN_FILE: "token" });
+
+export const principalFolder = (cluster: Cluster, name: string, token: string): Files => ({
   [`${name}/token`]: `${token}\n`,
-  [`${name}/ca.pem`]: authority.certificate,
-  [`${name}/lockmgr.env`]: envFile({
-    LOCKMGR_ENDPOINTS: nodes.map(endpointOf).join(),
-    LOCKMGR_CA: "ca.pem",
-    LOCKMGR_TOKEN_FILE: "token",
-  }),
+  [`${name}/ca.pem`]: trustedBy(cluster),
+  [`${name}/lockmgr.env`]: profileSettings(cluster.nodes),
 });
+
+/** What commands write for a node whose folder is elsewhere. */
+export const nodeUpdates: readonly string[] = ["access.json", "ca.pem", "node.key", "node.pem"];
+
+/** Refuses unless each folder is missing, or has only files that may be replaced. */
+export function checkNewFolders(directory: string, names: readonly string[], replaceable: readonly string[]): void {
+  const isFree = (path: string): boolean =>
+    !existsSync(path) ||
+    (statSync(path).isDirectory() && readdirSync(path).every((file) => replaceable.includes(file)));
+  const taken = names.map((name) => join(directory, name)).filter((path) => !isFree(path));
+  if (taken.length === 1) throw usageError(`${taken[0]} exists already; move it away first`);
+  if (taken.length > 1) throw usageError(`${taken.join(", ")} exist already; move them away first`);
+}

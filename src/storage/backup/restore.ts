@@ -1,7 +1,7 @@
 // Prepares the data directory of a node of a new cluster: writes a backup with raised counters, which the node imports
 // when it starts. Every node gets the same contents from the same file, whenever and wherever this runs.
 
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { wallTime } from "../../actors/core/scalars.ts";
 import { emptySlice } from "../../actors/formats/records.ts";
 import { forNewCluster, headStartFor, room } from "../../actors/lock/snapshot/backup.ts";
@@ -9,7 +9,7 @@ import { firstTokenMax, withHeadStart } from "../../actors/rules/counters.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { exitCodes, StartError } from "../../host/io-actor.ts";
-import { openEmptyDirectory } from "../data-directory.ts";
+import { openEmptyDirectory, restoredFile } from "../data-directory.ts";
 import { pack } from "../snapshot/compression-job.ts";
 import { type Backup, type BackupSource, newBackupEncoder, readBackup } from "./format.ts";
 import { createBackup } from "./new-file.ts";
@@ -25,23 +25,40 @@ interface RestoreOptions {
   readonly firstToken: number;
 }
 
+type Origin = Omit<RestoreOptions, "directory">;
+
 /** Returns what the new cluster starts with. Changes nothing if the backup is damaged or the directory is not empty. */
-export async function restoreBackup({ file, directory, firstToken }: RestoreOptions): Promise<BackupSummary> {
+export async function restoreBackup({ directory, ...origin }: RestoreOptions): Promise<BackupSummary> {
+  const write = writerOf(origin, "");
+  const { restoredPath, release } = await openEmptyDirectory(directory);
+  try {
+    return await createBackup(restoredPath, write);
+  } finally {
+    release();
+  }
+}
+
+/**
+ * The files for the data directories of all nodes at once. So they can have a restore id of their own, which keeps the
+ * nodes of an earlier restore of the same backup out.
+ */
+export function restoredFiles(origin: Origin): { files: Record<string, Uint8Array>; summary: BackupSummary } {
+  const parts: Uint8Array[] = [];
+  writerOf(origin, randomUUID())((part) => void parts.push(Buffer.from(part)));
+  const bytes = Buffer.concat(parts);
+  return { files: { [restoredFile]: bytes }, summary: summaryOf({ name: restoredFile, bytes }) };
+}
+
+function writerOf({ file, firstToken }: Origin, nonce: string): (append: (bytes: Uint8Array) => void) => void {
   if (firstToken > firstTokenMax) {
     const limit = `${firstTokenMax} (2^51)`;
     throw new StartError(`--first-token ${firstToken} is too high: the limit is ${limit}`, exitCodes.usage);
   }
-  const headStart = newHeadStart(file, firstToken);
-  const { restoredPath, release } = await openEmptyDirectory(directory);
-  try {
-    return await createBackup(restoredPath, (append) =>
-      file === null
-        ? writeRaised(noBackup, { firstToken, headStart }, append)
-        : readBackup(file, (backup) => writeRaised(backup, { firstToken, headStart }, append)),
-    );
-  } finally {
-    release();
-  }
+  const options = { firstToken, nonce, headStart: newHeadStart(file, firstToken) };
+  return (append) =>
+    file === null
+      ? writeRaised(noBackup, options, append)
+      : readBackup(file, (backup) => writeRaised(backup, options, append));
 }
 
 /** An empty lock table. */
@@ -58,11 +75,11 @@ function newHeadStart(file: BackupSource | null, firstToken: number): number {
 
 function writeRaised(
   { header, slices }: Backup,
-  { firstToken, headStart }: { readonly firstToken: number; readonly headStart: number },
+  { firstToken, nonce, headStart }: { readonly firstToken: number; readonly nonce: string; readonly headStart: number },
   append: (bytes: Uint8Array) => void,
 ): void {
   const encoder = newBackupEncoder();
-  append(encoder.begin({ ...header, restoreId: withHeadStart(restoreIdOf(header.id, firstToken), headStart) }));
+  append(encoder.begin({ ...header, restoreId: withHeadStart(restoreIdOf(header.id + nonce, firstToken), headStart) }));
   for (const { slice } of slices) {
     append(encoder.slice(pack(encode(sliceCodec, forNewCluster(slice, { savedAt: header.savedAt, firstToken })))));
   }

@@ -1,0 +1,160 @@
+// `add-principal`, `replace-token` and `remove-principal`: they edit the access file, and keep the rest of it.
+// biome-ignore-all lint/style/noRestrictedImports: the files of a node must follow the node's own definitions
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { readText } from "../../../system/text-files.ts";
+import { parseAccessFile, rights } from "../../../transport/security/access-file.ts";
+import { type Action, argument, type Call } from "../../command.ts";
+import { hashOf, newToken } from "../../commands/token.ts";
+import { usageError } from "../../exit.ts";
+import { nodeUri } from "../certificates.ts";
+import { type Change, changing, copyInstructions, shellPath } from "../change.ts";
+import {
+  type Access,
+  type Cluster,
+  descriptionFile,
+  jsonFile,
+  readAccess,
+  readCluster,
+  withAccess,
+} from "../cluster.ts";
+import { checkNewFolders, principalFolder } from "../folders.ts";
+import { checkName } from "../nodes.ts";
+import { profileFiles } from "../profiles.ts";
+
+interface Entry {
+  readonly tokens?: readonly string[];
+  readonly certificates?: readonly string[];
+}
+
+interface Subject {
+  readonly call: Call;
+  readonly directory: string;
+  readonly cluster: Cluster;
+  readonly access: Access;
+  readonly name: string;
+}
+
+interface Edit extends Change {
+  /** Undefined removes the principal. */
+  readonly entry: object | undefined;
+  readonly replacedTokens?: readonly string[];
+}
+
+const editing = (plan: (subject: Subject) => Edit): Action =>
+  changing(async (call, directory) => {
+    const name = argument(call, 1, "the name");
+    const cluster = readCluster(directory);
+    const access = readAccess(directory, cluster);
+    const edit = plan({ call, directory, cluster, access, name });
+    const rules: { principals: object } = JSON.parse(access.text);
+    const text = jsonFile({ ...rules, principals: { ...rules.principals, [name]: edit.entry } });
+    const { warnings, tokens } = checked(text);
+    for (const warning of warnings) call.output.note(`access.json: ${warning}`);
+    const replaced = new Set([...cluster.replacedTokens, ...(edit.replacedTokens ?? [])]);
+    const replacedTokens = [...replaced].filter((hash) => tokens.has(hash));
+    return {
+      files: {
+        ...edit.files,
+        "ca/access.json": text,
+        ...Object.fromEntries(cluster.nodes.map((node) => [`${node.name}/access.json`, text])),
+        ...descriptionFile(withAccess({ ...cluster, replacedTokens }, text)),
+      },
+      instructions: [
+        ...copyInstructions(directory, cluster, ["access.json"]),
+        `They are copies of ${shellPath(directory, "ca", "access.json")}, and lack any edits that were made only on a node.`,
+        ...edit.instructions,
+      ],
+    };
+  });
+
+function checked(text: string): ReturnType<typeof parseAccessFile> {
+  try {
+    return parseAccessFile(text);
+  } catch (error) {
+    throw usageError((error as Error).message);
+  }
+}
+
+export const addPrincipal: Action = editing((subject) => {
+  const { call, directory, cluster, access, name } = subject;
+  if (rights.every((right) => call.options[right] === undefined))
+    throw usageError('give at least one of --see, --hold and --manage with a prefix; "" means all locks');
+  checkName(name, ["ca", ...access.principals, ...cluster.nodes.map((node) => node.name)]);
+  checkFolder(subject);
+  const token = newToken();
+  const { see, hold, manage } = call.options;
+  return {
+    entry: { tokens: [hashOf(token)], see, hold, manage },
+    files: principalFolder(cluster, name, token),
+    instructions: [
+      `Give ${name} this folder, which has its token:`,
+      `  lockmgr --profile ${shellPath(directory, name)} usage`,
+    ],
+  };
+});
+
+export const removePrincipal: Action = editing((subject) => {
+  if (entryOf(subject).certificates?.includes(nodeUri))
+    throw usageError(`new nodes join as ${subject.name}; to shut out the key of a node, use replace-ca`);
+  return { entry: undefined, files: {}, instructions: checkInstructions(subject, subject.name) };
+});
+
+export const replaceToken: Action = editing((subject) => {
+  const entry = entryOf(subject);
+  const hashes = (entry.tokens ?? []).map((hash) => hash.toLowerCase());
+  if (hashes.length === 0) throw usageError(`${subject.name} has no token to replace`);
+  return (subject.call.options.finish ? revokeReplaced : addToken)(subject, entry, hashes);
+});
+
+function addToken(subject: Subject, entry: Entry, hashes: readonly string[]): Edit {
+  const { directory, cluster, name } = subject;
+  checkName(name, ["ca", ...cluster.nodes.map((node) => node.name)]);
+  const isHere = hashes.includes(tokenHashIn(subject));
+  if (!isHere) checkFolder(subject);
+  const token = newToken();
+  return {
+    entry: { ...entry, tokens: [...hashes, hashOf(token)] },
+    replacedTokens: hashes,
+    files: isHere ? { [`${name}/token`]: `${token}\n` } : principalFolder(cluster, name, token),
+    instructions: [
+      `Then copy ${shellPath(directory, name, "token")} into the folder of each client of ${name}.`,
+      `The former ${hashes.length === 1 ? "token works" : `${hashes.length} tokens work`} too, until you run:`,
+      `  lockmgr replace-token ${shellPath(directory)} ${name} --finish`,
+    ],
+  };
+}
+
+function revokeReplaced(subject: Subject, entry: Entry, hashes: readonly string[]): Edit {
+  const tokens = hashes.filter((hash) => !subject.cluster.replacedTokens.includes(hash));
+  if (tokens.length === hashes.length || tokens.length === 0)
+    throw usageError(`no token of ${subject.name} is being replaced; first run replace-token without --finish`);
+  return { entry: { ...entry, tokens }, files: {}, instructions: checkInstructions(subject, "the former token") };
+}
+
+function entryOf({ access, name }: Subject): Entry {
+  const entries = new Map<string, Entry>(Object.entries(JSON.parse(access.text).principals));
+  const entry = entries.get(name);
+  if (entry === undefined) throw usageError(`there is no principal ${name}, only ${[...entries.keys()].join(", ")}`);
+  return entry;
+}
+
+/** Empty if the folder of the principal has no token. */
+function tokenHashIn({ directory, name }: Subject): string {
+  const path = join(directory, name, "token");
+  return existsSync(path) ? hashOf(readText(path).trim()) : "";
+}
+
+/** The folder of a removed principal may be replaced. One with a valid token may have the only copy of it. */
+const checkFolder = (subject: Subject): void =>
+  checkNewFolders(
+    subject.directory,
+    [subject.name],
+    subject.access.tokens.has(tokenHashIn(subject)) ? [] : profileFiles,
+  );
+
+const checkInstructions = ({ directory }: Subject, revoked: string): string[] => [
+  `A node without the new file still accepts ${revoked}. This command warns if the files of the nodes differ:`,
+  `  lockmgr --profile ${shellPath(directory, "operator")} health --strict`,
+];

@@ -1,0 +1,197 @@
+// The files of the commands that revoke, remove and restore. They run in this process.
+
+import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { wallTime } from "../../src/actors/core/scalars.ts";
+import { emptySlice } from "../../src/actors/formats/records.ts";
+import type { Call } from "../../src/cli/command.ts";
+import { hashOf } from "../../src/cli/commands/token.ts";
+import * as actions from "../../src/cli/init/actions.ts";
+import { newAuthority } from "../../src/cli/init/certificates.ts";
+import { newOutput } from "../../src/cli/output.ts";
+import { slice } from "../../src/host/codec/replication.ts";
+import { encode } from "../../src/host/codec/schema.ts";
+import { newBackupEncoder } from "../../src/storage/backup/format.ts";
+import { restoreIdIn } from "../../src/storage/data-directory.ts";
+import { pack } from "../../src/storage/snapshot/compression-job.ts";
+import { certificatesIn } from "../../src/system/pem.ts";
+import { parseAccessFile } from "../../src/transport/security/access-file.ts";
+import { trustedUntil } from "../../src/transport/security/trust.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { suite } from "../support/suite.ts";
+
+const test = suite("cli/init: changes");
+
+async function prepared() {
+  const directory = join(temporaryDirectory(), "cluster");
+  const path = (name: string) => join(directory, name);
+  const read = (name: string) => readFileSync(path(name), "utf8");
+  const run = (action: keyof typeof actions, args: readonly string[], options: Call["options"] = {}) =>
+    actions[action]({
+      args: [directory, ...args],
+      options: { days: "730", ...options },
+      shared: {} as Call["shared"],
+      output: { ...newOutput({ isJson: false }), line: () => undefined },
+    });
+  const contents = () =>
+    readdirSync(directory, { recursive: true, encoding: "utf8" })
+      .sort()
+      .map((name) => [name, statSync(path(name)).isFile() && read(name)]);
+  await run("init", [], { nodes: ["n1=a.example,n2=b.example"] });
+  return {
+    path,
+    read,
+    run,
+    contents,
+    refuses: async (message: RegExp, ...command: Parameters<typeof run>) => {
+      const before = contents();
+      await rejects(run(...command), { name: "CommandError", message });
+      deepEqual(contents(), before);
+    },
+    lose: (...names: string[]) => {
+      for (const name of names) rmSync(path(name), { recursive: true });
+    },
+    ownerOf: (token: string) => parseAccessFile(read("n2/access.json")).tokens.get(hashOf(token.trim()))?.name,
+    trusts: (folder: string, certificate: string) =>
+      trustedUntil([new X509Certificate(certificate)], certificatesIn(read(`${folder}/ca.pem`), "").certificates) > 0,
+    backupOf: (clusterId: string = JSON.parse(read("ca/cluster.json")).id) => {
+      const encoder = newBackupEncoder();
+      const head = encoder.begin({ id: "1", clusterId, restoreId: null, savedAt: wallTime(Date.now()) });
+      const file = path(`../${clusterId}.backup`);
+      writeFileSync(file, Buffer.concat([head, encoder.slice(pack(encode(slice, emptySlice)))]));
+      return file;
+    },
+  };
+}
+
+test("replaced tokens work until --finish, which leaves the newest one and those of other principals", async () => {
+  const { read, run, refuses, lose, ownerOf } = await prepared();
+  await run("addPrincipal", ["web"], { hold: ["web/"] });
+  await refuses(/without --finish/, "replaceToken", ["web"], { finish: true });
+  await refuses(/has no token/, "replaceToken", ["nodes"]);
+  const tokens = [read("operator/token"), read("web/token")];
+  await run("replaceToken", ["operator"]);
+  await run("replaceToken", ["web"]);
+  tokens.push(read("web/token"));
+  lose("web");
+  await run("replaceToken", ["web"]);
+  tokens.push(read("web/token"));
+  equal(read("web/lockmgr.env"), read("operator/lockmgr.env"));
+  deepEqual(tokens.map(ownerOf), ["operator", "web", "web", "web"]);
+  await run("replaceToken", ["web"], { finish: true });
+  deepEqual(tokens.map(ownerOf), ["operator", undefined, undefined, "web"]);
+});
+
+test("a removed principal loses its token and frees its name, but a valid token is never overwritten", async () => {
+  const { path, read, run, refuses, ownerOf } = await prepared();
+  await run("addPrincipal", ["web"], { see: [""] });
+  const token = read("web/token");
+  await refuses(/no principal constructor, only operator, nodes, web/, "removePrincipal", ["constructor"]);
+  await refuses(/use replace-ca/, "removePrincipal", ["nodes"]);
+  await run("removePrincipal", ["web"]);
+  await run("addPrincipal", ["web"], { see: [""] });
+  deepEqual([token, read("web/token")].map(ownerOf), [undefined, "web"]);
+  renameSync(path("web"), path("mail"));
+  await refuses(/move it away/, "addPrincipal", ["mail"], { see: [""] });
+});
+
+test("files for folders that were moved away block no command, and neither does a folder that returns", async () => {
+  const { path, read, run, lose } = await prepared();
+  renameSync(path("n1"), path("../n1"));
+  lose("n2");
+  writeFileSync(path(".changing"), "");
+  await run("addPrincipal", ["web"], { see: [""] });
+  await run("renewCertificates", []);
+  await run("replaceCa", [], { step: "1" });
+  lose("n1");
+  renameSync(path("../n1"), path("n1"));
+  await run("addNode", ["n2=b.example"], { replace: true });
+  match(read("n2/lockmgr.env"), /JOIN=a.example:9090\n.*BACKUP_AGE_MAX_HOURS=26\n/s);
+});
+
+test("the endpoints of profiles follow the nodes, unless they are those of a proxy", async () => {
+  const { path, read, run, refuses } = await prepared();
+  await run("addPrincipal", ["web"], { see: [""] });
+  const proxy = "LOCKMGR_ENDPOINTS=https://proxy.example:9090\n";
+  writeFileSync(path("web/lockmgr.env"), proxy);
+  await run("addNode", ["n3=c.example"]);
+  await run("removeNode", ["n1"]);
+  for (const folder of ["operator", "ca/clients"])
+    match(read(`${folder}/lockmgr.env`), /^LOCKMGR_ENDPOINTS=https:..b.example:9090,https:..c.example:9090\n/);
+  equal(read("web/lockmgr.env"), proxy);
+  await refuses(/no node n1, only n2, n3/, "removeNode", ["n1"]);
+  await run("removeNode", ["n2"]);
+  await refuses(/the only node/, "removeNode", ["n3"]);
+});
+
+test("a change of the CA trusts both until step 3, also in folders that are added meanwhile", async () => {
+  const { path, read, run, refuses, trusts } = await prepared();
+  const [stolen, added] = [read("n2/node.pem"), (await newAuthority("clients")).certificate];
+  writeFileSync(path("n1/ca.pem"), read("n1/ca.pem") + added);
+  await run("removeNode", ["n2"]);
+  await refuses(/next step is --step 1/, "replaceCa", [], { step: "2" });
+  await run("replaceCa", [], { step: "1" });
+  renameSync(path("operator"), path("../early"));
+  await run("replaceCa", [], { step: "1" });
+  await refuses(/next step is --step 2/, "replaceCa", [], { step: "3" });
+  await run("addNode", ["n3=c.example"]);
+  equal(read("n3/ca.pem"), read("../early/ca.pem"));
+  for (const step of ["2", "2"]) await run("replaceCa", [], { step });
+  await refuses(/next step is --step 3/, "replaceCa", [], { step: "1" });
+  await run("addPrincipal", ["web"], { see: [""] });
+  const folders = ["n1", "n3", "web", "ca/clients"];
+  const trust = (folder: string) =>
+    [stolen, read("n1/node.pem"), read("n3/node.pem")].map((each) => trusts(folder, each));
+  for (const folder of [...folders, "../early"]) deepEqual(trust(folder), [true, true, true]);
+  await run("replaceCa", [], { step: "3" });
+  for (const folder of folders) deepEqual(trust(folder), [false, true, true]);
+  ok(trusts("n1", added));
+  deepEqual(readdirSync(path("ca")).sort(), ["access.json", "ca.key", "ca.pem", "clients", "cluster.json"]);
+});
+
+test("a restore keeps the CA and the tokens, and only the nodes of one restore share its id", async () => {
+  const { path, read, run, lose, ownerOf, trusts, backupOf } = await prepared();
+  const backup = backupOf();
+  lose("n1", "n2");
+  await run("renewCertificates", []);
+  await run("restoreCluster", [backup]);
+  match(read("n2/lockmgr.env"), /CREATE_CLUSTER=false\nRAFT_PEERS=n1:a.example:9091\n/);
+  ok(trusts("operator", read("n2/node.pem")));
+  equal(ownerOf(read("operator/token")), "operator");
+  await run("restoreCluster", [backup], { nodes: ["eu/n3=c.example,us/n4=d.example"] });
+  match(read("n3/lockmgr.env"), /REGION_PEERS=us:d.example:9091\n/);
+  const [n1, n2, n3, n4] = [1, 2, 3, 4].map((number) => restoreIdIn(path(`n${number}/data`)));
+  deepEqual([n1, n3], [n2, n4]);
+  notEqual(n1, n3);
+});
+
+test("a restore overwrites no node, and takes the backup of another cluster only on request", async () => {
+  const { path, run, refuses, lose, backupOf } = await prepared();
+  await refuses(/n1, .*n2 exist already/, "restoreCluster", [backupOf()]);
+  lose("n1", "n2");
+  await refuses(/give a backup/, "restoreCluster", []);
+  await refuses(/ENOENT/, "restoreCluster", [path("missing")]);
+  await refuses(/not a backup/, "restoreCluster", [path("ca/ca.pem")]);
+  await refuses(/of the cluster staging, not of/, "restoreCluster", [backupOf("staging")]);
+  await run("restoreCluster", [backupOf("staging")], { otherCluster: true });
+  lose("n1", "n2");
+  await run("restoreCluster", [], { firstToken: "5000" });
+});
+
+test("a drill shares no file, id, CA or port with production", async () => {
+  const { path, read, run, refuses, contents, trusts, backupOf } = await prepared();
+  const [before, drill] = [contents(), path("../drill")];
+  await refuses(/is not empty/, "restoreCluster", [backupOf()], { drill: path("") });
+  for (const node of ["d=a.example", "d=localhost"])
+    await refuses(/could take a port/, "restoreCluster", [backupOf()], { drill, nodes: [node] });
+  ok(!existsSync(drill));
+  await run("restoreCluster", [backupOf()], { drill });
+  deepEqual(contents(), before);
+  ok(restoreIdIn(path("../drill/drill/data")));
+  ok(!read("../drill/drill/lockmgr.env").includes(JSON.parse(read("ca/cluster.json")).id));
+  ok(!trusts("operator", read("../drill/drill/node.pem")));
+});
+
+test.run();
