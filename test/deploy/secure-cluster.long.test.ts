@@ -1,4 +1,4 @@
-// The secure cluster of DEPLOYMENT.md, with the commands of that page.
+// The secure cluster of DEPLOYMENT.md, with the commands of that page and of RUNBOOK.md.
 
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
@@ -8,21 +8,11 @@ import { patienceMs } from "../support/patience.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 import { eventually } from "./live.ts";
-import { type SecureCluster, secureCluster } from "./secure-cluster.ts";
+import { commandsOf, type SecureCluster, secureCluster } from "./secure-cluster.ts";
 
 const test = suite("the secure cluster of the manual");
 const founders = ["n1", "n2", "n3"];
 const list = "lockmgr --profile cluster/operator member list";
-
-function commandsOf(heading: string): string[] {
-  const page = readFileSync(join(root, "docs", "operate", "DEPLOYMENT.md"), "utf8");
-  return (
-    page
-      .split(`# ${heading}\n`)[1]
-      ?.split("\n#")[0]
-      ?.match(/(?<=^\$ ).*/gm) ?? []
-  );
-}
 
 function connectAs(cluster: SecureCluster, name: string) {
   const { endpoints, caFile, tokenFile } = cluster.profile(name);
@@ -71,7 +61,7 @@ async function renewUnderLoad(cluster: SecureCluster, command: string): Promise<
 
 test("starts in six commands, and keeps a lock through a renewal, a lost disk, a new principal and a new node", async () => {
   await using cluster = secureCluster();
-  const commands = commandsOf("A secure cluster");
+  const commands = commandsOf("DEPLOYMENT", "A secure cluster").flat();
   ok(commands.length <= 6);
   let output = "";
   for (const command of commands) {
@@ -81,7 +71,9 @@ test("starts in six commands, and keeps a lock through a renewal, a lost disk, a
   match(output, /^my turn$/m);
   await untilWithoutRisk(cluster, 3);
 
-  const [addPrincipal = "", renew = "", ...addNode] = commandsOf("Change the cluster");
+  const [addPrincipal = "", renew = "", addNode = ""] = ["Add a principal", "Renew the certificates", "Add a node"].map(
+    (heading) => commandsOf("RUNBOOK", heading).flat()[0],
+  );
   await using holder = await connectAs(cluster, "operator");
   await holder.withLock("billing/kept", {}, async ({ token, signal }) => {
     ok(token > 1e12, "tokens come from the clock");
@@ -94,7 +86,7 @@ test("starts in six commands, and keeps a lock through a renewal, a lost disk, a
     await cluster.untilServing("n1");
     await untilWithoutRisk(cluster, 3);
 
-    for (const command of addNode) await cluster.type(command);
+    for (const command of [addNode, "lockmgr serve --dir cluster/n4"]) await cluster.type(command);
     await verifiedCertificate(cluster, "n4");
     await untilWithoutRisk(cluster, 4);
 
@@ -119,6 +111,25 @@ test("a folder of init creates its cluster with the environment of the systemd u
   await cluster.type(`set -a; ${defaults}; cd cluster/n1; . ./lockmgr.env; lockmgr serve --dir ../n1`);
   await cluster.untilServing("n1");
   ok(readdirSync(cluster.path("n1")).every((name) => files.includes(name)));
+});
+
+test("a cluster that is restored on other hosts has its locks, and serves a client with its old CA and token", async () => {
+  await using cluster = secureCluster();
+  const serve = async (name: string) => cluster.type(`THREADS=shared lockmgr serve --dir cluster/${name}`);
+  await cluster.type("lockmgr init cluster --nodes n1=n1.example");
+  await serve("n1");
+  await cluster.untilServing("n1");
+  const { token } = JSON.parse(await cluster.type("lockmgr --profile cluster/operator acquire kept --ttl 5m --json"));
+  await cluster.type("lockmgr --profile cluster/operator snapshot save last.backup");
+  await cluster.kill("n1");
+
+  await cluster.type("lockmgr restore-cluster cluster last.backup --nodes n2=n2.example,n3=n3.example");
+  await Promise.all(["n2", "n3"].map(serve));
+  await Promise.all(["n2", "n3"].map(cluster.untilServing));
+  await using client = await connectAs(cluster, "operator");
+  equal((await client.verify("kept", token)).current, true);
+  ok((await client.acquire("new")).token > token);
+  ok(!(await cluster.type(list)).includes("may create a cluster"));
 });
 
 test.run();

@@ -1,17 +1,25 @@
 // Runs commands like those of DEPLOYMENT.md in a temporary folder. Each host NAME.example becomes ports on loopback.
 
-import { equal } from "node:assert/strict";
+import { equal, ok } from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseEnv } from "node:util";
+import { blocksOf } from "../docs/page.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { freePort } from "../support/nodes/ports.ts";
 import { children, root, run } from "../support/run.ts";
 import { eventually } from "./live.ts";
 
 export const program: string = join(root, "dist", "src", "cli", "main.js");
+
+/** The commands of each block in a section of a page for operators. */
+export function commandsOf(page: string, heading: string): string[][] {
+  const section = readFileSync(join(root, "docs", "operate", `${page}.md`), "utf8").split(`# ${heading}\n`)[1];
+  ok(section, `${page}.md has no section "${heading}"`);
+  return blocksOf(section.replace(/\n#.*/s, "")).map(({ text }) => text.match(/(?<=^ *\$ ).*/gm) ?? []);
+}
 
 export interface SecureCluster extends AsyncDisposable {
   /** Returns the output of a command that must succeed. `serve` continues in the background. */

@@ -11,6 +11,7 @@ const checks = {
   "a git checkout": () => existsSync(join(root, ".git")) && spawnSync("git", ["rev-parse"], { cwd: root }).status === 0,
   "/proc": () => existsSync("/proc/self/stat"),
   root: () => process.getuid?.() === 0,
+  "namespaces as root": () => spawnSync("unshare", ["--net", "--mount", "--pid", "--fork", "true"]).status === 0,
 };
 
 export const has = (need: keyof typeof checks): boolean => checks[need]();

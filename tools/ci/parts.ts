@@ -184,7 +184,7 @@ export const parts: readonly Part[] = [
   ]),
   suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
   folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal"]),
-  folder("deploy", [...commandLine, "deploy/", "docs/operate/DEPLOYMENT.md"], ["terminal"]),
+  folder("deploy", [...commandLine, "deploy/", "docs/operate/DEPLOYMENT.md", "docs/operate/RUNBOOK.md"], ["terminal"]),
   {
     ...folder("deploy", [...commandLine, "deploy/", "helm/"], ["kubernetes", "python", "go"]),
     name: "charts",

@@ -1,0 +1,208 @@
+// Follows DEPLOYMENT.md and RUNBOOK.md with the commands of those pages, while a client of each language holds a lock.
+// Its argument has the commands of their drivers.
+
+import { deepEqual, equal, fail, match, ok } from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import { type Driver, startDriver } from "../../interop/clients/driver.ts";
+import { expect, patient, type Request, startRequest } from "../../interop/clients/scenario.ts";
+import { launchBrowser, untilShown, withTab } from "../../interop/console/browser.ts";
+import { eventually } from "../live.ts";
+import { commandsOf } from "../secure-cluster.ts";
+import { attempt, createHosts, on, pathOn, reinstall, shell } from "./hosts.ts";
+
+const founders = ["n1", "n2", "n3"];
+const [definitions = [], backUp = []] = commandsOf("RUNBOOK", "Before you begin");
+const asOperator = (command: string): string => [...definitions, command].join("\n");
+const drivers = new Map<string, Driver>();
+const held: Request[] = [];
+let lastToken = 0;
+
+/** Repeats a command that only reads, as an operator does who waits for a result. */
+async function until(command: string, exitCode = 0, shown = /^/): Promise<void> {
+  let last = "";
+  await eventually(command, async () => {
+    const { code, output } = await attempt(asOperator(command));
+    last = output;
+    return (code === exitCode && shown.test(output)) || pause(1_000, false);
+  }).catch((error: Error) => fail(`${error.message}\n${last}`));
+}
+
+async function type(commands: readonly string[]): Promise<void> {
+  for (const command of commands) {
+    console.log(`$ ${command}`);
+    await (/ (health --strict|status|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
+  }
+}
+
+const follow = (heading: string): Promise<void> => type(commandsOf("RUNBOOK", heading).flat());
+
+const untilVoters = (count: number): Promise<void> =>
+  until(`test "$(lockmgr member list | grep -v critical | grep -cE ' (leader|follower) ')" = ${count}`);
+
+const untilServing = (name: string): Promise<void> =>
+  until(`curl -sSf --cacert cluster/operator/ca.pem https://${name}.example:8080/readyz`);
+
+const install = (name: string) => on(name, commandsOf("DEPLOYMENT", "Install the archive")[1] ?? fail());
+
+async function start(name: string, before: readonly string[] = []): Promise<void> {
+  await shell(`mv cluster/${name} "${pathOn(name, "home/cluster")}"`);
+  const commands = [...before, ...commandsOf("DEPLOYMENT", "systemd").flat()];
+  await on(
+    name,
+    commands.filter((line) => !line.startsWith("useradd")).map((line) => line.replace("n1", name)),
+  );
+}
+
+/** Each client still has its lock, and gets another one with a higher token. */
+async function checkClients(): Promise<void> {
+  for (const driver of drivers.values()) {
+    const turn = startRequest(driver, { names: ["billing/turns"] });
+    const token = await turn.token();
+    ok(token > lastToken);
+    lastToken = token;
+    await expect(turn.unlock());
+  }
+  for (const lock of held) await expect(lock.state(), { held: true });
+}
+
+async function checkAll(): Promise<void> {
+  await until("lockmgr health --strict");
+  await checkClients();
+}
+
+async function checkConsole(name: string, view: string, text: string): Promise<void> {
+  const browser = await launchBrowser();
+  if (typeof browser === "string") fail(browser);
+  await withTab(
+    { browser, http: `https://${name}.example:8080` },
+    async ({ page, visit }) => {
+      await visit(view);
+      await page.getByLabel("Token").fill((await shell("cat cluster/operator/token")).trim());
+      await page.keyboard.press("Enter");
+      await untilShown(page, text);
+    },
+    { ignoreHTTPSErrors: true },
+  );
+  await browser.close();
+}
+
+/** The HTTP status that each founder gives to these credentials. */
+const statuses = (credentials: string): Promise<string[]> =>
+  Promise.all(
+    founders.map((name) =>
+      shell(
+        `curl -so /dev/null -w '%{http_code}' --cacert cluster/operator/ca.pem ${credentials} https://${name}.example:8080/v1/locks`,
+      ),
+    ),
+  );
+const untilRejected = (credentials: string): Promise<void> =>
+  eventually(`all nodes reject ${credentials}`, async () =>
+    (await statuses(credentials)).every((code) => code === "401"),
+  );
+const bearer = (file: string): string => `-H "authorization: Bearer $(cat ${file})"`;
+
+async function setUp(): Promise<void> {
+  await createHosts();
+  await shell(commandsOf("DEPLOYMENT", "A secure cluster")[0]?.[0] ?? fail());
+  for (const name of founders) await install(name).then(() => start(name));
+  await untilVoters(3);
+  await type(backUp);
+  await follow("Add a principal");
+  await checkAll();
+  for (const [owner, command] of Object.entries<string[]>(JSON.parse(process.argv[2] ?? ""))) {
+    const driver = startDriver(["nsenter", "--net=hosts/app.example.net", ...command], fail);
+    drivers.set(owner, driver);
+    await expect(driver.send({ op: "connect", profile: pathOn("app", "home/billing"), owner, ...patient }).response);
+    held.push(startRequest(driver, { names: [`billing/${owner}`] }));
+    await held.at(-1)?.token();
+  }
+  await checkConsole("n1", "locks", "billing/java");
+}
+
+async function revokeTokens(): Promise<void> {
+  await type(["cp cluster/billing/token old.token", "lockmgr add-principal cluster ci --hold ci/"]);
+  await follow("Replace a token");
+  await untilRejected(bearer("old.token"));
+  await checkAll();
+
+  const [remove = "", ...rest] = commandsOf("RUNBOOK", "Remove a principal").flat();
+  await type([remove.replace("billing", "ci"), 'nodes="n1 n2" send access.json']);
+  await until("lockmgr health --strict", 70, /n3: the access file differs/);
+  deepEqual(await statuses(bearer("cluster/ci/token")), ["401", "401", "200"]);
+  await checkConsole("n2", "overview", "the access file differs");
+  await type(rest);
+  await untilRejected(bearer("cluster/ci/token"));
+}
+
+async function changeNodes(): Promise<void> {
+  await follow("Add a node");
+  await install("n4").then(() => start("n4"));
+  await untilVoters(4);
+  await checkAll();
+
+  await on("n2", ["systemctl stop lockmgr"]);
+  await reinstall("n2");
+  await follow("Replace a node");
+  await install("n2").then(() => start("n2"));
+  await untilServing("n2");
+  await untilVoters(4);
+  await checkAll();
+
+  await follow("Remove a node");
+  await untilVoters(3);
+}
+
+async function replaceKeys(): Promise<void> {
+  await follow("Renew the certificates");
+  const removed = `--cert "${pathOn("n4", "etc/lockmgr/node.pem")}" --key "${pathOn("n4", "etc/lockmgr/node.key")}"`;
+  for (const step of commandsOf("RUNBOOK", "Replace the CA")) {
+    deepEqual(await statuses(removed), ["200", "200", "200"]);
+    await checkAll();
+    await type(step);
+  }
+  await untilRejected(removed);
+}
+
+/** Each client loses its connection here, so it needs the new token and the new CA. */
+async function upgrade(): Promise<void> {
+  for (const name of founders) {
+    await on(name, commandsOf("RUNBOOK", "Upgrade the archive").flat());
+    await untilServing(name);
+    await checkAll();
+  }
+}
+
+async function drill(): Promise<void> {
+  await type(["rm last.backup", ...backUp]);
+  await follow("Try a backup");
+  match(await shell("lockmgr --profile drill/operator ls"), /billing\/go/);
+}
+
+async function restore(): Promise<void> {
+  const [stop = [], write = [], moveData = [], check = []] = commandsOf("RUNBOOK", "Restore the cluster");
+  for (const name of founders) await on(name, stop);
+  await type(write);
+  for (const name of ["n5", "n6"]) await install(name);
+  for (const name of ["n1", "n5", "n6"]) await start(name, moveData);
+  await untilVoters(3);
+  await type(check);
+  for (const lock of held.splice(0)) await expect(lock.lost());
+  await shell(
+    `lockmgr --profile "${pathOn("app", "home/billing")}" --endpoints n6.example:9090 acquire billing/new --ttl 5m`,
+  );
+  await checkConsole("n5", "locks", "billing/new");
+}
+
+try {
+  for (const task of [setUp, revokeTokens, changeNodes, replaceKeys, upgrade, drill, restore]) {
+    console.log(task.name);
+    await task();
+    await checkAll();
+  }
+  equal(drivers.size, 4);
+  process.exit(0);
+} catch (error) {
+  const { output } = await attempt("tail -n 15 hosts/*/home/log");
+  console.error(output, ...[...drivers.values()].map((driver) => driver.stderr()), error);
+  process.exit(1);
+}
