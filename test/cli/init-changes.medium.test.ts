@@ -8,7 +8,7 @@ import { wallTime } from "../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../src/actors/formats/records.ts";
 import type { Call } from "../../src/cli/command.ts";
 import { hashOf } from "../../src/cli/commands/token.ts";
-import * as actions from "../../src/cli/init/actions.ts";
+import * as exported from "../../src/cli/init/actions.ts";
 import { newAuthority } from "../../src/cli/init/certificates.ts";
 import { newOutput } from "../../src/cli/output.ts";
 import { slice } from "../../src/host/codec/replication.ts";
@@ -23,6 +23,7 @@ import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { suite } from "../support/suite.ts";
 
 const test = suite("cli/init: changes");
+const actions = { ...exported };
 
 async function prepared() {
   const directory = join(temporaryDirectory(), "cluster");
@@ -116,7 +117,7 @@ test("the endpoints of profiles follow the nodes, unless they are those of a pro
   await run("addPrincipal", ["web"], { see: [""] });
   const proxy = "LOCKMGR_ENDPOINTS=https://proxy.example:9090\n";
   writeFileSync(path("web/lockmgr.env"), proxy);
-  await run("addNode", ["n3=c.example"]);
+  await run("addNode", ["n3=c.example"], { updateProfiles: true });
   await run("removeNode", ["n1"]);
   for (const folder of ["operator", "ca/clients"])
     match(read(`${folder}/lockmgr.env`), /^LOCKMGR_ENDPOINTS=https:..b.example:9090,https:..c.example:9090\n/);

@@ -22,6 +22,7 @@ export function addInitCommands(program: Command): void {
     .argument("<node>", "[REGION/]NAME=HOST[:GRPC_PORT]")
     .option("--new-region", "the node is the first one of its region")
     .option("--replace", "the node exists already, but its folder is lost")
+    .option("--update-profiles", "also write the new endpoints for the clients")
     .option(...daysOption);
   add("remove-node", "removeNode")
     .description("remove a node from the description of a cluster of init, and from the endpoints of its clients")

@@ -28,7 +28,10 @@ export const addNode: Action = changing(async (call, directory) => {
   checkNewFolders(directory, [node.name], nodeUpdates);
   const expiry = expiryUnder(cluster.authority, call);
   const settings = { JOIN: others.map(addressText).join() };
-  const clients = endpointsChange(directory, cluster.nodes, nodes);
+  const byHand = `Then add ${endpointOf(node)} to the endpoints of the clients: LOCKMGR_ENDPOINTS in their lockmgr.env.`;
+  const clients = call.options.updateProfiles
+    ? endpointsChange(directory, cluster.nodes, nodes)
+    : { files: {}, instructions: [byHand] };
   return {
     files: {
       ...(await nodeFolder(cluster, node, { settings, access, expiry })),
@@ -38,9 +41,7 @@ export const addNode: Action = changing(async (call, directory) => {
     instructions: [
       "Move the folder of the node to its host, and start it there. The other nodes need no change:",
       startCommand(directory, node),
-      `Then add ${endpointOf(node)} to the endpoints of the clients: LOCKMGR_ENDPOINTS in their lockmgr.env.`,
       ...clients.instructions,
-      ...(former === undefined ? [] : ["The node needs a cluster that serves. If that is lost, use restore-cluster."]),
     ],
   };
 });

@@ -13,7 +13,7 @@ const test = suite("founding/restored");
 const loaded = (node: { readonly isRestored?: true }) =>
   founding.receive(
     start(configOf({ node: { founding: "join", ...node } })),
-    { type: "members", membership: null, since: { index: logIndex(0), term: term(0) } },
+    { type: "members", membership: null, directory: "", since: { index: logIndex(0), term: term(0) } },
     instant(0),
   );
 const waiting = (waitingReason: string) =>
