@@ -133,8 +133,12 @@ export function writeFiles(directory: string, files: Files): void {
     renameSync(pathOf("staging"), pathOf("replacing"));
     complete(directory, journal, replaced);
   } catch (error) {
+    const { message } = error as Error;
+    if (replaced.length > 0)
+      throw ioError(
+        `${message}; only these have changed, and the next command writes the rest: ${replaced.join(", ")}`,
+      );
     undo(directory, journal);
-    const result = replaced.length > 0 ? `only these have changed: ${replaced.join(", ")}` : "nothing has changed";
-    throw ioError(`${(error as Error).message}; ${result}`);
+    throw ioError(`${message}; nothing has changed`);
   }
 }
