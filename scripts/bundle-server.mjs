@@ -26,7 +26,7 @@ const threads = readdirSync(join(root, "src/transport/threads")).map((file) => `
 const programs = [
   "src/serve.ts",
   "src/storage/database-probe.ts",
-  "src/storage/history-actor/history-process.ts",
+  "src/storage/history/history-process.ts",
   "src/storage/snapshot/compression-job.ts",
 ];
 

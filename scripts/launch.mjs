@@ -23,7 +23,7 @@ const programs = new Map([
   ["charts", { path: "test/deploy/charts.js", startsOthers: true }],
   ["containers", { path: "test/deploy/containers.js", startsOthers: true }],
   ["explore", { path: "test/model/explorer/main.js" }],
-  ["history", { path: "test/cluster/history/history-main.js" }],
+  ["history", { path: "test/cluster/recording/recording-main.js" }],
   ["interop", { path: "test/interop/main.js", startsOthers: true }],
   ["migrate", { path: "tools/migrate/main.js", startsOthers: true }],
   ["mutants", { path: "test/model/sim/mutants/main.js", startsOthers: true }],

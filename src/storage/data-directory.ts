@@ -14,7 +14,7 @@ import { readBackup } from "./backup/format.ts";
 import { isPartialOf, makeDirectory } from "./backup/new-file.ts";
 import { lockDirectory } from "./directory-lock.ts";
 import { flushDirectory } from "./flush.ts";
-import { historyDirectory } from "./history-actor/path.ts";
+import { historyDirectory } from "./history/path.ts";
 import { lockFile } from "./lock-file.ts";
 import { readLog, type StoredLog } from "./write-ahead-log.ts";
 

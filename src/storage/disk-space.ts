@@ -4,7 +4,7 @@
 import type { StatsFs } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 import { isAtLimit } from "../actors/rules/limits.ts";
-import { historyPathIn } from "./history-actor/path.ts";
+import { historyPathIn } from "./history/path.ts";
 
 /** Above this share, disk space is low. */
 const shareMax = 0.8;

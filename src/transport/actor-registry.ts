@@ -26,4 +26,4 @@ export const region: ActorRegistry["region"] = async () =>
 export const founding: ActorRegistry["founding"] = async () =>
   pureActor((await import("../actors/founding/receive.ts")).founding);
 export const history: ActorRegistry["history"] = async () =>
-  ioActor((await import("../storage/history-actor/history.ts")).startHistory);
+  ioActor((await import("../storage/history/history.ts")).startHistory);

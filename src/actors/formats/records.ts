@@ -99,7 +99,7 @@ export const delayRecord = record({
 });
 export type DelayRecord = ValueOf<typeof delayRecord>;
 
-/** The principal that a record of the history counts for. Absent if there is none, and below `chargeLevel`. */
+/** The principal that a record of the retry memory counts for. Absent if there is none, and below `chargeLevel`. */
 const chargedTo = tagged(1, commonText);
 
 /** The outcome of a write. It is dropped when `index` is old enough. */

@@ -54,11 +54,11 @@ export function onQuery(state: LockState, call: CallId, query: LocalQuery, now: 
 export function usageViews({ table, lockTableBytesMax }: LockState, only?: string): UsageView[] {
   const views = (only === undefined ? [...table.accounts.keys()] : [only]).map((principal) => {
     const { leases = 0, locks = 0, waiting = 0 } = table.usage.get(principal) ?? {};
-    const { bytes = 0, digestOfHistory } = table.accounts.get(principal) ?? {};
+    const { bytes = 0, digestOfRetries } = table.accounts.get(principal) ?? {};
     const bytesMax = shareOf(bytes, { used: table.digest.bytes, max: lockTableBytesMax });
     // With the longest names, a lock takes twice as much.
     const isFull = bytes + 2 * recordBytesMax > bytesMax;
-    return { principal, leases, locks, waiting, bytes, bytesMax, historyBytes: digestOfHistory?.bytes ?? 0, isFull };
+    return { principal, leases, locks, waiting, bytes, bytesMax, historyBytes: digestOfRetries?.bytes ?? 0, isFull };
   });
   return views.sort((a, b) => b.bytes - a.bytes || compareNames(a.principal, b.principal));
 }

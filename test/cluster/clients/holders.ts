@@ -6,7 +6,7 @@ import { createRandom } from "../../model/sim/plans/random.ts";
 import { at } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
-import type { History } from "../history/history.ts";
+import type { Recording } from "../recording/recording.ts";
 import { codeOf, type LeaseClient, leaseClient } from "./clients.ts";
 import type { Resource } from "./resource.ts";
 import { newProc, type Outcome, perform } from "./workload.ts";
@@ -28,15 +28,15 @@ export const endpointOf = (site: Site): Endpoint => ({ client: leaseClient(site.
 const unknown: Outcome = { kind: "info", out: "unknown" };
 
 /**
- * Opens a lease and takes a lock under it: one operation of the history, because the lease counts from its opening. The
- * history's ttl must be whole seconds.
+ * Opens a lease and takes a lock under it: one recorded operation, because the lease counts from its opening. The
+ * recording's ttl must be whole seconds.
  */
-export async function hold(history: History, { client, node }: Endpoint, lock: string): Promise<Holding | null> {
-  const { ttlMs } = history.header;
+export async function hold(recording: Recording, { client, node }: Endpoint, lock: string): Promise<Holding | null> {
+  const { ttlMs } = recording.header;
   const proc = newProc();
   const owner = `client-${proc}`;
   let lease = 0;
-  const outcome = await perform(history, { proc, action: "acquire", lock, ttlMs }, async () => {
+  const outcome = await perform(recording, { proc, action: "acquire", lock, ttlMs }, async () => {
     try {
       lease = (await client.createLease({ owner, ttlSeconds: ttlMs / 1_000 })).lease;
       const { token } = await client.acquire({ lock, owner, lease });
@@ -51,10 +51,10 @@ export async function hold(history: History, { client, node }: Endpoint, lock: s
 }
 
 /** Repeats `hold` until the lock is granted, and counts the refusals. */
-export async function waitFor(history: History, endpoint: Endpoint, lock: string) {
+export async function waitFor(recording: Recording, endpoint: Endpoint, lock: string) {
   const giveUpAt = performance.now() + patienceMs;
   for (let refusals = 0; performance.now() < giveUpAt; refusals += 1) {
-    const holding = await hold(history, endpoint, lock);
+    const holding = await hold(recording, endpoint, lock);
     if (holding !== null) return { holding, refusals };
     await pause(20);
   }
@@ -63,14 +63,14 @@ export async function waitFor(history: History, endpoint: Endpoint, lock: string
 
 /** Renews once and returns the result. */
 export async function renew(
-  history: History,
+  recording: Recording,
   { client, node }: Endpoint,
   holding: Holding,
   { withinMs = patienceMs } = {},
 ): Promise<Outcome["out"]> {
   const { lock, lease, token } = holding;
-  const { ttlMs } = history.header;
-  const outcome = await perform(history, { proc: newProc(), action: "renew", lock, token, ttlMs }, async () => {
+  const { ttlMs } = recording.header;
+  const outcome = await perform(recording, { proc: newProc(), action: "renew", lock, token, ttlMs }, async () => {
     try {
       await client.renew(lease, { withinMs });
       return { node, outcome: { kind: "ok", out: "renewed" } };
@@ -83,9 +83,13 @@ export async function renew(
 }
 
 /** Releases the lock. */
-export async function release(history: History, { client, node }: Endpoint, holding: Holding): Promise<Outcome["out"]> {
+export async function release(
+  recording: Recording,
+  { client, node }: Endpoint,
+  holding: Holding,
+): Promise<Outcome["out"]> {
   const { lock, lease, token } = holding;
-  const outcome = await perform(history, { proc: newProc(), action: "release", lock, token }, async () => {
+  const outcome = await perform(recording, { proc: newProc(), action: "release", lock, token }, async () => {
     try {
       const { released } = await client.release({ lock, lease });
       return { node, outcome: released ? { kind: "ok", out: "released" } : { kind: "fail", out: "lost" } };
@@ -99,7 +103,7 @@ export async function release(history: History, { client, node }: Endpoint, hold
 }
 
 interface HoldersOptions {
-  readonly history: History;
+  readonly recording: Recording;
   readonly sites: readonly Site[];
   readonly clients: number;
   readonly locks: readonly string[];
@@ -110,8 +114,8 @@ interface HoldersOptions {
  * Clients that hold a lock for a while. Some renew its lease in time, others do not but continue to write; then they
  * release it. Returns the function that stops them.
  */
-export function startHolders({ history, sites, clients, locks, resource }: HoldersOptions): () => Promise<void> {
-  const { ttlMs, seed } = history.header;
+export function startHolders({ recording, sites, clients, locks, resource }: HoldersOptions): () => Promise<void> {
+  const { ttlMs, seed } = recording.header;
   const endpoints = sites.map(endpointOf);
   let running = true;
   const live = async (number: number) => {
@@ -119,7 +123,7 @@ export function startHolders({ history, sites, clients, locks, resource }: Holde
     const one = <Element>(elements: readonly Element[]) => at(elements, Math.floor(random() * elements.length));
     while (running) {
       const endpoint = one(endpoints);
-      const holding = await hold(history, endpoint, one(locks));
+      const holding = await hold(recording, endpoint, one(locks));
       if (holding === null) continue;
       const write = () => resource.write({ proc: newProc(), lock: holding.lock, token: holding.token });
       await write();
@@ -127,10 +131,10 @@ export function startHolders({ history, sites, clients, locks, resource }: Holde
       else
         for (let renewals = 0; renewals < 4 && running; renewals += 1) {
           await pause(ttlMs / 4);
-          if ((await renew(history, one(endpoints), holding)) === "lost") break;
+          if ((await renew(recording, one(endpoints), holding)) === "lost") break;
         }
       await write();
-      await release(history, endpoint, holding);
+      await release(recording, endpoint, holding);
     }
   };
   const lives = Array.from({ length: clients }, (_, number) => live(number));

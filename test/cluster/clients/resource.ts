@@ -1,7 +1,7 @@
 // A resource that is protected by fencing tokens: it rejects a write whose token is lower than one that it has seen,
 // so a client that continues after its lease has expired does no harm.
 
-import type { History } from "../history/history.ts";
+import type { Recording } from "../recording/recording.ts";
 import { perform } from "./workload.ts";
 
 export interface Resource {
@@ -9,11 +9,11 @@ export interface Resource {
 }
 
 /** Keeps the highest token for each lock in memory. */
-export function newResource(history: History): Resource {
+export function newResource(recording: Recording): Resource {
   const highest = new Map<string, number>();
   return {
     write: async ({ proc, lock, token }) => {
-      await perform(history, { proc, action: "write", lock, token }, async () => {
+      await perform(recording, { proc, action: "write", lock, token }, async () => {
         const isStale = token < (highest.get(lock) ?? 0);
         if (!isStale) highest.set(lock, token);
         return { node: "resource", outcome: isStale ? { kind: "fail", out: "stale" } : { kind: "ok", out: "written" } };

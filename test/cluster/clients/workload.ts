@@ -1,5 +1,5 @@
 // Clients that acquire, check and release locks as fast as they get responses, and record every operation. A seed
-// determines the operations; `history-rules.ts` checks the results afterwards.
+// determines the operations; `recording-rules.ts` checks the results afterwards.
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceError } from "@grpc/grpc-js";
@@ -7,12 +7,12 @@ import { createRandom } from "../../model/sim/plans/random.ts";
 import { at } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { type Action, clock, type History, type Result } from "../history/history.ts";
+import { type Action, clock, type Recording, type Result } from "../recording/recording.ts";
 import { type StatelessClient, statelessClient } from "./clients.ts";
 import type { Resource } from "./resource.ts";
 
 export interface WorkloadOptions {
-  readonly history: History;
+  readonly recording: Recording;
   /** Client n begins at site n modulo their number, and goes on to the next site when a call fails. */
   readonly sites: readonly Site[];
   readonly clients: number;
@@ -65,7 +65,7 @@ export function startWorkload(options: WorkloadOptions): Workload {
       options,
       stubs,
       failures,
-      random: createRandom(options.history.header.seed * 1_000 + number, "clients").next,
+      random: createRandom(options.recording.header.seed * 1_000 + number, "clients").next,
       proc: newProc(),
       home: number % stubs.length,
     };
@@ -85,11 +85,11 @@ export function startWorkload(options: WorkloadOptions): Workload {
 }
 
 /** Checks every lock once through every node: acknowledged operations must be visible. */
-export async function checkAll(history: History, sites: readonly Site[], locks: readonly string[]): Promise<void> {
+export async function checkAll(recording: Recording, sites: readonly Site[], locks: readonly string[]): Promise<void> {
   for (const site of sites) {
     const stub = statelessClient(site.grpc);
     for (const lock of locks) {
-      await perform(history, { proc: newProc(), action: "check", lock }, async () => ({
+      await perform(recording, { proc: newProc(), action: "check", lock }, async () => ({
         node: site.nodeId,
         outcome: await check(stub, lock, { withinMs: patienceMs }),
       }));
@@ -99,11 +99,11 @@ export async function checkAll(history: History, sites: readonly Site[], locks: 
 }
 
 /** The time in milliseconds from `fault` to the first success of an operation that began after it. */
-export function firstSuccessAfter(history: History, fault: string): number {
-  const faultAt = history.lines.find((line) => line.kind === "fault" && line.fault === fault);
+export function firstSuccessAfter(recording: Recording, fault: string): number {
+  const faultAt = recording.lines.find((line) => line.kind === "fault" && line.fault === fault);
   if (faultAt?.kind !== "fault") throw new Error(`no ${fault} was recorded`);
   const begun = new Set<number>();
-  for (const line of history.lines) {
+  for (const line of recording.lines) {
     if (line.kind === "inv" && BigInt(line.t) > BigInt(faultAt.t)) begun.add(line.id);
     if (line.kind === "ok" && begun.has(line.id)) return Number(BigInt(line.t) - BigInt(faultAt.t)) / 1e6;
   }
@@ -111,13 +111,13 @@ export function firstSuccessAfter(history: History, fault: string): number {
 }
 
 /** The number of successful operations that began after the last `fault`. With `node`, only those that it executed. */
-export function successesAfter(history: History, fault: string, node?: string): number {
-  const begunAt = history.lines.findLastIndex((line) => line.kind === "fault" && line.fault === fault);
+export function successesAfter(recording: Recording, fault: string, node?: string): number {
+  const begunAt = recording.lines.findLastIndex((line) => line.kind === "fault" && line.fault === fault);
   if (begunAt < 0) throw new Error(`no ${fault} was recorded`);
   const begun = new Set<number>();
   const nodeOf = new Map<number, string>();
   let count = 0;
-  for (const line of history.lines.slice(begunAt)) {
+  for (const line of recording.lines.slice(begunAt)) {
     if (line.kind === "inv") begun.add(line.id);
     else if (line.kind === "att") nodeOf.set(line.id, line.node);
     else if (line.kind === "ok" && begun.has(line.id)) {
@@ -128,26 +128,26 @@ export function successesAfter(history: History, fault: string, node?: string): 
 }
 
 /** The longest time without a success, in milliseconds. */
-export function longestGap(history: History): number {
-  const successes = history.lines.flatMap((line) =>
+export function longestGap(recording: Recording): number {
+  const successes = recording.lines.flatMap((line) =>
     line.kind === "ok" ? [Number(BigInt(line.t) / 1_000n) / 1_000] : [],
   );
   return successes.reduce((longest, t, i) => Math.max(longest, t - (successes[i - 1] ?? t)), 0);
 }
 
 /** The number of grants that clients received. */
-export const grantsIn = (history: History): number =>
-  history.lines.filter((line) => line.kind === "ok" && line.out === "granted").length;
+export const grantsIn = (recording: Recording): number =>
+  recording.lines.filter((line) => line.kind === "ok" && line.out === "granted").length;
 
 async function round(worker: Worker): Promise<void> {
-  const { locks, history } = worker.options;
+  const { locks, recording } = worker.options;
   const lock = at(locks, Math.floor(worker.random() * locks.length));
   if (worker.random() < 0.2) {
     await ask(worker, { action: "check", lock }, (stub, settings) => check(stub, lock, settings));
     return;
   }
   const client = `client-${worker.proc}`;
-  const timeoutMs = history.header.ttlMs;
+  const timeoutMs = recording.header.ttlMs;
   const outcome = await ask(worker, { action: "acquire", lock, ttlMs: timeoutMs }, async (stub, settings) => {
     const result = await stub.acquire({ lock, client, timeoutMs }, settings);
     switch (result.status) {
@@ -203,10 +203,10 @@ type Try = (stub: StatelessClient, settings: { withinMs: number; requestId: stri
 
 /** One operation, retried under the same request id until its outcome is known or no attempt is left. */
 async function ask(worker: Worker, intent: Intent, attempt: Try): Promise<Outcome> {
-  const { history, sites, withinMs, attemptsMax } = worker.options;
+  const { recording, sites, withinMs, attemptsMax } = worker.options;
   let attempts = 0;
   let mayBeDone = false;
-  const outcome = await perform(history, { proc: worker.proc, ...intent }, async (requestId) => {
+  const outcome = await perform(recording, { proc: worker.proc, ...intent }, async (requestId) => {
     const node = at(sites, worker.home).nodeId;
     attempts += 1;
     let outcome: Outcome;
@@ -237,22 +237,22 @@ async function ask(worker: Worker, intent: Intent, attempt: Try): Promise<Outcom
 
 /** Records an operation and its attempts. `attempt` returns null for `outcome` if it must be called again. */
 export async function perform(
-  history: History,
+  recording: Recording,
   intent: Intent & { readonly proc: number },
   attempt: (requestId: string) => Promise<{ readonly node: string; readonly outcome: Outcome | null }>,
 ): Promise<Outcome> {
   const { proc, action: f, ...rest } = intent;
   operations += 1;
   const id = operations;
-  const common = { id, proc, f, req: `req-${history.header.seed}-${id}`, ...rest };
-  history.lines.push({ kind: "inv", ...common, t: clock() });
+  const common = { id, proc, f, req: `req-${recording.header.seed}-${id}`, ...rest };
+  recording.lines.push({ kind: "inv", ...common, t: clock() });
   for (;;) {
     const t0 = clock();
     const { node, outcome } = await attempt(common.req);
-    history.lines.push({ kind: "att", id, t0, t1: clock(), node });
+    recording.lines.push({ kind: "att", id, t0, t1: clock(), node });
     if (outcome === null) continue;
     const token = outcome.token === undefined ? {} : { token: outcome.token };
-    history.lines.push({ ...common, ...token, kind: outcome.kind, t: clock(), out: outcome.out });
+    recording.lines.push({ ...common, ...token, kind: outcome.kind, t: clock(), out: outcome.out });
     return outcome;
   }
 }

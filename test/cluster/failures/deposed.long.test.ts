@@ -7,8 +7,8 @@ import { suite } from "uvu";
 import { at, leaderOf, others, statusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { startLinked } from "../../support/nodes/links.ts";
 import { endpointOf, type Holding, renew, waitFor } from "../clients/holders.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/deposed");
 /** The minimum: other clients must get the locks while the old leader still considers itself the leader. */
@@ -28,29 +28,29 @@ test("a deposed leader that still receives delayed messages of its followers ack
   const followers = others(cluster, leader);
   const oldLeader = endpointOf(at(cluster.sites, leader));
   const other = endpointOf(at(cluster.sites, at(followers, 0)));
-  const history = startHistory({ locks: locks.length, nodes: 3, ttlMs });
-  recordPhase(history, "faults");
+  const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs });
+  recordPhase(recording, "faults");
   let holdings: readonly Holding[] = [];
   const renewals: Promise<string>[] = [];
-  const renewAll = () => renewals.push(...holdings.map((holding) => renew(history, oldLeader, holding)));
+  const renewAll = () => renewals.push(...holdings.map((holding) => renew(recording, oldLeader, holding)));
   let renewing: NodeJS.Timeout | undefined;
   try {
     await withLogsOnFailure(cluster, async () => {
-      holdings = await Promise.all(locks.map(async (lock) => (await waitFor(history, oldLeader, lock)).holding));
+      holdings = await Promise.all(locks.map(async (lock) => (await waitFor(recording, oldLeader, lock)).holding));
       renewing = setInterval(renewAll, renewalEveryMs);
       for (const delayMs of delaysMs) {
         for (const follower of followers) network.treat(follower, leader, { type: "pass", delayMs });
         await pause(stepMs);
       }
-      recordFault(history, "oneWay", oldLeader.node);
+      recordFault(recording, "oneWay", oldLeader.node);
       const before = renewals.length;
       for (const follower of followers) network.treat(leader, follower, { type: "swallow" });
       // The next leader gives the leases their full ttl. After that, other clients get the locks.
-      for (const lock of locks) await waitFor(history, other, lock);
+      for (const lock of locks) await waitFor(recording, other, lock);
       const isStillLeader = (await statusOf(at(cluster.sites, leader)))?.isLeader;
       renewAll();
       clearInterval(renewing);
-      recordPhase(history, "heal");
+      recordPhase(recording, "heal");
       network.heal();
       await Promise.all(renewals);
       console.log(
@@ -64,8 +64,8 @@ test("a deposed leader that still receives delayed messages of its followers ack
     other.client.close();
     await cluster.stop();
   }
-  recordPhase(history, "final");
-  checkHistory(history);
+  recordPhase(recording, "final");
+  checkRecording(recording);
 });
 
 test.run();

@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { checkAll, firstSuccessAfter, grantsIn, startWorkload, successesAfter } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/failover");
 const locks = Array.from({ length: 8 }, (_, n) => `lock-${n}`);
@@ -16,10 +16,10 @@ const successesMin = 300;
 
 test("kill -9 of the leader loses nothing, and only delays clients of the other nodes", () =>
   withCluster({ size: 3 }, async (cluster) => {
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const leader = await leaderOf(cluster);
     const survivors = others(cluster, leader).map((node) => at(cluster.sites, node));
-    const common = { history, locks, withinMs: patienceMs };
+    const common = { recording, locks, withinMs: patienceMs };
     const patient = startWorkload({ ...common, sites: survivors, clients: 6, attemptsMax: 1, pauseMs: 40 });
     // These clients start at the leader, and retry at other nodes when it is killed.
     const moving = startWorkload({
@@ -30,26 +30,26 @@ test("kill -9 of the leader loses nothing, and only delays clients of the other 
     });
     const { nodeId } = at(cluster.sites, leader);
     const served = (since: string) =>
-      until(`clients are served after ${since}`, () => successesAfter(history, since) >= successesMin);
-    recordFault(history, "load", "none");
+      until(`clients are served after ${since}`, () => successesAfter(recording, since) >= successesMin);
+    recordFault(recording, "load", "none");
     await served("load");
-    recordPhase(history, "faults");
-    recordFault(history, "kill", nodeId);
+    recordPhase(recording, "faults");
+    recordFault(recording, "kill", nodeId);
     await cluster.kill(leader);
     await served("kill");
-    recordPhase(history, "heal");
+    recordPhase(recording, "heal");
     await cluster.restart(leader);
-    recordFault(history, "back", nodeId);
+    recordFault(recording, "back", nodeId);
     await served("back");
     await Promise.all([patient.stop(), moving.stop()]);
-    recordPhase(history, "final");
-    await checkAll(history, cluster.sites, locks);
-    checkHistory(history);
+    recordPhase(recording, "final");
+    await checkAll(recording, cluster.sites, locks);
+    checkRecording(recording);
     assert.equal(patient.failures, [], "every call to a surviving node succeeds");
     assert.equal(moving.failures, [], "every call that is retried at another node succeeds");
-    assert.ok(grantsIn(history) > 100, "the run has enough grants to be meaningful");
-    const first = firstSuccessAfter(history, "kill").toFixed(0);
-    console.log(`  first success ${first} ms after the kill, ${grantsIn(history)} grants in the run`);
+    assert.ok(grantsIn(recording) > 100, "the run has enough grants to be meaningful");
+    const first = firstSuccessAfter(recording, "kill").toFixed(0);
+    console.log(`  first success ${first} ms after the kill, ${grantsIn(recording)} grants in the run`);
   }));
 
 test.run();

@@ -22,8 +22,8 @@ import { patienceMs } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
 import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/full-disk");
 const locksOf = (name: string): string[] => Array.from({ length: 8 }, (_, n) => `${name}-${n}`);
@@ -59,8 +59,8 @@ async function onSmallDisks(use: (cluster: Cluster) => Promise<void>): Promise<v
 async function withLoad(options: WorkloadOptions, use: (workload: Workload) => Promise<void>): Promise<void> {
   const workload = startWorkload(options);
   try {
-    recordFault(options.history, "load", "none");
-    await until("there is load", () => successesAfter(options.history, "load") >= 100);
+    recordFault(options.recording, "load", "none");
+    await until("there is load", () => successesAfter(options.recording, "load") >= 100);
     await use(workload);
   } finally {
     await workload.stop();
@@ -167,20 +167,20 @@ test("a nearly full disk rejects new locks and leases, but not renewals, checks 
 test("a follower with a full disk stops with exit code 74, and starts again when there is space", () =>
   onSmallDisks(async (cluster) => {
     const locks = locksOf("one-full");
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const leader = await leaderOf(cluster);
     const full = at(others(cluster, leader), 0);
     const site = at(cluster.sites, full);
     const sites = others(cluster, full).map((node) => at(cluster.sites, node));
-    recordPhase(history, "faults");
-    await withLoad({ history, locks, sites, clients: 6, withinMs: patienceMs, attemptsMax: 1 }, async (patient) => {
-      recordFault(history, "full", site.nodeId);
+    recordPhase(recording, "faults");
+    await withLoad({ recording, locks, sites, clients: 6, withinMs: patienceMs, attemptsMax: 1 }, async (patient) => {
+      recordFault(recording, "full", site.nodeId);
       at(disks, full).fill(0);
       await assertStoppedOnFullDisk(at(cluster.nodes, full), at(cluster.sites, leader));
-      recordFault(history, "ended", site.nodeId);
-      await until("the others are served", () => successesAfter(history, "ended") >= 100);
+      recordFault(recording, "ended", site.nodeId);
+      await until("the others are served", () => successesAfter(recording, "ended") >= 100);
       await assertNoStart(site);
-      recordPhase(history, "heal");
+      recordPhase(recording, "heal");
       at(disks, full).empty();
       await cluster.restart(full);
       await patient.stop();
@@ -190,9 +190,9 @@ test("a follower with a full disk stops with exit code 74, and starts again when
       const counters = await Promise.all(cluster.sites.map(async (each) => (await statusOf(each))?.fencingCounter));
       return counters.every((counter) => counter !== undefined && counter === counters[0]);
     });
-    recordPhase(history, "final");
-    await checkAll(history, cluster.sites, locks);
-    checkHistory(history);
+    recordPhase(recording, "final");
+    await checkAll(recording, cluster.sites, locks);
+    checkRecording(recording);
   }));
 
 /** Checks that a node on a full disk exits with an error and adds nothing to its directory. */
@@ -207,13 +207,13 @@ async function assertNoStart(site: Site): Promise<void> {
 test("full disks of a quorum stop the service, and lose nothing that was acknowledged", () =>
   onSmallDisks(async (cluster) => {
     const locks = locksOf("two-full");
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const leader = await leaderOf(cluster);
     const full = others(cluster, leader);
     const { sites } = cluster;
-    recordPhase(history, "faults");
-    await withLoad({ history, locks, sites, clients: 6, withinMs: 1_500, attemptsMax: 400 }, async (workload) => {
-      recordFault(history, "full", "followers");
+    recordPhase(recording, "faults");
+    await withLoad({ recording, locks, sites, clients: 6, withinMs: 1_500, attemptsMax: 400 }, async (workload) => {
+      recordFault(recording, "full", "followers");
       for (const node of full) at(disks, node).fill(0);
       await Promise.all(full.map((node) => assertStoppedOnFullDisk(at(cluster.nodes, node), at(sites, leader))));
       await until("the last node steps down", async () => {
@@ -222,15 +222,15 @@ test("full disks of a quorum stop the service, and lose nothing that was acknowl
       });
       for (const node of full) at(disks, node).empty();
       await Promise.all(full.map((node) => cluster.restart(node)));
-      recordPhase(history, "heal");
-      recordFault(history, "room", "followers");
-      await until("clients are served again", () => successesAfter(history, "room") >= 100);
+      recordPhase(recording, "heal");
+      recordFault(recording, "room", "followers");
+      await until("clients are served again", () => successesAfter(recording, "room") >= 100);
       await workload.stop();
       assert.equal(workload.failures, [], "every request succeeds after retries");
     });
-    recordPhase(history, "final");
-    await checkAll(history, sites, locks);
-    checkHistory(history);
+    recordPhase(recording, "final");
+    await checkAll(recording, sites, locks);
+    checkRecording(recording);
   }));
 
 test.run();

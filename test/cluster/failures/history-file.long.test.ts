@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, truncateSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { historyPathIn } from "../../../src/storage/history-actor/path.ts";
+import { historyPathIn } from "../../../src/storage/history/path.ts";
 import { needing } from "../../support/needs.ts";
 import { until, withCluster } from "../../support/nodes/cluster.ts";
 

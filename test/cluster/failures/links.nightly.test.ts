@@ -1,6 +1,6 @@
 // Three nodes on a network with all kinds of faults. Clients of a connected majority see only a delay, other clients
-// are not served, and the history of all clients is linearizable. After healing all clients are served. The tests
-// share two clusters, and each has its own locks and history.
+// are not served, and the recording of all clients is linearizable. After healing all clients are served. The tests
+// share two clusters, and each has its own locks and recording.
 
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
@@ -20,8 +20,8 @@ import type { Treatment } from "../../support/nodes/tcp-proxy.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
-import { type History, recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { type Recording, recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/links");
 /** How many operations must succeed in each phase of a run. */
@@ -49,7 +49,7 @@ interface Run {
   readonly followers: readonly [number, number];
   /** Starts clients of these nodes. By default each client sends every request once, and only to its own node. */
   readonly clientsAt: (nodes: readonly number[], options: Partial<WorkloadOptions>) => Workload;
-  /** Records a fault of `node` in the history. */
+  /** Records a fault of `node` in the recording. */
   readonly record: (fault: string, node: number) => void;
   /** Waits until clients of each of these nodes have been served since the last `fault`. */
   readonly served: (fault: string, nodes: readonly number[]) => Promise<void>;
@@ -59,19 +59,19 @@ const all = [0, 1, 2];
 
 /**
  * Runs `use` with faults under load. Then heals the network, waits until all clients are served, and checks the
- * history.
+ * recording.
  */
 async function run(use: (run: Run) => Promise<void>, group: Linked | Promise<Linked> = linked): Promise<void> {
   const { cluster, network } = await group;
   const nodeIdOf = (node: number): string => at(cluster.sites, node).nodeId;
   runs += 1;
   const locks = Array.from({ length: 8 }, (_, n) => `lock-${runs}-${n}`);
-  const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+  const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
   const workloads: Workload[] = [];
   const clientsAt = (nodes: readonly number[], options: Partial<WorkloadOptions>): Workload => {
     const sites = nodes.map((node) => at(cluster.sites, node));
     const workload = startWorkload({
-      history,
+      recording,
       locks,
       sites,
       clients: 4,
@@ -82,19 +82,19 @@ async function run(use: (run: Run) => Promise<void>, group: Linked | Promise<Lin
     workloads.push(workload);
     return workload;
   };
-  const record = (fault: string, node: number) => recordFault(history, fault, nodeIdOf(node));
+  const record = (fault: string, node: number) => recordFault(recording, fault, nodeIdOf(node));
   const served = (fault: string, nodes: readonly number[]) =>
     until(`clients of ${nodes.join(" and ")} are served after ${fault}`, () =>
-      nodes.every((node) => successesAfter(history, fault, nodeIdOf(node)) >= successesMin),
+      nodes.every((node) => successesAfter(recording, fault, nodeIdOf(node)) >= successesMin),
     );
   const leader = await leaderOf(cluster);
   const [one = -1, two = -1] = others(cluster, leader);
-  recordPhase(history, "faults");
+  recordPhase(recording, "faults");
   try {
     await withLogsOnFailure(cluster, async () => {
       await use({ network, leader, followers: [one, two], clientsAt, record, served });
-      recordPhase(history, "heal");
-      recordFault(history, "heal", "all");
+      recordPhase(recording, "heal");
+      recordFault(recording, "heal", "all");
       network.heal();
       const afterwards = clientsAt(all, { withinMs: 10_000, attemptsMax: 40 });
       await served("heal", all);
@@ -105,18 +105,18 @@ async function run(use: (run: Run) => Promise<void>, group: Linked | Promise<Lin
     network.heal();
     await Promise.all(workloads.map((workload) => workload.stop()));
   }
-  recordPhase(history, "final");
-  await checkAll(history, cluster.sites, locks);
-  await equalOnAll(cluster, history);
-  checkHistory(history);
+  recordPhase(recording, "final");
+  await checkAll(recording, cluster.sites, locks);
+  await equalOnAll(cluster, recording);
+  checkRecording(recording);
 }
 
-async function equalOnAll(cluster: Cluster, history: History): Promise<void> {
+async function equalOnAll(cluster: Cluster, recording: Recording): Promise<void> {
   await until("all nodes have applied the same entries", async () => {
     const counters = await Promise.all(cluster.sites.map(async (site) => (await statusOf(site))?.fencingCounter));
     return counters.every((counter) => counter !== undefined && counter === counters[0]);
   });
-  assert.ok(successesAfter(history, "heal") >= successesMin * all.length);
+  assert.ok(successesAfter(recording, "heal") >= successesMin * all.length);
 }
 
 /** Waits until another node leads and the first leader has stepped down. */

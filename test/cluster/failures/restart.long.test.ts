@@ -3,17 +3,17 @@
 import { suite } from "uvu";
 import { until, withCluster } from "../../support/nodes/cluster.ts";
 import { checkAll, firstSuccessAfter, startWorkload, successesAfter } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/restart under load");
 
 test("kill -9 of all nodes under load loses nothing that was acknowledged", () =>
   withCluster({ size: 3 }, async (cluster) => {
     const locks = Array.from({ length: 6 }, (_, n) => `lock-${n}`);
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const workload = startWorkload({
-      history,
+      recording,
       locks,
       sites: cluster.sites,
       clients: 6,
@@ -21,21 +21,21 @@ test("kill -9 of all nodes under load loses nothing that was acknowledged", () =
       attemptsMax: 400,
     });
     const served = (since: string) =>
-      until(`clients are served after ${since}`, () => successesAfter(history, since) >= 200);
-    recordFault(history, "load", "none");
+      until(`clients are served after ${since}`, () => successesAfter(recording, since) >= 200);
+    recordFault(recording, "load", "none");
     await served("load");
-    recordPhase(history, "faults");
-    recordFault(history, "killAll", "all");
+    recordPhase(recording, "faults");
+    recordFault(recording, "killAll", "all");
     await Promise.all(cluster.nodes.map((_, node) => cluster.kill(node)));
     await Promise.all(cluster.nodes.map((_, node) => cluster.restart(node)));
-    recordPhase(history, "heal");
-    recordFault(history, "back", "all");
+    recordPhase(recording, "heal");
+    recordFault(recording, "back", "all");
     await served("back");
     await workload.stop();
-    recordPhase(history, "final");
-    await checkAll(history, cluster.sites, locks);
-    checkHistory(history);
-    console.log(`  first success ${firstSuccessAfter(history, "killAll").toFixed(0)} ms after the kill`);
+    recordPhase(recording, "final");
+    await checkAll(recording, cluster.sites, locks);
+    checkRecording(recording);
+    console.log(`  first success ${firstSuccessAfter(recording, "killAll").toFixed(0)} ms after the kill`);
   }));
 
 test.run();

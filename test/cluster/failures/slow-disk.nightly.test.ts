@@ -6,7 +6,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { endpointOf, renew, waitFor } from "../clients/holders.ts";
-import { startHistory } from "../history/history-check.ts";
+import { startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/slow-disk");
 const electionMs = 1000;
@@ -18,17 +18,17 @@ const options = {
 
 test("locks are granted and kept while the leader's disk flushes nothing, and the log and a metric name it", () =>
   withCluster(options, async (cluster) => {
-    const history = startHistory({ locks: 1, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: 1, nodes: 3, ttlMs: 300_000 });
     const leader = at(cluster.nodes, await leaderOf(cluster));
     const { dataDir, nodeId, http } = leader.site;
     const endpoint = endpointOf(leader.site);
-    const { holding } = await waitFor(history, endpoint, "held");
+    const { holding } = await waitFor(recording, endpoint, "held");
     for (const round of [1, 2]) {
       writeFileSync(`${dataDir}.stalled`, "");
-      for (let turn = 0; turn < 3; turn += 1) await waitFor(history, endpoint, `lock-${round}-${turn}`);
+      for (let turn = 0; turn < 3; turn += 1) await waitFor(recording, endpoint, `lock-${round}-${turn}`);
       await until("a flush waits", () => existsSync(`${dataDir}.waiting`));
       await pause(electionMs + 50);
-      assert.is(await renew(history, endpoint, holding), "renewed");
+      assert.is(await renew(recording, endpoint, holding), "renewed");
       assert.ok(leader.isRunning(), "the requests have not waited until the node gave up its disk");
       for (const file of ["flushed", "stalled"]) rmSync(`${dataDir}.${file}`, { force: true });
       await until("the flush ends", () => existsSync(`${dataDir}.flushed`));

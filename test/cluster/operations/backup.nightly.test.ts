@@ -16,8 +16,8 @@ import {
 } from "../../support/nodes/cluster.ts";
 import { statelessClient } from "../clients/clients.ts";
 import { startWorkload, successesAfter } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/backup");
 
@@ -63,20 +63,20 @@ const killAll = (cluster: Cluster) => Promise.all(cluster.nodes.map((_, node) =>
 test("restored clusters have every lock that was acknowledged before the backup, and issue no token twice", () =>
   withCluster({ size: 3 }, async (cluster) => {
     const locks = Array.from({ length: 6 }, (_, number) => `lock-${number}`);
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
-    const options = { history, locks, sites: cluster.sites, clients: 6, withinMs: 3_000, attemptsMax: 400 };
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const options = { recording, locks, sites: cluster.sites, clients: 6, withinMs: 3_000, attemptsMax: 400 };
     const workload = startWorkload({ ...options, pauseMs: 40 });
     const file = directoryOf(cluster, 0, "first.backup");
-    recordFault(history, "load", "none");
+    recordFault(recording, "load", "none");
     const held = await hold(cluster, "before", 20);
     const follower = at(cluster.sites, at(others(cluster, await leaderOf(cluster)), 0));
     await lockmgr("save", file, "--endpoints", follower.grpc);
-    recordFault(history, "saved", "none");
+    recordFault(recording, "saved", "none");
     const late = await hold(cluster, "after", 5);
-    await until("clients are served after the backup", () => successesAfter(history, "saved") >= 100);
+    await until("clients are served after the backup", () => successesAfter(recording, "saved") >= 100);
     await workload.stop();
-    recordPhase(history, "final");
-    const tokens = history.lines.flatMap((line) => ("token" in line && line.token !== undefined ? [line.token] : []));
+    recordPhase(recording, "final");
+    const tokens = recording.lines.flatMap((line) => ("token" in line && line.token !== undefined ? [line.token] : []));
     const highest = Math.max(...tokens, ...late.values());
     await killAll(cluster);
 

@@ -14,8 +14,8 @@ import {
   untilReady,
 } from "../../support/nodes/node-process.ts";
 import { checkAll, longestGap, startWorkload, successesAfter } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/membership");
 
@@ -46,9 +46,9 @@ test("one node grows to three, and then every node is replaced, while clients wo
   const [first, second, third, ...replacements] = sites as [Site, Site, Site, ...Site[]];
   await untilReady(start(first, alone));
   const locks = Array.from({ length: 6 }, (_, n) => `lock-${n}`);
-  const history = startHistory({ locks: locks.length, nodes: 6, ttlMs: 300_000 });
+  const recording = startRecording({ locks: locks.length, nodes: 6, ttlMs: 300_000 });
   const workload = startWorkload({
-    history,
+    recording,
     locks,
     sites,
     clients: 6,
@@ -57,16 +57,16 @@ test("one node grows to three, and then every node is replaced, while clients wo
     pauseMs: 40,
   });
   const served = (since: string) =>
-    until(`clients are served after ${since}`, () => successesAfter(history, since) >= 100);
-  recordPhase(history, "faults");
-  recordFault(history, "grow", "node-2 and node-3");
+    until(`clients are served after ${since}`, () => successesAfter(recording, since) >= 100);
+  recordPhase(recording, "faults");
+  recordFault(recording, "grow", "node-2 and node-3");
   for (const site of [second, third]) start(site, joining(site, [first]));
   let members = [first, second, third];
   await untilVoters(first, members);
   await served("grow");
   for (const replacement of replacements) {
     const old = at(members, 0);
-    recordFault(history, `replace ${old.nodeId}`, replacement.nodeId);
+    recordFault(recording, `replace ${old.nodeId}`, replacement.nodeId);
     start(replacement, joining(replacement, members));
     members = [...members, replacement];
     await untilVoters(at(members, 1), members);
@@ -77,12 +77,12 @@ test("one node grows to three, and then every node is replaced, while clients wo
     await end(old);
     await served(`replace ${old.nodeId}`);
   }
-  recordPhase(history, "heal");
+  recordPhase(recording, "heal");
   await workload.stop();
-  recordPhase(history, "final");
-  await checkAll(history, members, locks);
-  checkHistory(history);
-  console.log(`  longest time without a success: ${longestGap(history).toFixed(0)} ms`);
+  recordPhase(recording, "final");
+  await checkAll(recording, members, locks);
+  checkRecording(recording);
+  console.log(`  longest time without a success: ${longestGap(recording).toFixed(0)} ms`);
 });
 
 test("one region grows to three, and then the first one leaves, while clients work", async () => {
@@ -90,9 +90,9 @@ test("one region grows to three, and then the first one leaves, while clients wo
   const [first, second, third] = sites as [Site, Site, Site];
   await untilReady(start(first, alone));
   const locks = Array.from({ length: 4 }, (_, n) => `lock-${n}`);
-  const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+  const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
   const workload = startWorkload({
-    history,
+    recording,
     locks,
     sites,
     clients: 4,
@@ -101,23 +101,23 @@ test("one region grows to three, and then the first one leaves, while clients wo
     pauseMs: 40,
   });
   const served = (since: string) =>
-    until(`clients are served after ${since}`, () => successesAfter(history, since) >= 50);
-  recordPhase(history, "faults");
+    until(`clients are served after ${since}`, () => successesAfter(recording, since) >= 50);
+  recordPhase(recording, "faults");
   start(second, joining(second, [first]));
   start(third, joining(third, [first]));
   await untilVoters(first, sites);
-  recordFault(history, "grow", "two regions");
+  recordFault(recording, "grow", "two regions");
   await served("grow");
   await removeMember(second, first.nodeId);
   await untilVoters(second, [second, third]);
   await end(first);
-  recordFault(history, "leave", first.nodeId);
+  recordFault(recording, "leave", first.nodeId);
   await served("leave");
-  recordPhase(history, "heal");
+  recordPhase(recording, "heal");
   await workload.stop();
-  recordPhase(history, "final");
-  await checkAll(history, [second, third], locks);
-  checkHistory(history);
+  recordPhase(recording, "final");
+  await checkAll(recording, [second, third], locks);
+  checkRecording(recording);
 });
 
 test.run();

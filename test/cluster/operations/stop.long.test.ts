@@ -14,8 +14,8 @@ import {
   startWorkload,
   successesAfter,
 } from "../clients/workload.ts";
-import { recordFault, recordPhase } from "../history/history.ts";
-import { checkHistory, startHistory } from "../history/history-check.ts";
+import { recordFault, recordPhase } from "../recording/recording.ts";
+import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/stop");
 const locks = Array.from({ length: 8 }, (_, n) => `lock-${n}`);
@@ -24,12 +24,12 @@ const successesMin = 200;
 
 test("SIGTERM stops the leader with exit code 0, and no call to another node fails", () =>
   withCluster({ size: 3 }, async (cluster) => {
-    const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+    const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
     const leader = await leaderOf(cluster);
     const remaining = others(cluster, leader).map((node) => at(cluster.sites, node));
-    const common = { history, locks, withinMs: patienceMs };
+    const common = { recording, locks, withinMs: patienceMs };
     const served = (since: string) =>
-      until(`clients are served after ${since}`, () => successesAfter(history, since) >= successesMin);
+      until(`clients are served after ${since}`, () => successesAfter(recording, since) >= successesMin);
     const patient = startWorkload({ ...common, sites: remaining, clients: 6, attemptsMax: 1 });
     // These clients start at the node that stops, and retry at other nodes with the same request ids.
     const moving = startWorkload({
@@ -38,44 +38,44 @@ test("SIGTERM stops the leader with exit code 0, and no call to another node fai
       clients: 2,
       attemptsMax: 5,
     });
-    recordFault(history, "load", "none");
+    recordFault(recording, "load", "none");
     await served("load");
-    recordPhase(history, "faults");
-    recordFault(history, "term", at(cluster.sites, leader).nodeId);
+    recordPhase(recording, "faults");
+    recordFault(recording, "term", at(cluster.sites, leader).nodeId);
     at(cluster.nodes, leader).signal("SIGTERM");
     const ended = await Promise.race([at(cluster.nodes, leader).ended, pause(patienceMs, null, { ref: false })]);
     await served("term");
     await Promise.all([patient.stop(), moving.stop()]);
-    recordPhase(history, "final");
-    await checkAll(history, remaining, locks);
-    checkHistory(history);
+    recordPhase(recording, "final");
+    await checkAll(recording, remaining, locks);
+    checkRecording(recording);
     assert.equal(ended, { code: 0, signal: null }, "a clean stop has exit code 0");
     assert.equal(patient.failures, [], "no call to another node fails");
     assert.equal(moving.failures, [], "calls to the stopping node succeed there or at another node");
-    const first = firstSuccessAfter(history, "term").toFixed(0);
+    const first = firstSuccessAfter(recording, "term").toFixed(0);
     console.log(
-      `  first success ${first} ms after SIGTERM, longest gap ${longestGap(history).toFixed(0)} ms, ` +
-        `${grantsIn(history)} grants in the run`,
+      `  first success ${first} ms after SIGTERM, longest gap ${longestGap(recording).toFixed(0)} ms, ` +
+        `${grantsIn(recording)} grants in the run`,
     );
   }));
 
 test("SIGTERM stops a single node with exit code 0, and its locks are still held after a restart", () =>
   withCluster({ size: 1 }, async (cluster) => {
-    const history = startHistory({ locks: 1, nodes: 1, ttlMs: 300_000 });
+    const recording = startRecording({ locks: 1, nodes: 1, ttlMs: 300_000 });
     const sites = cluster.sites;
-    const workload = startWorkload({ history, locks, sites, clients: 4, withinMs: 10_000, attemptsMax: 40 });
+    const workload = startWorkload({ recording, locks, sites, clients: 4, withinMs: 10_000, attemptsMax: 40 });
     const served = (since: string) =>
-      until(`clients are served after ${since}`, () => successesAfter(history, since) >= successesMin);
-    recordFault(history, "load", "none");
+      until(`clients are served after ${since}`, () => successesAfter(recording, since) >= successesMin);
+    recordFault(recording, "load", "none");
     await served("load");
     at(cluster.nodes, 0).signal("SIGTERM");
     assert.equal(await at(cluster.nodes, 0).ended, { code: 0, signal: null });
     await cluster.restart(0);
-    recordFault(history, "back", at(sites, 0).nodeId);
+    recordFault(recording, "back", at(sites, 0).nodeId);
     await served("back");
     await workload.stop();
-    await checkAll(history, sites, locks);
-    checkHistory(history);
+    await checkAll(recording, sites, locks);
+    checkRecording(recording);
   }));
 
 test.run();

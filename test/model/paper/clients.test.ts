@@ -59,7 +59,7 @@ test("§6.3: every replica deduplicates the same requests, because the log deter
   propose(three, "a", acquire("y", "s"));
   stabilize(three);
   heartbeat(three, "a");
-  const outcomes = (id: string) => allOutcomes(member(three, id).lock.table.history);
+  const outcomes = (id: string) => allOutcomes(member(three, id).lock.table.retries);
   assert.is(outcomes("a").length, 2);
   for (const id of ["b", "c"]) assert.equal([outcomes(id), tokens(three, id)], [outcomes("a"), tokens(three, "a")], id);
 });

@@ -3,7 +3,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { operationsOf } from "../../cluster/history/history.ts";
+import { operationsOf } from "../../cluster/recording/recording.ts";
 import { modes, runRecorded } from "./command/seed-job.ts";
 import { createFingerprint } from "./command/trace.ts";
 import { milestones } from "./faults/milestones.ts";
@@ -67,9 +67,9 @@ for (const seed of [1, 2]) {
 
 for (const seed of [1, 2]) {
   test(`seed ${seed}: every lock is linearizable`, () => {
-    const { report, history } = runRecorded(seed, { traceLines: 40 });
+    const { report, recording } = runRecorded(seed, { traceLines: 40 });
     assert.is(report.violation, null);
-    assert.ok(operationsOf(history).length > 100);
+    assert.ok(operationsOf(recording).length > 100);
   });
 }
 

@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
-import { recordFault, recordPhase } from "../../cluster/history/history.ts";
-import { checkHistory, startHistory } from "../../cluster/history/history-check.ts";
+import { recordFault, recordPhase } from "../../cluster/recording/recording.ts";
+import { checkRecording, startRecording } from "../../cluster/recording/recording-check.ts";
 import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
 import { suite } from "../../support/suite.ts";
@@ -22,9 +22,9 @@ async function upgradeFrom(release: Release): Promise<void> {
   const nodes = [...started.nodes];
   const cluster = { ...started, nodes };
   const locks = Array.from({ length: 4 }, (_, n) => `lock-${n}`);
-  const history = startHistory({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
+  const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
   const workload = startWorkload({
-    history,
+    recording,
     locks,
     sites,
     clients: 4,
@@ -34,8 +34,8 @@ async function upgradeFrom(release: Release): Promise<void> {
   });
 
   const untilServed = async (step: string): Promise<void> => {
-    recordFault(history, step, "one");
-    await until(`clients are served after: ${step}`, () => successesAfter(history, step) >= 100);
+    recordFault(recording, step, "one");
+    await until(`clients are served after: ${step}`, () => successesAfter(recording, step) >= 100);
   };
   const stop = async (node: number): Promise<void> => {
     at(nodes, node).signal("SIGTERM");
@@ -54,7 +54,7 @@ async function upgradeFrom(release: Release): Promise<void> {
 
   try {
     await withLogsOnFailure(cluster, async () => {
-      recordPhase(history, "faults");
+      recordPhase(recording, "faults");
       const request = { owner: "steady", ttl_ms: 300_000, request_id: "steady" };
       const steady = await post(0, "/v1/locks/steady:acquire", request);
       assert.is(steady.status, 200);
@@ -71,11 +71,11 @@ async function upgradeFrom(release: Release): Promise<void> {
       await restart(first, "new");
       await restart(last, "new");
 
-      recordPhase(history, "heal");
+      recordPhase(recording, "heal");
       await workload.stop();
-      recordPhase(history, "final");
-      await checkAll(history, sites, locks);
-      checkHistory(history);
+      recordPhase(recording, "final");
+      await checkAll(recording, sites, locks);
+      checkRecording(recording);
       const { token, lease_id } = (steady.body as { granted: { token: number; lease_id: number } }).granted;
       const retried = await post(last, "/v1/locks/steady:acquire", request);
       assertHas(retried, { status: 200, body: { granted: { token, lease_id } } }, "the grant from before the upgrade");

@@ -35,13 +35,13 @@ import { newWatchState, read } from "./lock/watch-build.ts";
 
 const test = suite("actors: tenants");
 
-const [bytesMax, historyBytesMax] = [40_000, 10_000];
+const [bytesMax, retryBytesMax] = [40_000, 10_000];
 const eventLimits = { eventsMax: 64, charactersMax: 1_500 };
 /** Even the smallest record, this many times, exceeds these limits. */
 const repeats = 250;
 
 const config = configOf({
-  cluster: { retention: { ...retention, bytesMax: historyBytesMax } },
+  cluster: { retention: { ...retention, bytesMax: retryBytesMax } },
   node: { lockTableBytesMax: bytesMax },
 });
 
@@ -211,23 +211,23 @@ function watchOther(node: Node): (what: string) => void {
 function assertBounded({ states }: Node, bytesAllowed: number, what: string): void {
   const { table } = states.lock;
   assert.ok(table.digest.bytes <= bytesAllowed, `${what}: the table has ${table.digest.bytes} bytes`);
-  assert.ok(table.digestOfHistory.bytes <= historyBytesMax, `${what}: the history is bounded`);
+  assert.ok(table.digestOfRetries.bytes <= retryBytesMax, `${what}: the retry memory is bounded`);
   assert.ok(states.gateway.pending.size <= table.waiters.size, `${what}: only waiting requests stay in the gateway`);
   const { events, characters } = states.lock.watching;
   assert.ok(fifoSize(events) <= eventLimits.eventsMax && characters <= eventLimits.charactersMax, what);
   assert.is(states.lease.leases.size, table.leases.size, what);
 }
 
-/** The bytes of the table and of its history. */
+/** The bytes of the table and of its retry memory. */
 const bytesOf = ({ states }: Node): [number, number] => [
   states.lock.table.digest.bytes,
-  states.lock.table.digestOfHistory.bytes,
+  states.lock.table.digestOfRetries.bytes,
 ];
 
 function assertAllCharged({ states }: Node, before: [number, number], what: string): void {
-  const { accounts, digest, digestOfHistory } = states.lock.table;
-  const { bytes = 0, digestOfHistory: history } = accounts.get("a") ?? {};
-  assert.equal([bytes, history?.bytes ?? 0], [digest.bytes - before[0], digestOfHistory.bytes - before[1]], what);
+  const { accounts, digest, digestOfRetries } = states.lock.table;
+  const { bytes = 0, digestOfRetries: retries } = accounts.get("a") ?? {};
+  assert.equal([bytes, retries?.bytes ?? 0], [digest.bytes - before[0], digestOfRetries.bytes - before[1]], what);
 }
 
 const generators = valuesByRow(operation);

@@ -35,7 +35,7 @@ test("the bundle of a thread contains its own actors, and no others", () => {
     const text = readFileSync(new URL(`../../../server/${name}.cjs.map`, import.meta.url), "utf8");
     const pure = all(text, /"\.\.\/\.\.\/src\/actors\/(\w+)\/receive\.ts"/g);
     const io = all(text, /"\.\.\/\.\.\/src\/(?:\w+\/)+(clients|peers|storage)\.ts"/g);
-    const history = all(text, /"\.\.\/\.\.\/src\/storage\/history-actor\/(history)\.ts"/g);
+    const history = all(text, /"\.\.\/\.\.\/src\/storage\/history\/(history)\.ts"/g);
     assert.equal([...pure, ...io, ...history].sort(), [...actors].sort(), name);
   }
 });

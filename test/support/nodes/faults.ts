@@ -1,7 +1,7 @@
 // Injects faults into a cluster, one at a time, chosen by a seed. Each lasts for a while and is then repaired.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { type History, recordFault } from "../../cluster/history/history.ts";
+import { type Recording, recordFault } from "../../cluster/recording/recording.ts";
 import { createRandom } from "../../model/sim/plans/random.ts";
 import { at, others, regionOf, statusOf } from "./cluster.ts";
 import type { Linked } from "./links.ts";
@@ -57,7 +57,7 @@ export type FaultName = keyof typeof faults;
 export const faultNames = Object.keys(faults) as FaultName[];
 
 interface FaultOptions {
-  readonly history: History;
+  readonly recording: Recording;
   readonly kinds: readonly FaultName[];
   readonly seconds: number;
 }
@@ -66,9 +66,9 @@ interface FaultOptions {
  * Injects faults for `seconds` and repairs all of them. Half of the faults hit the leader. With several regions a
  * fault may also hit some or all other nodes of the same region.
  */
-export async function injectFaults(linked: Linked, { history, kinds, seconds }: FaultOptions): Promise<void> {
+export async function injectFaults(linked: Linked, { recording, kinds, seconds }: FaultOptions): Promise<void> {
   const { cluster } = linked;
-  const { seed, ttlMs, regions } = history.header;
+  const { seed, ttlMs, regions } = recording.header;
   const random = createRandom(seed, "faults").next;
   const endAt = performance.now() + seconds * 1_000;
   // Every kind of fault occurs once before any occurs again.
@@ -84,11 +84,11 @@ export async function injectFaults(linked: Linked, { history, kinds, seconds }: 
     const neighbours = regions === 1 ? [] : regionOf(cluster, node).filter((other) => other !== node);
     const nodes = [node, ...neighbours.slice(0, Math.floor(random() * (neighbours.length + 1)))];
     const names = nodes.map((each) => at(cluster.sites, each).nodeId).join();
-    recordFault(history, kind, names);
+    recordFault(recording, kind, names);
     const undo = faults[kind](linked, nodes, random);
     await pause(ttlMs * (0.25 + random() * 1.25));
     await undo();
-    recordFault(history, `${kind} ends`, names);
+    recordFault(recording, `${kind} ends`, names);
     await pause(ttlMs * random() * 0.5);
   }
 }

@@ -22,7 +22,7 @@ import { afterElection } from "../../rules/counters.ts";
 import { firstLeaderTime } from "../../rules/leader-time.ts";
 import { recordRefusal } from "../history/attempts.ts";
 import { noteEntry } from "../history/recorder.ts";
-import { endOf, mayBeForgotten, outcomeOf, remember, trimHistory } from "../table/deduplication.ts";
+import { endOf, mayBeForgotten, outcomeOf, remember, trimRetries } from "../table/deduplication.ts";
 import { advanceLogTime } from "../table/log-time.ts";
 import { grantOfRequest, hasCharges, leaseOf, putLease, type Table } from "../table/table.ts";
 import { asStored, leaseOfRequest } from "./aliases.ts";
@@ -134,7 +134,7 @@ export function proceed(context: ApplyContext, entry: Entry, budget: Budget): bo
   trackChanges(context);
   table.index = entry.index;
   table.term = entry.term;
-  budget.stepsLeft -= trimHistory(table);
+  budget.stepsLeft -= trimRetries(table);
   return true;
 }
 
@@ -158,7 +158,7 @@ function applyWrite(context: ApplyContext, command: Proposed<"write">): Outcome 
   if (lock !== undefined) return respondToRetry(context, granted(table, lock));
   // An earlier attempt can only have been applied after `committedAtArrival`. If outcomes since then may have been
   // dropped, it is not safe to execute the request.
-  if (mayBeForgotten(table.history, write.by?.name, committedAtArrival)) return { type: "forgotten" };
+  if (mayBeForgotten(table.retries, write.by?.name, committedAtArrival)) return { type: "forgotten" };
   const isCharged = bytesMax !== undefined;
   const outcome = (isCharged ? roomRefusal(table, write, bytesMax) : null) ?? applyNew(context, write, requestId);
   if (outcome.type === "deadlock" && context.statistics !== null) context.statistics.deadlocksRejected += 1;

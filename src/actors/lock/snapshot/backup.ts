@@ -66,7 +66,7 @@ export function abandonBackup(state: BackupOwner): Effects {
 /**
  * A slice for a client that reads the formats up to `level`, as the command line does to verify a backup. Below
  * `wallTimeLevel` it lacks how long holders have waited. Below `chargeLevel` it also lacks the marks of elections, the
- * nesting of requests, rejections for memory, and whom the history counts for.
+ * nesting of requests, rejections for memory, and whom the retry memory counts for.
  */
 export function readableAt(level: number, slice: SnapshotSlice): SnapshotSlice {
   if (level >= wallTimeLevel) return slice;

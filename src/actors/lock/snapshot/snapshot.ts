@@ -70,8 +70,8 @@ export function capture(table: Table, membership?: Membership): Capture {
     holders,
     locks: part(sharersOf(table)),
     leases: part(table.leases.values()),
-    outcomes: part(allOutcomes(table.history)),
-    ended: part(table.history.ended.values()),
+    outcomes: part(allOutcomes(table.retries)),
+    ended: part(table.retries.ended.values()),
     waiters: part([...table.waiters.values()]),
     delays: part(table.delays.values()),
     leaderTime,
@@ -88,12 +88,12 @@ const part = <Item>(items: Item[]): Part<Item> => ({ items, next: 0 });
 /** Must be called for a capture whose slices are no longer needed. */
 export const release = ({ table, holders }: Capture): void => void table.captured.delete(holders);
 
-const countersOf = ({ fencingToken, leaseId, history, time }: Table): SnapshotCounters => ({
+const countersOf = ({ fencingToken, leaseId, retries, time }: Table): SnapshotCounters => ({
   fencingToken,
   leaseId,
-  forgottenThrough: history.forgottenThrough,
-  ...(history.forgottenBy.size > 0 && {
-    forgottenBy: [...history.forgottenBy].map(([principal, through]) => ({ principal, through })),
+  forgottenThrough: retries.forgottenThrough,
+  ...(retries.forgottenBy.size > 0 && {
+    forgottenBy: [...retries.forgottenBy].map(([principal, through]) => ({ principal, through })),
   }),
   marks: time.marks,
 });
@@ -228,8 +228,8 @@ function beginRestoration({ position, counters }: SnapshotSlice, table: Table): 
   table.term = position.term;
   table.fencingToken = counters.fencingToken;
   table.leaseId = counters.leaseId;
-  table.history.forgottenThrough = counters.forgottenThrough;
-  for (const { principal, through } of counters.forgottenBy ?? []) table.history.forgottenBy.set(principal, through);
+  table.retries.forgottenThrough = counters.forgottenThrough;
+  for (const { principal, through } of counters.forgottenBy ?? []) table.retries.forgottenBy.set(principal, through);
   setMarks(table.time, counters.marks, table.retention);
   return { position, table, texts: new Map(), slices: 0 };
 }

@@ -19,8 +19,8 @@ export interface Account extends Past {
   readonly principal: string;
   /** Its part of `Table.digest.bytes`. */
   bytes: number;
-  /** Its part of `Table.digestOfHistory`. */
-  readonly digestOfHistory: Digest;
+  /** Its part of `Table.digestOfRetries`. */
+  readonly digestOfRetries: Digest;
 }
 
 /** The parts of the lock table that this file uses. */
@@ -42,14 +42,14 @@ export const emptyPast = (hashSeed: number): Past => ({
 export function accountOf({ accounts, hashSeed }: AccountOwner, principal: string): Account {
   let account = accounts.get(principal);
   if (account === undefined) {
-    account = { principal, bytes: 0, digestOfHistory: emptyDigest(), ...emptyPast(hashSeed) };
+    account = { principal, bytes: 0, digestOfRetries: emptyDigest(), ...emptyPast(hashSeed) };
     accounts.set(principal, account);
   }
   return account;
 }
 
-export function closeIfEmpty({ accounts }: AccountOwner, { principal, bytes, digestOfHistory }: Account): void {
-  if (bytes === 0 && digestOfHistory.bytes === 0) accounts.delete(principal);
+export function closeIfEmpty({ accounts }: AccountOwner, { principal, bytes, digestOfRetries }: Account): void {
+  if (bytes === 0 && digestOfRetries.bytes === 0) accounts.delete(principal);
 }
 
 /** `bytes` is negative for a refund. */

@@ -21,7 +21,7 @@ import { type Digest, outcomeHash } from "./digest.ts";
 import type { LogTime } from "./log-time.ts";
 import { RecordQueue } from "./record-queue.ts";
 
-export interface History extends Past {
+export interface RetryMemory extends Past {
   /** Counts towards the limit of the lock table. */
   readonly lasting: RecordQueue<RequestId, RememberedOutcome>;
   /** Outcomes of entries up to this one may have been dropped. Never decreases. */
@@ -30,7 +30,7 @@ export interface History extends Past {
   readonly forgottenBy: Map<string, LogIndex>;
 }
 
-export const emptyHistory = (hashSeed: number): History => ({
+export const emptyRetryMemory = (hashSeed: number): RetryMemory => ({
   lasting: new RecordQueue(hashSeed, idOf, outcomeHash),
   ...emptyPast(hashSeed),
   forgottenThrough: logIndex(0),
@@ -38,62 +38,66 @@ export const emptyHistory = (hashSeed: number): History => ({
 });
 
 /** The parts of the lock table that this file uses. */
-interface HistoryOwner extends AccountOwner {
-  readonly history: History;
+interface RetryMemoryOwner extends AccountOwner {
+  readonly retries: RetryMemory;
   readonly grantsBy: LargeMap<RequestId, FencingToken>;
-  readonly digestOfHistory: Digest;
+  readonly digestOfRetries: Digest;
 }
 
 /** Whether an outcome of a request may have been dropped. Without a principal, it may have used anyone's lease. */
-export function mayBeForgotten(history: History, principal: string | undefined, committedAtArrival: LogIndex): boolean {
-  const { forgottenThrough, forgottenBy } = history;
+export function mayBeForgotten(
+  retries: RetryMemory,
+  principal: string | undefined,
+  committedAtArrival: LogIndex,
+): boolean {
+  const { forgottenThrough, forgottenBy } = retries;
   if (committedAtArrival < forgottenThrough) return true;
   if (principal !== undefined) return committedAtArrival < (forgottenBy.get(principal) ?? 0);
   return forgottenBy.size > 0 && [...forgottenBy.values()].some((through) => committedAtArrival < through);
 }
 
 export const rememberedOf = (
-  { history }: Pick<HistoryOwner, "history">,
+  { retries }: Pick<RetryMemoryOwner, "retries">,
   requestId: RequestId,
-): RememberedOutcome | undefined => history.lasting.get(requestId) ?? history.brief.get(requestId);
+): RememberedOutcome | undefined => retries.lasting.get(requestId) ?? retries.brief.get(requestId);
 
-export const outcomeOf = (table: Pick<HistoryOwner, "history">, requestId: RequestId): Outcome | undefined =>
+export const outcomeOf = (table: Pick<RetryMemoryOwner, "retries">, requestId: RequestId): Outcome | undefined =>
   rememberedOf(table, requestId)?.outcome;
 
 /** How a grant ended, if it is known. */
-export const endOf = ({ history }: Pick<HistoryOwner, "history">, token: FencingToken): EndedGrant | undefined =>
-  history.ended.get(token);
+export const endOf = ({ retries }: Pick<RetryMemoryOwner, "retries">, token: FencingToken): EndedGrant | undefined =>
+  retries.ended.get(token);
 
 /** All outcomes: the lasting ones, then the brief ones, each ordered by age. */
-export const allOutcomes = ({ lasting, brief }: History): RememberedOutcome[] =>
+export const allOutcomes = ({ lasting, brief }: RetryMemory): RememberedOutcome[] =>
   lasting.values().concat(brief.values());
 
 /** Stores the outcome of a request, and replaces an earlier one. */
-export function putOutcome(table: HistoryOwner, outcome: RememberedOutcome): void {
-  const { history, digest, digestOfHistory } = table;
+export function putOutcome(table: RetryMemoryOwner, outcome: RememberedOutcome): void {
+  const { retries, digest, digestOfRetries } = table;
   const replaced = rememberedOf(table, outcome.requestId);
   if (replaced !== undefined) dropOutcome(table, replaced);
   const before = digest.bytes;
-  if (outcome.isLasting) history.lasting.add(outcome, digest);
-  else history.brief.add(outcome, digestOfHistory);
+  if (outcome.isLasting) retries.lasting.add(outcome, digest);
+  else retries.brief.add(outcome, digestOfRetries);
   if (outcome.principal === undefined) return;
   const account = accountOf(table, outcome.principal);
   if (outcome.isLasting) account.bytes += digest.bytes - before;
-  else account.brief.add(outcome, account.digestOfHistory);
+  else account.brief.add(outcome, account.digestOfRetries);
 }
 
-function dropOutcome(table: HistoryOwner, outcome: RememberedOutcome): void {
-  const { history, digest, digestOfHistory } = table;
+function dropOutcome(table: RetryMemoryOwner, outcome: RememberedOutcome): void {
+  const { retries, digest, digestOfRetries } = table;
   if (outcome.isLasting) {
     const before = digest.bytes;
-    history.lasting.remove(outcome, digest);
+    retries.lasting.remove(outcome, digest);
     charge(table, outcome.principal, digest.bytes - before);
     return;
   }
-  history.brief.remove(outcome, digestOfHistory);
+  retries.brief.remove(outcome, digestOfRetries);
   if (outcome.principal === undefined) return;
   const account = accountOf(table, outcome.principal);
-  account.brief.remove(outcome, account.digestOfHistory);
+  account.brief.remove(outcome, account.digestOfRetries);
   closeIfEmpty(table, account);
 }
 
@@ -111,7 +115,12 @@ function recordOf({ requestId, index, outcome, principal }: Determined, isLastin
  * Stores the outcome of a request; `write` is the operation, if it has just been executed, and `isCharged` whether its
  * entry has `chargeLevel`. A grant needs none: as long as it exists, it identifies its request itself.
  */
-export function remember(table: HistoryOwner, given: Determined, write: Write | null = null, isCharged = false): void {
+export function remember(
+  table: RetryMemoryOwner,
+  given: Determined,
+  write: Write | null = null,
+  isCharged = false,
+): void {
   const { requestId, outcome } = given;
   if (outcome.type === "granted" && table.grantsBy.get(requestId) === outcome.token) return;
   const tokens = isCharged && "tokens" in outcome ? outcome.tokens.length : null;
@@ -154,7 +163,7 @@ function isUnsafeToRepeat({ type }: Outcome, write: Write | null): boolean {
  * could be granted again.
  */
 export function rememberEnd(
-  table: HistoryOwner,
+  table: RetryMemoryOwner,
   ended: EndedGrant,
   { requestId, mayRetry }: { readonly requestId: RequestId; readonly mayRetry: boolean },
 ): void {
@@ -164,37 +173,37 @@ export function rememberEnd(
   putOutcome(table, recordOf({ requestId, index, outcome: { type: "grantEnded", token, how }, principal }, isLasting));
 }
 
-export function putEnded(table: HistoryOwner, ended: EndedGrant): void {
-  table.history.ended.add(ended, table.digestOfHistory);
+export function putEnded(table: RetryMemoryOwner, ended: EndedGrant): void {
+  table.retries.ended.add(ended, table.digestOfRetries);
   if (ended.principal === undefined) return;
   const account = accountOf(table, ended.principal);
-  account.ended.add(ended, account.digestOfHistory);
+  account.ended.add(ended, account.digestOfRetries);
 }
 
-function dropEnded(table: HistoryOwner, ended: EndedGrant): void {
-  table.history.ended.remove(ended, table.digestOfHistory);
+function dropEnded(table: RetryMemoryOwner, ended: EndedGrant): void {
+  table.retries.ended.remove(ended, table.digestOfRetries);
   if (ended.principal === undefined) return;
   const account = accountOf(table, ended.principal);
-  account.ended.remove(ended, account.digestOfHistory);
+  account.ended.remove(ended, account.digestOfRetries);
   closeIfEmpty(table, account);
 }
 
 /** The maximum number of outcomes that one entry drops, which bounds its cost. The next entries drop the rest. */
 const forgottenMax = 8192;
 
-type Trimmed = HistoryOwner & { readonly time: LogTime; readonly retention: Retention };
+type Trimmed = RetryMemoryOwner & { readonly time: LogTime; readonly retention: Retention };
 
 /** Drops expired outcomes, and the oldest ones if they take too much memory. Returns how many were dropped. */
-export function trimHistory(table: Trimmed): number {
-  const { history, digestOfHistory, retention } = table;
+export function trimRetries(table: Trimmed): number {
+  const { retries, digestOfRetries, retention } = table;
   const { lastingThrough, briefThrough } = table.time;
-  const largest = digestOfHistory.bytes > retention.bytesMax ? largestAccount(table) : null;
+  const largest = digestOfRetries.bytes > retention.bytesMax ? largestAccount(table) : null;
   let forgotten = largest === null ? 0 : trimAccount(table, largest);
   for (; forgotten < forgottenMax; forgotten += 1) {
-    const isFull = largest === null && digestOfHistory.bytes > retention.bytesMax;
-    const lasting = history.lasting.oldest;
-    const brief = history.brief.oldest;
-    const ended = history.ended.oldest;
+    const isFull = largest === null && digestOfRetries.bytes > retention.bytesMax;
+    const lasting = retries.lasting.oldest;
+    const brief = retries.brief.oldest;
+    const ended = retries.ended.oldest;
     if (lasting !== undefined && lasting.index <= lastingThrough) forget(table, lasting);
     else if (brief !== undefined && brief.index <= briefThrough) forget(table, brief);
     else if (
@@ -208,39 +217,39 @@ export function trimHistory(table: Trimmed): number {
   return forgotten;
 }
 
-function forget(table: HistoryOwner, outcome: RememberedOutcome): void {
+function forget(table: RetryMemoryOwner, outcome: RememberedOutcome): void {
   dropOutcome(table, outcome);
-  if (outcome.index > table.history.forgottenThrough) table.history.forgottenThrough = outcome.index;
+  if (outcome.index > table.retries.forgottenThrough) table.retries.forgottenThrough = outcome.index;
 }
 
-/** The account with the largest history. Null if the records without a principal take at least as much. */
-function largestAccount({ accounts, digestOfHistory }: HistoryOwner): Account | null {
+/** The account with the largest retry memory. Null if the records without a principal take at least as much. */
+function largestAccount({ accounts, digestOfRetries }: RetryMemoryOwner): Account | null {
   let largest: Account | null = null;
-  let uncharged = digestOfHistory.bytes;
+  let uncharged = digestOfRetries.bytes;
   for (const account of accounts.values()) {
-    uncharged -= account.digestOfHistory.bytes;
-    const lead = account.digestOfHistory.bytes - (largest?.digestOfHistory.bytes ?? 0);
+    uncharged -= account.digestOfRetries.bytes;
+    const lead = account.digestOfRetries.bytes - (largest?.digestOfRetries.bytes ?? 0);
     // By name, because a snapshot does not restore the order of the accounts.
     if (lead > 0 || (lead === 0 && largest !== null && account.principal < largest.principal)) largest = account;
   }
-  return largest !== null && largest.digestOfHistory.bytes > uncharged ? largest : null;
+  return largest !== null && largest.digestOfRetries.bytes > uncharged ? largest : null;
 }
 
 /** Drops the oldest records of a principal, a few more than necessary, so that the accounts are rarely compared. */
 function trimAccount(table: Trimmed, account: Account): number {
-  const { history, digestOfHistory, retention } = table;
+  const { retries, digestOfRetries, retention } = table;
   const bytesMax = retention.bytesMax - retention.bytesMax / 1024;
   let forgotten = 0;
-  for (; forgotten < forgottenMax && digestOfHistory.bytes > bytesMax; forgotten += 1) {
+  for (; forgotten < forgottenMax && digestOfRetries.bytes > bytesMax; forgotten += 1) {
     const [brief, ended] = [account.brief.oldest, account.ended.oldest];
     if (ended !== undefined && ended.index <= (brief ?? ended).index) dropEnded(table, ended);
     else if (brief === undefined) break;
     else {
       dropOutcome(table, brief);
-      history.forgottenBy.set(account.principal, brief.index);
+      retries.forgottenBy.set(account.principal, brief.index);
     }
   }
-  for (const [name, through] of history.forgottenBy)
-    if (through <= history.forgottenThrough) history.forgottenBy.delete(name);
+  for (const [name, through] of retries.forgottenBy)
+    if (through <= retries.forgottenThrough) retries.forgottenBy.delete(name);
   return forgotten;
 }

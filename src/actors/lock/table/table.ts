@@ -37,7 +37,7 @@ import {
 import type { Ending, Holder, PartyId } from "../../formats/operations.ts";
 import { type LeaderTimeOwner, leaderTimeBytes, trackChange } from "../../rules/leader-time.ts";
 import { type Account, charge, countRecord } from "./accounts.ts";
-import { emptyHistory, type History, rememberEnd } from "./deduplication.ts";
+import { emptyRetryMemory, type RetryMemory, rememberEnd } from "./deduplication.ts";
 import { add, type Digest, digestText, emptyDigest, leaseHash, lockHash } from "./digest.ts";
 import { type LogTime, noTime } from "./log-time.ts";
 import { countPermits, noPermits, type Permits } from "./permits.ts";
@@ -138,7 +138,7 @@ export interface Table extends LeaderTimeOwner {
   /** How long outcomes are kept, the log time, and the outcomes. */
   readonly retention: Retention;
   readonly time: LogTime;
-  readonly history: History;
+  readonly retries: RetryMemory;
   /** The token of the last grant. */
   fencingToken: FencingToken;
   /** The id of the last lease that a client opened. */
@@ -149,7 +149,7 @@ export interface Table extends LeaderTimeOwner {
   /** The digest of leases, locks, waiting requests, lock-delays and lasting outcomes. */
   readonly digest: Digest;
   /** The digest of brief outcomes and ended grants. */
-  readonly digestOfHistory: Digest;
+  readonly digestOfRetries: Digest;
 }
 
 const compareNumbers: Compare<number> = (a, b) => a - b;
@@ -182,26 +182,26 @@ export const emptyTable = (retention: Retention, hashSeed: number): Table => ({
   time: noTime(),
   hashSeed,
   leaderTime: null,
-  history: emptyHistory(hashSeed),
+  retries: emptyRetryMemory(hashSeed),
   fencingToken: fencingToken(0),
   leaseId: leaseId(0),
   index: logIndex(0),
   term: term(0),
   digest: emptyDigest(),
-  digestOfHistory: emptyDigest(),
+  digestOfRetries: emptyDigest(),
 });
 
 export function stateDigest(table: Table): string {
-  const { digest, digestOfHistory, fencingToken, leaseId, history, time, leaderTime } = table;
+  const { digest, digestOfRetries, fencingToken, leaseId, retries, time, leaderTime } = table;
   const records = emptyDigest();
   add(records, digest);
-  add(records, digestOfHistory);
+  add(records, digestOfRetries);
   const { marks } = time;
-  const counters = [fencingToken, leaseId, history.forgottenThrough, marks.length, marks.at(-1)?.time ?? 0];
+  const counters = [fencingToken, leaseId, retries.forgottenThrough, marks.length, marks.at(-1)?.time ?? 0];
   if (leaderTime !== null) {
     counters.push(leaderTime.time, leaderTime.current.number, leaderTime.currentSize, leaderTime.cohorts.size);
   }
-  if (history.forgottenBy.size > 0) counters.push([...history.forgottenBy.values()].reduce((sum, at) => sum ^ at, 0));
+  if (retries.forgottenBy.size > 0) counters.push([...retries.forgottenBy.values()].reduce((sum, at) => sum ^ at, 0));
   return digestText(records, counters);
 }
 
@@ -212,7 +212,7 @@ export const hasCharges = ({ leaderTime }: Table): boolean => leaderTime !== nul
 export const principalOf = ({ accounts, leases }: Table, lease: LeaseId): string | undefined =>
   accounts.size === 0 ? undefined : leases.get(lease)?.principal;
 
-/** The principal that a new record of the history counts for. Nodes below `chargeLevel` store none. */
+/** The principal that a new record of the retry memory counts for. Nodes below `chargeLevel` store none. */
 export const payerOf = (table: Table, lease: LeaseId): string | undefined =>
   hasCharges(table) ? principalOf(table, lease) : undefined;
 

@@ -3,7 +3,7 @@
 import { availableParallelism } from "node:os";
 import { Option } from "commander";
 import { Piscina } from "piscina";
-import { writeHistory } from "../../../cluster/history/history.ts";
+import { writeRecording } from "../../../cluster/recording/recording.ts";
 import type { Report } from "../simulation.ts";
 import { atLeast, command } from "./command-line.ts";
 import { conclusion, explain, progress } from "./report.ts";
@@ -69,8 +69,8 @@ const secondsSince = (begun: bigint): number => Number(process.hrtime.bigint() -
 
 /** Writes the requests and responses of the clients of a seed to a file, as JSON lines. */
 function runAndWrite(seed: number, traceOptions: TraceOptions, file: string): Report {
-  const { report, history } = runRecorded(seed, traceOptions);
-  writeHistory(history, file);
+  const { report, recording } = runRecorded(seed, traceOptions);
+  writeRecording(recording, file);
   return report;
 }
 

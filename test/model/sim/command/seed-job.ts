@@ -1,9 +1,9 @@
 // One job of the pool: runs some seeds in sequence, and returns counts.
 
-import type { History } from "../../../cluster/history/history.ts";
-import { violations } from "../../../cluster/history/history-rules.ts";
+import type { Recording } from "../../../cluster/recording/recording.ts";
+import { violations } from "../../../cluster/recording/recording-rules.ts";
 import { Violation } from "../checkers/observer.ts";
-import { type Recorder, recordHistory } from "../clients/history.ts";
+import { type Recorder, recordRun } from "../clients/recording.ts";
 import type { Schedule } from "../machines/schedule.ts";
 import {
   holdPlan,
@@ -40,7 +40,7 @@ export const modes = [
 ] as const;
 export type Mode = (typeof modes)[number];
 
-/** In 2 of 16 seeds, one even and one odd, the history is recorded and checked in the end. */
+/** In 2 of 16 seeds, one even and one odd, the run is recorded and checked in the end. */
 const recordEvery = 16;
 const recorded: readonly number[] = [8, 13];
 
@@ -75,22 +75,22 @@ export function runSeed(mode: Mode, seed: number, traceOptions: TraceOptions): R
   return simulate(seed, { plan: planFor(mode, seed), ...traceOptions });
 }
 
-/** Runs a seed, records its history, and checks that it is linearizable. */
+/** Runs a seed, records it, and checks that it is linearizable. */
 export function runRecorded(
   seed: number,
   traceOptions: TraceOptions,
-): { readonly report: Report; readonly history: History } {
+): { readonly report: Report; readonly recording: Recording } {
   const recorders: Recorder[] = [];
   const recorder = (timetable: Schedule, plan: Plan): Recorder => {
-    const made = recordHistory(timetable, plan);
+    const made = recordRun(timetable, plan);
     recorders.push(made);
     return made;
   };
   const report = simulate(seed, { plan: recordedPlan(seed), recorder, ...traceOptions });
-  const { history } = recorders[0] as Recorder;
-  const [found] = report.violation === null ? violations(history) : [];
-  if (found === undefined) return { report, history };
-  return { report: { ...report, violation: new Violation(`every lock is linearizable: ${found}`) }, history };
+  const { recording } = recorders[0] as Recorder;
+  const [found] = report.violation === null ? violations(recording) : [];
+  if (found === undefined) return { report, recording };
+  return { report: { ...report, violation: new Violation(`every lock is linearizable: ${found}`) }, recording };
 }
 
 export interface Job {

@@ -61,7 +61,7 @@ export const stories = {
   ...sdk,
 } as const;
 
-/** `seeds` are the drawn plans without a recorded history, and `installs` those of them that install snapshots. */
+/** `seeds` are the drawn plans without a recording, and `installs` those of them that install snapshots. */
 export type HunterName = "seeds" | "installs" | Exclude<Mode, "all"> | keyof typeof stories;
 
 const isStory = (name: HunterName): name is keyof typeof stories => name in stories;

@@ -35,7 +35,7 @@ export const lockMutants: Mutants = {
   "birth-ignored": {
     bug: "a request that is older than all stored results is executed",
     file: "actors/lock/rules/apply.ts",
-    search: 'if (mayBeForgotten(table.history, write.by?.name, committedAtArrival)) return { type: "forgotten" };',
+    search: 'if (mayBeForgotten(table.retries, write.by?.name, committedAtArrival)) return { type: "forgotten" };',
     hunts: [{ by: "veryLateRepeat", seeds: 1, says: /a request that may have been executed is not executed again/ }],
   },
   "forgets-too-soon": {
@@ -48,13 +48,13 @@ export const lockMutants: Mutants = {
   "forgets-without-trace": {
     bug: "the index up to which results were dropped is not stored",
     file: "actors/lock/table/deduplication.ts",
-    search: "if (outcome.index > table.history.forgottenThrough) table.history.forgottenThrough = outcome.index;",
+    search: "if (outcome.index > table.retries.forgottenThrough) table.retries.forgottenThrough = outcome.index;",
     hunts: [{ by: "veryLateRepeat", seeds: 1, says: /a request that may have been executed is not executed again/ }],
   },
   "forgets-nothing": {
     bug: "results are never dropped",
     file: "actors/lock/rules/apply.ts",
-    search: "budget.stepsLeft -= trimHistory(table);",
+    search: "budget.stepsLeft -= trimRetries(table);",
     hunts: [{ by: "muchIsForgotten", seeds: 1, says: /results are dropped when their retention ends/ }],
   },
   "stale-release": {
@@ -106,14 +106,14 @@ export const lockMutants: Mutants = {
   "snapshot-without-outcomes": {
     bug: "a snapshot does not contain the results of requests",
     file: "actors/lock/snapshot/snapshot.ts",
-    search: "outcomes: part(allOutcomes(table.history)),",
+    search: "outcomes: part(allOutcomes(table.retries)),",
     replace: "outcomes: part([]),",
     hunts: [{ by: "everythingRestored", seeds: 1, says: /replicas at the same index have the same state/ }],
   },
   "snapshot-without-ended": {
     bug: "a snapshot does not contain the grants that have ended",
     file: "actors/lock/snapshot/snapshot.ts",
-    search: "ended: part(table.history.ended.values()),",
+    search: "ended: part(table.retries.ended.values()),",
     replace: "ended: part([]),",
     hunts: [{ by: "everythingRestored", seeds: 1, says: /replicas at the same index have the same state/ }],
   },

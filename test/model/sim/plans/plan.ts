@@ -203,8 +203,8 @@ function planOfOneRegion(seed: number): Plan {
 }
 
 /**
- * The plan of a seed whose history is checked for linearizability. Its clients take single locks under implicit leases,
- * or only read. A retry that arrives after its request was dropped counts as a new request, which the history does not
+ * The plan of a seed that is checked for linearizability. Its clients take single locks under implicit leases,
+ * or only read. A retry that arrives after its request was dropped counts as a new request, which a recording does not
  * contain. So results are stored for a long time.
  */
 export function recordedPlan(seed: number): Plan {

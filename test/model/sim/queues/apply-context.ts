@@ -45,7 +45,7 @@ export function remember({ model, index }: Turn, requestId: RequestId, outcome: 
 const isOfClient = (requestId: RequestId): boolean => !requestId.includes(".");
 
 /** Drops the results whose retention has ended. */
-export function trimHistory(model: Model): void {
+export function trimRetries(model: Model): void {
   const { times, retention, past } = model;
   const now = times.at(-1)?.time ?? 0;
   const lastBefore = (age: number): number => times.findLast(({ time }) => time <= now - age)?.index ?? 0;

@@ -5,7 +5,7 @@ import type { Command, Entry } from "../../../../src/actors/core/messages.ts";
 import { isImplicit, type LeaseId, leaseId, requestId } from "../../../../src/actors/core/scalars.ts";
 import type { Outcome, Write } from "../../../../src/actors/formats/operations.ts";
 import { acquire, acquireAll, busy, grantAllWhoMay, queued } from "./acquires.ts";
-import { endLease, granted, remember, type Turn, trimHistory, withoutLease } from "./apply-context.ts";
+import { endLease, granted, remember, type Turn, trimRetries, withoutLease } from "./apply-context.ts";
 import type { Effected, Model } from "./model-state.ts";
 import { type Room, refusalOfBytes, refusalOfForeign, refusalOfQuota } from "./principals.ts";
 import {
@@ -62,7 +62,7 @@ export function applyEntry(
   grantAllWhoMay(turn);
   model.index = index;
   if ((membership?.level ?? 1) >= 3) model.limitsMayDiffer = true;
-  trimHistory(model);
+  trimRetries(model);
   return did;
 }
 

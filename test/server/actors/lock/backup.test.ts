@@ -200,7 +200,7 @@ test("a retry of a request from before the backup gets its own grant, and outcom
   const state = newCluster(old);
   assert.equal(applyWrite(state, acquire("a", "anna"), { as: "mine" }).result, result);
   for (let passed = 0; passed < 700; passed += 1) applyNext(state, second);
-  assert.is(allOutcomes(state.table.history).length, 0);
+  assert.is(allOutcomes(state.table.retries).length, 0);
   applyNext(state, expire(implicitLeaseId(1), { renewals: 1 }));
   assert.is(state.table.locks.size, 0);
 });

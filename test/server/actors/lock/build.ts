@@ -200,10 +200,10 @@ export function stateOf({ table }: LockState) {
     locksOf: by(table.locksOf, ([id]) => id).map(
       ([id, records]) => [id, [...itemsFrom(records)].map(({ lock }) => lock)] as const,
     ),
-    outcomes: by(allOutcomes(table.history), (outcome) => outcome.requestId),
-    ended: by(table.history.ended.values(), ({ token }) => token),
-    counters: [table.fencingToken, table.leaseId, table.index, table.term, table.history.forgottenThrough],
-    bytes: [table.digest.bytes, table.digestOfHistory.bytes],
+    outcomes: by(allOutcomes(table.retries), (outcome) => outcome.requestId),
+    ended: by(table.retries.ended.values(), ({ token }) => token),
+    counters: [table.fencingToken, table.leaseId, table.index, table.term, table.retries.forgottenThrough],
+    bytes: [table.digest.bytes, table.digestOfRetries.bytes],
     time: table.time,
   };
 }

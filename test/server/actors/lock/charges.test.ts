@@ -61,7 +61,7 @@ const apply = (
 ) => effectsOf(applyNext(state, { ...writeCommand(state, write, options), bytesMax } as Command)).result;
 
 const accountsOf = ({ table }: LockState) =>
-  Object.fromEntries([...table.accounts].map(([name, each]) => [name, [each.bytes, each.digestOfHistory.bytes]]));
+  Object.fromEntries([...table.accounts].map(([name, each]) => [name, [each.bytes, each.digestOfRetries.bytes]]));
 const bytesOf = ({ table }: LockState, name: string): number => table.accounts.get(name)?.bytes ?? 0;
 
 const unknown = { type: "leaseUnknown", lease: 1 };
@@ -125,7 +125,7 @@ test("a force-release leaves a lasting outcome only if it has ended a grant, or 
   apply(state, acquire("x", "anna"), { as: "gateway.1" });
   apply(state, forceRelease("x"), { as: "grant" });
   assert.equal(
-    state.table.history.lasting.values().map((each) => each.requestId),
+    state.table.retries.lasting.values().map((each) => each.requestId),
     ["released", "grant"],
   );
 });
@@ -150,7 +150,7 @@ test("the reason of a yield request counts for its sender, once for each holder"
   assert.is(apply(state, request, { bytesMax: before + 40_000 })?.type, "quota");
   assert.is(apply(state, request)?.type, "yieldAsked");
   assert.equal([bytesOf(state, "b"), bytesOf(state, "a") > 50_000], [before, true]);
-  assert.ok(state.table.history.brief.values().at(-1)?.listBytes, "the list of tokens counts too");
+  assert.ok(state.table.retries.brief.values().at(-1)?.listBytes, "the list of tokens counts too");
 });
 
 test("a flood drops only the outcomes of its own principal, also after a snapshot", () => {
@@ -208,7 +208,7 @@ test("below the level, requests and records have no field that a release cannot 
   const state = replica();
   for (const write of [openLease("anna"), acquireAll(1, "x"), endLease(1)])
     applyNext(state, writeCommand(state, { ...write, by }));
-  const { lasting, brief, ended } = state.table.history;
+  const { lasting, brief, ended } = state.table.retries;
   assert.equal(
     [lasting, brief, ended].map((queue) => queue.values().map((each) => "principal" in each)),
     [[false], [false, false], [false]],

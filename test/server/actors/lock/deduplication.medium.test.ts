@@ -24,7 +24,7 @@ const test = suite("actors/lock: deduplication");
 const pass = (state: LockState, seconds: number): void =>
   void applyNext(state, { type: "elapsed", span: millis(seconds * 1000) });
 
-const outcomes = ({ table: { history: past } }: LockState) => past.lasting.size + past.brief.size;
+const outcomes = ({ table: { retries: past } }: LockState) => past.lasting.size + past.brief.size;
 
 const [minute, tenMinutes] = [60, 600];
 
@@ -42,10 +42,10 @@ test("at 20,000 writes a second a client's request is known after 9 min 59 s, an
       applyWrite(state, release(`lock ${pair}`, { token, owner: "bert" }), { as: `release ${token}` });
     }
     pass(state, 1);
-    bytes.push(state.table.digest.bytes + state.table.digestOfHistory.bytes);
+    bytes.push(state.table.digest.bytes + state.table.digestOfRetries.bytes);
   }
   assert.ok(Math.max(...bytes) < 1.01 * bytesMax, `${bytes.at(-1)} bytes`);
-  assert.is(state.table.history.lasting.size, 1, "all others have been acknowledged");
+  assert.is(state.table.retries.lasting.size, 1, "all others have been acknowledged");
   // The memory limit in production is enough for more than the 5 seconds in which a gateway resends.
   const perSecond = (20_000 * bytesMax) / outcomes(state);
   assert.ok(retention.bytesMax / perSecond > 10, `${retention.bytesMax / perSecond} s`);
@@ -75,7 +75,7 @@ test("the outcome of a grant that the client knows expires after a minute, and a
       "granted",
     );
     applyWrite(state, given(1), { as: "s" });
-    assert.is(state.table.history.lasting.size, 0);
+    assert.is(state.table.retries.lasting.size, 0);
     assert.is(
       applyWrite(state, acquireUnder(1, "job", "anna"), { as: "r", committedAtArrival: 1 }).result?.type,
       "grantEnded",
@@ -94,7 +94,7 @@ test("a grant identifies its request, and for 10 minutes after an end that the c
   applyWrite(state, openLease("anna"), { as: gatewayRequestId("n", 1) });
   const acquired = () => applyWrite(state, acquireUnder(1, "job", "anna"), { as: "r" }).result?.type;
   acquired();
-  assert.is(state.table.history.lasting.size, 0, "the grant needs no outcome");
+  assert.is(state.table.retries.lasting.size, 0, "the grant needs no outcome");
   for (let passed = 0; passed < 12; passed += 1) pass(state, minute);
   assert.is(acquired(), "granted");
   applyWrite(state, forceRelease("job"), { as: gatewayRequestId("n", 2) });
@@ -111,7 +111,7 @@ test("grants that end with their lease leave nothing that counts towards the lim
   const empty = state.table.digest.bytes;
   for (const lock of ["a", "b", "c"]) applyWrite(state, acquireUnder(1, lock, "anna"), { as: lock });
   applyNext(state, expire(1));
-  assert.equal([state.table.locks.size, state.table.history.lasting.size], [0, 0]);
+  assert.equal([state.table.locks.size, state.table.retries.lasting.size], [0, 0]);
   assert.ok(state.table.digest.bytes < empty);
   const retry = applyWrite(state, acquireUnder(1, "a", "anna"), { as: "a" });
   assert.is(retry.result?.type, "grantEnded");
@@ -162,7 +162,7 @@ test("outcomes of requests that only a gateway can resend expire after a minute,
   pass(state, 1);
   pass(state, minute);
   assert.is(outcomes(state), 0);
-  assert.is(state.table.history.forgottenThrough, 3);
+  assert.is(state.table.retries.forgottenThrough, 3);
 });
 
 test("an entry that only changes the members does not make earlier outcomes older", () => {
@@ -194,7 +194,7 @@ test("long rejections stay within their memory limit", () => {
   const owner = "o".repeat(500);
   applyWrite(state, acquire("job", owner), { as: "holder" });
   for (let count = 0; count < 1000; count += 1) applyWrite(state, acquire("job", "bert"), { as: `r${count}` });
-  assert.ok(state.table.digestOfHistory.bytes <= 100_000);
+  assert.ok(state.table.digestOfRetries.bytes <= 100_000);
   assert.ok(outcomes(state) > 50);
   assert.is(applyWrite(state, acquire("job", "bert"), { as: "r0", committedAtArrival: 1 }).result?.type, "forgotten");
 });

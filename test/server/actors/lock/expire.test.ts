@@ -34,7 +34,7 @@ test("an expiry in its own term ends the lease and frees its locks", () => {
   assert.is(state.table.locks.size, 0);
   // Ordered by name.
   assert.equal(
-    state.table.history.ended.values().map(({ lock, token, how }) => ({ lock, token, how })),
+    state.table.retries.ended.values().map(({ lock, token, how }) => ({ lock, token, how })),
     [
       { lock: "a", token: 2, how: "expired" },
       { lock: "b", token: 1, how: "expired" },

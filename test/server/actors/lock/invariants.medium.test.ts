@@ -83,9 +83,9 @@ test("every grant has the next token and a live lease, and no ended grant holds 
       assert.is(table.fencingToken, counter + fresh.length);
       for (const record of [...table.grants.values()].flat()) {
         assert.ok(table.leases.has(record.lease), "a lock is held under an ended lease");
-        assert.not(table.history.ended.get(record.token), "a lock is held by an ended grant");
+        assert.not(table.retries.ended.get(record.token), "a lock is held by an ended grant");
       }
-      assert.not(allOutcomes(table.history).some(({ index }) => index <= table.time.briefThrough));
+      assert.not(allOutcomes(table.retries).some(({ index }) => index <= table.time.briefThrough));
     };
   });
 });

@@ -59,7 +59,7 @@ test("the counted memory is zero when all leases, delays and outcomes have expir
         if (change.type === "alarmSet")
           applyEntry(state, isHoldAlarm(change.alarm) ? countdown(change.alarm, 0) : alarmEntry(change.alarm));
       passSeconds(state, 5);
-      assert.equal([table.digest, table.digestOfHistory], [nothing, nothing]);
+      assert.equal([table.digest, table.digestOfRetries], [nothing, nothing]);
     }),
     { numRuns: 150 },
   );
@@ -72,7 +72,7 @@ test("a restored table counts as many bytes as the original", () => {
     fc.property(steps(), (history) => {
       const state = afterHistory(history);
       const { table } = restoredFrom(state, options);
-      assert.equal([table.digest, table.digestOfHistory], [state.table.digest, state.table.digestOfHistory]);
+      assert.equal([table.digest, table.digestOfRetries], [state.table.digest, state.table.digestOfRetries]);
     }),
     { numRuns: 150 },
   );
@@ -131,7 +131,7 @@ test("a remembered rejection does not keep all of the holder's metadata in memor
     applyWrite(state, proclaim("x", 1, token, `${round}€`.padEnd(4_000, "m")));
     applyWrite(state, acquireAll(2, "x", { wait: 0 }));
   }
-  const [used, counted] = [heapUsed() - before, state.table.digestOfHistory.bytes];
+  const [used, counted] = [heapUsed() - before, state.table.digestOfRetries.bytes];
   assert.ok(used < 3 * counted, `${counted} bytes counted, ${used} used`);
 });
 

@@ -104,7 +104,7 @@ const pick = <Item>(items: readonly Item[], number: number): Item | undefined =>
 const knownRequests = ({ table }: LockState): readonly string[] => [
   ...table.waiters.keys(),
   ...[...table.grants.values()].flat().map(({ requestId }) => requestId),
-  ...allOutcomes(table.history).map(({ requestId }) => requestId),
+  ...allOutcomes(table.retries).map(({ requestId }) => requestId),
 ];
 
 /** The command of the next entry. `noop` if the step refers to something that does not exist. */

@@ -139,7 +139,7 @@ test("when the end of a grant is no longer stored, its release gets `notHeld`", 
   play([[release("job", annasGrant), grantExpired]], state);
   passSeconds(state, 1);
   play([[release("job", annasGrant), notHeld]], state);
-  assert.is(state.table.history.ended.size, 0);
+  assert.is(state.table.retries.ended.size, 0);
 });
 
 test.run();

@@ -159,7 +159,7 @@ test("a request is not executed if its committedAtArrival is below the index of 
   const state = replica(keepForSeconds(3));
   applyWrite(state, openLease("anna"), { as: "r" });
   passSeconds(state, 4);
-  assert.is(state.table.history.forgottenThrough, 1);
+  assert.is(state.table.retries.forgottenThrough, 1);
   assert.equal(applyWrite(state, acquire("job", "anna"), { committedAtArrival: 0 }), {
     result: { type: "forgotten" },
     changes: [],
@@ -184,14 +184,14 @@ test("a retry either finds its outcome or is too old to be executed", () => {
 
 test("after all outcomes have expired the digest covers only the remaining records", () => {
   const state = replica(keepForSeconds(1));
-  const digest = state.table.digestOfHistory.first;
+  const digest = state.table.digestOfRetries.first;
   applyWrite(state, acquire("job", "anna"));
   applyWrite(state, release("job", { token: 1, owner: "anna" }));
-  assert.is.not(state.table.digestOfHistory.first, digest);
+  assert.is.not(state.table.digestOfRetries.first, digest);
   passSeconds(state, 3);
   const { outcomes, ended, bytes } = stateOf(state);
   assert.equal({ outcomes, ended, bytes }, { outcomes: [], ended: [], bytes: [0, 0] });
-  assert.is(state.table.digestOfHistory.first, digest);
+  assert.is(state.table.digestOfRetries.first, digest);
 });
 
 test.run();

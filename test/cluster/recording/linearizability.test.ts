@@ -1,12 +1,12 @@
-// Tests the linearizability checker: it must accept every history that one lock could have produced, and reject all
+// Tests the linearizability checker: it must accept every recording that one lock could have produced, and reject all
 // others.
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Action, Operation, Result } from "./history.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { lockModel } from "./lock-model.ts";
 import { newOperation } from "./random-operations.ts";
+import type { Action, Operation, Result } from "./recording.ts";
 
 const test = suite("cluster/linearizability");
 const model = lockModel({ rho: 0, epsMs: 0 });
@@ -18,11 +18,11 @@ const did = (from: number, to: number, action: Action, result: Result, token: nu
 const accepts = (...operations: Operation[]) => assert.is(checkLinearizable(operations, model).type, "linearizable");
 const refuses = (...operations: Operation[]) => assert.is(checkLinearizable(operations, model).type, "refused");
 
-test("an empty history is linearizable", () => {
+test("an empty recording is linearizable", () => {
   accepts();
 });
 
-test("a correct sequential history is linearizable", () => {
+test("a correct sequential recording is linearizable", () => {
   accepts(
     did(0, 1, "acquire", "granted", 1),
     did(2, 3, "check", "locked", 1),

@@ -3,16 +3,16 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Operation } from "./history.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { lockModel } from "./lock-model.ts";
 import { hasValidOrder, randomOperations, simulatedOperations, withWrongResult } from "./random-operations.ts";
+import type { Operation } from "./recording.ts";
 
 const test = suite("cluster/client-order");
 const model = lockModel({ rho: 0, epsMs: 0 });
 const verdict = (operations: readonly Operation[]) => checkLinearizable(operations, model).type;
 
-test("the checker and an exhaustive search agree on small histories", () => {
+test("the checker and an exhaustive search agree on small recordings", () => {
   const count = { linearizable: 0, refused: 0 };
   for (let seed = 1; seed <= 20_000; seed += 1) {
     const operations = randomOperations(seed);

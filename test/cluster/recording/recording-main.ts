@@ -14,8 +14,8 @@ import { startLinked } from "../../support/nodes/links.ts";
 import { startHolders } from "../clients/holders.ts";
 import { newResource } from "../clients/resource.ts";
 import { checkAll, startWorkload } from "../clients/workload.ts";
-import { clock, type History, newHistory, operationsOf, recordPhase, writeHistory } from "./history.ts";
-import { violations } from "./history-rules.ts";
+import { clock, newRecording, operationsOf, type Recording, recordPhase, writeRecording } from "./recording.ts";
+import { violations } from "./recording-rules.ts";
 
 /** For one region. Several regions need fewer, because each grant costs more. */
 const acquiresPerSecondMin = 100;
@@ -60,7 +60,7 @@ function readOptions() {
 }
 
 /** Records changes of leadership until it is stopped. */
-function watch(history: History, { sites }: Cluster): () => Promise<void> {
+function watch(recording: Recording, { sites }: Cluster): () => Promise<void> {
   let running = true;
   const watchers = sites.map(async (site) => {
     let led = false;
@@ -68,7 +68,7 @@ function watch(history: History, { sites }: Cluster): () => Promise<void> {
       const status = await statusOf(site);
       const leads = status?.isLeader ?? false;
       if (leads !== led) {
-        history.lines.push({ kind: "srv", node: site.nodeId, t: clock(), ev: leads ? "leader" : "stepdown" });
+        recording.lines.push({ kind: "srv", node: site.nodeId, t: clock(), ev: leads ? "leader" : "stepdown" });
       }
       led = leads;
       await pause(watchEveryMs);
@@ -81,9 +81,9 @@ function watch(history: History, { sites }: Cluster): () => Promise<void> {
 }
 
 /** The number of operations with each outcome, most frequent first. */
-function outcomesOf(history: History): string {
+function outcomesOf(recording: Recording): string {
   const counts = new Map<string, number>();
-  for (const { action, result } of operationsOf(history)) {
+  for (const { action, result } of operationsOf(recording)) {
     const outcome = `${action} ${result}`;
     counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
   }
@@ -92,7 +92,7 @@ function outcomesOf(history: History): string {
 }
 
 const { out, kinds, seconds, seed, clients, regions, nodes, latencyMs } = readOptions();
-const history = newHistory({
+const recording = newRecording({
   seed,
   git: spawnSync("git", ["rev-parse", "HEAD"], { encoding: "utf8" }).stdout?.trim() ?? "",
   locks: locks.length,
@@ -108,33 +108,33 @@ const { cluster } = linked;
 let granted = 0;
 try {
   await withLogsOnFailure(cluster, async () => {
-    const unwatch = watch(history, cluster);
-    const resource = newResource(history);
-    const common = { history, sites: cluster.sites, locks, resource };
+    const unwatch = watch(recording, cluster);
+    const resource = newResource(recording);
+    const common = { recording, sites: cluster.sites, locks, resource };
     const workload = startWorkload({ ...common, clients, withinMs: 1_000, attemptsMax: 8 });
     const stopHolders = startHolders({ ...common, clients: 6 });
-    recordPhase(history, "faults");
+    recordPhase(recording, "faults");
     const begun = performance.now();
-    await injectFaults(linked, { history, kinds, seconds });
+    await injectFaults(linked, { recording, kinds, seconds });
     const lasted = (performance.now() - begun) / 1_000;
-    granted = history.lines.filter((line) => line.kind === "ok" && line.out === "granted").length / lasted;
-    recordPhase(history, "heal");
+    granted = recording.lines.filter((line) => line.kind === "ok" && line.out === "granted").length / lasted;
+    recordPhase(recording, "heal");
     linked.network.heal();
     await pause(healedMs);
     await Promise.all([workload.stop(), stopHolders(), unwatch()]);
-    recordPhase(history, "final");
-    await checkAll(history, cluster.sites, locks);
+    recordPhase(recording, "final");
+    await checkAll(recording, cluster.sites, locks);
   });
 } finally {
   await cluster.stop();
 }
 mkdirSync(dirname(out), { recursive: true });
-writeHistory(history, out);
-const found = violations(history);
-const count = (kind: "info" | "fault") => history.lines.filter((line) => line.kind === kind).length;
-const stale = operationsOf(history).filter(({ action, result }) => action === "write" && result === "stale").length;
-console.log(outcomesOf(history));
-console.log(`${out}: seed ${seed}, ${history.lines.length} lines, ${Math.ceil(count("fault") / 2)} faults,`);
+writeRecording(recording, out);
+const found = violations(recording);
+const count = (kind: "info" | "fault") => recording.lines.filter((line) => line.kind === kind).length;
+const stale = operationsOf(recording).filter(({ action, result }) => action === "write" && result === "stale").length;
+console.log(outcomesOf(recording));
+console.log(`${out}: seed ${seed}, ${recording.lines.length} lines, ${Math.ceil(count("fault") / 2)} faults,`);
 console.log(
   `${granted.toFixed(0)} locks granted per second of faults, ${count("info")} outcomes unknown, ${stale} stale writes`,
 );

@@ -6,9 +6,9 @@ import type { Result } from "../../actors/formats/operations.ts";
 import { bytesOf } from "../../actors/rules/limits.ts";
 import { mebi } from "../../config/kinds.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
-import { type HistoryFile, historyFile } from "./file.ts";
 import type { Question } from "./jobs.ts";
 import { historyPathIn } from "./path.ts";
+import { type HistoryTasks, historyTasks } from "./tasks.ts";
 
 export const queuedBytesMax = 16 * mebi;
 export const questionsMax = 64;
@@ -47,7 +47,7 @@ export class HistoryActor implements IoActor<"history"> {
   #batches: HistoryBatch[] = [];
   #queuedBytes = 0;
   /** Null until the node has the lock of DATA_DIR, and if it keeps no history. */
-  #file: HistoryFile | null = null;
+  #file: HistoryTasks | null = null;
   #working: Promise<void> | null = null;
   #ticksHeld = 0;
   /** Since the last task began. */
@@ -61,7 +61,7 @@ export class HistoryActor implements IoActor<"history"> {
     if (limits === undefined) return;
     void context.nodeStarted().then(() => {
       const onReplaced = (): void => void this.#counts.filesReplaced++;
-      this.#file = historyFile({ ...limits, dataDir, path: historyPathIn(dataDir), log: context.log, onReplaced });
+      this.#file = historyTasks({ ...limits, dataDir, path: historyPathIn(dataDir), log: context.log, onReplaced });
       if (this.#questions.length > 0) this.#work();
     });
   }
@@ -113,7 +113,7 @@ export class HistoryActor implements IoActor<"history"> {
     if (this.#file !== null) this.#working ??= this.#drain(this.#file);
   }
 
-  async #drain(file: HistoryFile): Promise<void> {
+  async #drain(file: HistoryTasks): Promise<void> {
     do {
       // A query needs all batches that came before it.
       const [question] = this.#questions;
@@ -123,7 +123,7 @@ export class HistoryActor implements IoActor<"history"> {
     this.#working = null;
   }
 
-  async #write(file: HistoryFile): Promise<void> {
+  async #write(file: HistoryTasks): Promise<void> {
     const batches = this.#batches;
     this.#batches = [];
     this.#queuedBytes = this.#ticksHeld = this.#ticks = 0;
@@ -133,7 +133,7 @@ export class HistoryActor implements IoActor<"history"> {
     this.#counts.failing = 0;
   }
 
-  async #answer(file: HistoryFile, question: Question): Promise<void> {
+  async #answer(file: HistoryTasks, question: Question): Promise<void> {
     this.#ticks = 0;
     const reply = await file.perform(question);
     // It has been refused in the meantime.

@@ -1,10 +1,10 @@
-// Generates histories for tests of the linearizability checker: runs of clients with a correct lock, in which some
-// responses are lost; the same runs with one wrong result; and small random histories. `hasValidOrder` checks small
-// histories by exhaustive search.
+// Generates recordings for tests of the linearizability checker: runs of clients with a correct lock, in which some
+// responses are lost; the same runs with one wrong result; and small random recordings. `hasValidOrder` checks small
+// recordings by exhaustive search.
 
 import { createRandom } from "../../model/sim/plans/random.ts";
-import type { Action, Operation, Result } from "./history.ts";
 import type { Lock, LockModel } from "./lock-model.ts";
+import type { Action, Operation, Result } from "./recording.ts";
 
 const defaultTtlMs = 1_000;
 
@@ -60,7 +60,7 @@ const possibleOutcomes: readonly (readonly [Action, Result])[] = [
   ["renew", "unknown"],
 ];
 
-/** A few random operations. About half of these histories are linearizable. */
+/** A few random operations. About half of these recordings are linearizable. */
 export function randomOperations(seed: number): Operation[] {
   const random = createRandom(seed, "operations").next;
   const upTo = (limit: number) => Math.floor(random() * limit);

@@ -7,7 +7,7 @@ import { installedProgram } from "../../system/installation.ts";
 import { crashOf } from "../crash.ts";
 import type { Job, Reply } from "./jobs.ts";
 
-const program = fileURLToPath(installedProgram("storage/history-actor/history-process"));
+const program = fileURLToPath(installedProgram("storage/history/history-process"));
 
 export interface HistoryChild {
   /** Starts the process if there is none. Never rejects. */

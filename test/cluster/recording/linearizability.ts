@@ -10,8 +10,8 @@
 // 4. Unknown acquires differ only in the time at which their grants may end. So the search tries only the one that ends
 //    first.
 
-import type { Operation } from "./history.ts";
 import type { Lock, LockModel } from "./lock-model.ts";
+import type { Operation } from "./recording.ts";
 
 export type Verdict =
   | { readonly type: "linearizable" }

@@ -93,7 +93,7 @@ export interface Server {
 export type Line = Header | Invocation | Completion | Attempt | Fault | Phase | Server;
 
 /** A recorded run. Lines are in the order in which they happened. */
-export interface History {
+export interface Recording {
   readonly header: Header;
   readonly lines: Line[];
 }
@@ -117,40 +117,40 @@ export interface Operation {
 
 export const clock = (): string => process.hrtime.bigint().toString();
 
-export const newHistory = (header: Omit<Header, "v" | "kind">): History => {
+export const newRecording = (header: Omit<Header, "v" | "kind">): Recording => {
   const line: Header = { v: 1, kind: "hdr", ...header };
   return { header: line, lines: [line] };
 };
 
-export const recordFault = (history: History, fault: string, node: string): void => {
-  history.lines.push({ kind: "fault", t: clock(), fault, node });
+export const recordFault = (recording: Recording, fault: string, node: string): void => {
+  recording.lines.push({ kind: "fault", t: clock(), fault, node });
 };
 
-export const recordPhase = (history: History, p: Phase["p"]): void => {
-  history.lines.push({ kind: "phase", p });
+export const recordPhase = (recording: Recording, p: Phase["p"]): void => {
+  recording.lines.push({ kind: "phase", p });
 };
 
-export const writeHistory = (history: History, file: string): void =>
-  writeFileSync(file, history.lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+export const writeRecording = (recording: Recording, file: string): void =>
+  writeFileSync(file, recording.lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
 
-export const parseHistory = (text: string): History => {
+export const parseRecording = (text: string): Recording => {
   const lines = text
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as Line);
   const header = lines[0];
-  if (header?.kind !== "hdr") throw new Error("the first line of a history must be its header");
+  if (header?.kind !== "hdr") throw new Error("the first line of a recording must be its header");
   return { header, lines };
 };
 
 /** Joins invocations and completions. Throws if an operation has no completion, because the run is then incomplete. */
-export function operationsOf(history: History): Operation[] {
+export function operationsOf(recording: Recording): Operation[] {
   const begun = new Map<number, Invocation>();
   const sent = new Map<number, string>();
   const operations: Operation[] = [];
-  const origin = firstMoment(history);
+  const origin = firstMoment(recording);
   const moment = (t: string) => Number(BigInt(t) - origin) / 1e6;
-  for (const line of history.lines) {
+  for (const line of recording.lines) {
     switch (line.kind) {
       case "inv":
         begun.set(line.id, line);
@@ -175,7 +175,7 @@ export function operationsOf(history: History): Operation[] {
           endedAt: line.kind === "info" ? Number.POSITIVE_INFINITY : moment(line.t),
           result: line.out,
           token: line.token ?? invocation.token ?? null,
-          ttlMs: line.ttlMs ?? invocation.ttlMs ?? history.header.ttlMs,
+          ttlMs: line.ttlMs ?? invocation.ttlMs ?? recording.header.ttlMs,
         });
         break;
       }
@@ -200,7 +200,7 @@ export const byLock = (operations: readonly Operation[]): Map<string, Operation[
   return locks;
 };
 
-const firstMoment = (history: History): bigint => {
-  for (const line of history.lines) if (line.kind === "inv") return BigInt(line.t);
+const firstMoment = (recording: Recording): bigint => {
+  for (const line of recording.lines) if (line.kind === "inv") return BigInt(line.t);
   return 0n;
 };

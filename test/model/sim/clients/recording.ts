@@ -3,13 +3,18 @@
 // renewals move deadlines.
 
 import type { Result } from "../../../../src/actors/formats/operations.ts";
-import { type Completion, type History, type Invocation, newHistory } from "../../../cluster/history/history.ts";
+import {
+  type Completion,
+  type Invocation,
+  newRecording,
+  type Recording,
+} from "../../../cluster/recording/recording.ts";
 import type { Schedule } from "../machines/schedule.ts";
 import type { Plan } from "../plans/plan.ts";
 import type { Attempt, ClientWitness, Request } from "./clients.ts";
 
 export interface Recorder extends ClientWitness {
-  readonly history: History;
+  readonly recording: Recording;
 }
 
 type Told = Pick<Completion, "kind" | "out"> & { readonly token?: number; readonly ttlMs?: number };
@@ -59,8 +64,8 @@ function invocationOf(request: Request): Pick<Invocation, "f" | "lock" | "token"
 }
 
 /** Records the clients of a run. The plan must have no clients that hold several locks under a lease. */
-export function recordHistory(timetable: Schedule, { seed, regions, node, cluster, workload }: Plan): Recorder {
-  const history = newHistory({
+export function recordRun(timetable: Schedule, { seed, regions, node, cluster, workload }: Plan): Recorder {
+  const recording = newRecording({
     seed,
     git: "",
     locks: workload.locks,
@@ -81,7 +86,7 @@ export function recordHistory(timetable: Schedule, { seed, regions, node, cluste
   });
   const asked = (request: Request): void => {
     const invocation = invocationOf(request);
-    if (invocation !== null) history.lines.push({ kind: "inv", ...line(request), ...invocation });
+    if (invocation !== null) recording.lines.push({ kind: "inv", ...line(request), ...invocation });
   };
   const settled = (request: Request, result: Result | null, attempt: Attempt | null): void => {
     const invocation = invocationOf(request);
@@ -89,9 +94,9 @@ export function recordHistory(timetable: Schedule, { seed, regions, node, cluste
     if (attempt !== null) {
       const { sentAt, node: at } = attempt;
       const t1 = nanoseconds(timetable.now);
-      history.lines.push({ kind: "att", id: request.id, t0: nanoseconds(sentAt), t1, node: at });
+      recording.lines.push({ kind: "att", id: request.id, t0: nanoseconds(sentAt), t1, node: at });
     }
-    history.lines.push({ ...line(request), ...invocation, ...resultOf(result) });
+    recording.lines.push({ ...line(request), ...invocation, ...resultOf(result) });
   };
-  return { history, asked, attempted: () => undefined, settled };
+  return { recording, asked, attempted: () => undefined, settled };
 }

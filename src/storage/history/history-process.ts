@@ -8,9 +8,9 @@ import type { Result } from "../../actors/formats/operations.ts";
 import { behindGaps, unwrittenGaps } from "../../actors/rules/history-continuity.ts";
 import { joinedPage } from "../../actors/rules/history-pages.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
-import { PageTokenError } from "../history/queries.ts";
-import { type HistoryStore, openHistoryStore } from "../history/store.ts";
 import type { Job, Question, Reply } from "./jobs.ts";
+import { PageTokenError } from "./queries.ts";
+import { type HistoryStore, openHistoryStore } from "./store.ts";
 
 /** From lmdb.h: MDB_PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID, CURSOR_FULL, INCOMPATIBLE and PROBLEM. */
 const damageCodes: ReadonlySet<unknown> = new Set([-30797, -30796, -30794, -30793, -30787, -30784, -30779]);

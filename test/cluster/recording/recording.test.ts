@@ -2,10 +2,10 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Action, type History, newHistory, operationsOf, parseHistory, type Result } from "./history.ts";
-import { oneHolder, violations } from "./history-rules.ts";
+import { type Action, newRecording, operationsOf, parseRecording, type Recording, type Result } from "./recording.ts";
+import { oneHolder, violations } from "./recording-rules.ts";
 
-const test = suite("cluster/history");
+const test = suite("cluster/recording");
 
 interface Done {
   readonly action: Action;
@@ -21,8 +21,8 @@ interface Done {
 const nanoseconds = (milliseconds: number) => String(milliseconds * 1_000_000);
 
 /** A run of these operations. Leases last for 1000 ms. */
-function run(...operations: Done[]): History {
-  const history = newHistory({
+function run(...operations: Done[]): Recording {
+  const recording = newRecording({
     seed: 1,
     git: "",
     locks: 1,
@@ -35,7 +35,7 @@ function run(...operations: Done[]): History {
   });
   for (const [id, { action: f, result: out, from, to, token, lock = "a", attemptSentAt }] of operations.entries()) {
     const common = { id, proc: id, f, lock, req: `r${id}`, ...(token === undefined ? {} : { token }) };
-    history.lines.push(
+    recording.lines.push(
       { kind: "inv", ...common, t: nanoseconds(from) },
       ...(attemptSentAt === undefined
         ? []
@@ -43,7 +43,7 @@ function run(...operations: Done[]): History {
       { kind: out === "unknown" ? "info" : "ok", ...common, t: nanoseconds(to), out },
     );
   }
-  return history;
+  return recording;
 }
 
 const did =
@@ -53,8 +53,8 @@ const granted = did("acquire", "granted");
 const renewed = did("renew", "renewed");
 const released = did("release", "released");
 
-const assertViolation = (history: History, rule: RegExp) => {
-  const found = violations(history);
+const assertViolation = (recording: Recording, rule: RegExp) => {
+  const found = violations(recording);
   assert.ok(
     found.some((sentence) => rule.test(sentence)),
     `expected ${rule}, found ${JSON.stringify(found)}`,
@@ -87,9 +87,9 @@ test("a renewal extends the time in which a client may use the lock", () => {
 });
 
 test("a late response to a renewal does not extend the grant for the client, but does for the lock", () => {
-  const history = run(granted(0, 1, 1), renewed(900, 1_001, 1), granted(1_002, 1_003, 2));
-  assert.equal(oneHolder(operationsOf(history), history.header), []);
-  assertViolation(history, /are not linearizable/);
+  const recording = run(granted(0, 1, 1), renewed(900, 1_001, 1), granted(1_002, 1_003, 2));
+  assert.equal(oneHolder(operationsOf(recording), recording.header), []);
+  assertViolation(recording, /are not linearizable/);
 });
 
 test("a renewal is not acknowledged if it was sent after another client got the lock", () => {
@@ -124,7 +124,7 @@ test("a protected resource accepts no write of an earlier holder after a write o
   assertViolation(run(...grants, write(6, 2, "written"), write(8, 1, "written")), /was accepted after/);
 });
 
-test("a history that is not linearizable is reported", () => {
+test("a recording that is not linearizable is reported", () => {
   assertViolation(
     run(granted(0, 1, 1), { action: "acquire", result: "held", from: 2, to: 3 }, released(0, 1, 7)),
     /are not linearizable/,
@@ -132,15 +132,15 @@ test("a history that is not linearizable is reported", () => {
 });
 
 test("a run with an operation that has no end is rejected", () => {
-  const history = run(granted(0, 1, 1));
-  history.lines.pop();
-  assert.throws(() => operationsOf(history), /have no end/);
+  const recording = run(granted(0, 1, 1));
+  recording.lines.pop();
+  assert.throws(() => operationsOf(recording), /have no end/);
 });
 
-test("a history is the same after it is written and read", () => {
-  const history = run(granted(0, 1, 1), released(2, 3, 1));
-  const text = history.lines.map((line) => JSON.stringify(line)).join("\n");
-  assert.equal(operationsOf(parseHistory(text)), operationsOf(history));
+test("a recording is the same after it is written and read", () => {
+  const recording = run(granted(0, 1, 1), released(2, 3, 1));
+  const text = recording.lines.map((line) => JSON.stringify(line)).join("\n");
+  assert.equal(operationsOf(parseRecording(text)), operationsOf(recording));
 });
 
 test.run();

@@ -11,7 +11,7 @@ import type { Job, Reply, Task } from "./jobs.ts";
 /** The smallest HISTORY_BYTES_MAX. */
 const bytesMin = 4 * mebi;
 
-export interface HistoryFile {
+export interface HistoryTasks {
   /** One task at a time. Never rejects. */
   readonly perform: (task: Task) => Promise<Reply>;
   /** Ends the process. A task in progress gets one new process. */
@@ -26,7 +26,7 @@ interface Options extends Omit<Job, "task"> {
   readonly onReplaced: () => void;
 }
 
-export function historyFile({ dataDir, path, ageMsMax, bytesMax, log, onReplaced }: Options): HistoryFile {
+export function historyTasks({ dataDir, path, ageMsMax, bytesMax, log, onReplaced }: Options): HistoryTasks {
   const child = historyChild();
   let isClosed = false;
 

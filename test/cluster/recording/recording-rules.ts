@@ -2,22 +2,22 @@
 // client cannot know the outcome of an operation, the rules assume the outcome that violates nothing, so they report
 // only certain violations.
 
-import { byLock, type Header, type History, type Operation, operationsOf, validUntil } from "./history.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { lockModel } from "./lock-model.ts";
+import { byLock, type Header, type Operation, operationsOf, type Recording, validUntil } from "./recording.ts";
 
 /** All rules at once. */
-export function violations(history: History): string[] {
-  const operations = operationsOf(history);
+export function violations(recording: Recording): string[] {
+  const operations = operationsOf(recording);
   return [
     ...tokensAreUnique(operations),
     ...tokensRise(operations),
-    ...oneHolder(operations, history.header),
-    ...acknowledgedIsVisible(operations, history.header),
+    ...oneHolder(operations, recording.header),
+    ...acknowledgedIsVisible(operations, recording.header),
     ...noLateRenewal(operations),
-    ...neverEarly(operations, history.header),
+    ...neverEarly(operations, recording.header),
     ...fencedInOrder(operations),
-    ...everyLockIsLinearizable(operations, history.header),
+    ...everyLockIsLinearizable(operations, recording.header),
   ];
 }
 

@@ -2,8 +2,8 @@
 // for the search in `linearizability.ts`. A grant may expire at any moment after its client must have stopped, and
 // never before.
 
-import type { Header, Operation } from "./history.ts";
-import { validUntil } from "./history.ts";
+import type { Header, Operation } from "./recording.ts";
+import { validUntil } from "./recording.ts";
 
 export interface Grant {
   /** Null until a response contains it: the response to its acquire was lost. */
