@@ -3,8 +3,9 @@
 
 import { type Effect, send, setTimer } from "../core/actor.ts";
 import type { CallId } from "../core/messages.ts";
-import { type LogIndex, logIndex, millis } from "../core/scalars.ts";
+import { type LogIndex, millis } from "../core/scalars.ts";
 import type { LocalQuery } from "../formats/operations.ts";
+import { restoringIndex } from "../rules/history-pages.ts";
 import { lastingHoldsOf, newSweep } from "./history/lasting-holds.ts";
 import { skipTo, takeBatch } from "./history/recorder.ts";
 import type { LockState } from "./state.ts";
@@ -54,8 +55,7 @@ export function queryHistory({ recorder, table, restoration }: LockState, call: 
   if (recorder === null) return [send("gateway", { type: "responded", call, result: { type: "historyOff" } })];
   const isWhole = restoration === null;
   const lasting = {
-    // Without its table the node does not know the present. An index that no history has makes that a gap.
-    index: isWhole ? table.index : logIndex(Number.MAX_SAFE_INTEGER),
+    index: isWhole ? table.index : restoringIndex,
     at: recorder.at,
     token: table.fencingToken,
     ...(query.type === "history" ? lastingHoldsOf(table, query) : { holds: [], last: null }),

@@ -40,7 +40,7 @@ function answer(store: HistoryStore, { query, lasting }: Question): Result {
   const page =
     query.type === "ranking"
       ? { type: "rankPage" as const, ...store.rank(query) }
-      : { type: "historyPage" as const, ...joinedPage(query, lasting, (each) => store.list(each)) };
+      : { type: "historyPage" as const, ...joinedPage(query, lasting, store) };
   const now = wallTime(Math.max(Date.now(), lasting.at));
   const atEnd = [...unwrittenGaps(store.position(), lasting.index, now), ...behindGaps(lasting, query.committed, now)];
   const inPeriod = atEnd.filter(({ since, until }) => since <= query.until && until >= query.since);

@@ -7,12 +7,13 @@ import type {
   HistoryQuery,
   HistoryRecord,
   HistoryTally,
+  HoldRecord,
   RankedLock,
   RankPage,
   RankQuery,
 } from "../../actors/formats/history.ts";
 import { sumOfWaits } from "../../actors/formats/history.ts";
-import { isWithin } from "../../actors/formats/principals.ts";
+import { type Selection, selects } from "../../actors/rules/history-pages.ts";
 import { gapOf, type Header, intervalOf, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
 import { lastPlace, newestFirst, numberMax, overlaps, type Period, type Place, type Placed } from "./timeline.ts";
 
@@ -32,11 +33,6 @@ function numbersOf<Numbers extends number[]>(token: string, { id }: Header, firs
   if (isValid && (file === id || file === 0)) return numbers as Numbers;
   throw new PageTokenError("invalid page_token: it is not from the history of this node; begin with the first page");
 }
-
-type Selection = Pick<HistoryQuery, "prefix" | "visible"> & { readonly lock?: string };
-
-const selects = ({ lock, prefix, visible }: Selection, name: string): boolean =>
-  (lock ? name === lock : name.startsWith(prefix)) && isWithin(name, visible);
 
 /** The gap for a tally, if it may concern the selection. It has counts only if all its locks are selected. */
 function countedGaps(selection: Selection, tally: HistoryTally): HistoryGap[] {
@@ -144,6 +140,20 @@ export function list(timelines: Timelines, header: Header, query: HistoryQuery):
   ]);
   const next = last === null ? "" : [id, serialMax, listRemovedUntil, last.since, last.serial].join(".");
   return { records, gaps, next };
+}
+
+/** Leaves out the holds whose end is stored. It reads only the rows that begin together with one of them. */
+export function withoutEnded(timelines: Timelines, holds: readonly HoldRecord[]): HoldRecord[] {
+  const ended = new Set<string>();
+  const beginnings = new Map(holds.map((hold) => [`${hold.beganAt} ${hold.lock}`, hold]));
+  for (const { lock, beganAt } of beginnings.values()) {
+    const moment = { since: beganAt, until: beganAt };
+    for (const { row } of newestFirst(tiers.flatMap((tier) => timelines[tier].candidates(lock, moment)))) {
+      if (row.beganAt < beganAt) break;
+      if (row.type === "hold") ended.add(`${row.token} ${row.lock}`);
+    }
+  }
+  return holds.filter(({ token, lock }) => !ended.has(`${token} ${lock}`));
 }
 
 const figures = { waited: "waitedMs", refusals: "refusals", losses: "losses" } as const;

@@ -13,6 +13,7 @@ import {
   type HistoryQuery,
   type HistoryRecord,
   type HistoryTally,
+  type HoldRecord,
   historyPosition,
   type RankPage,
   type RankQuery,
@@ -31,7 +32,7 @@ import {
   writeHeader,
 } from "./contents.ts";
 import { HistoryFile, pageBytes } from "./file.ts";
-import { list, rank } from "./queries.ts";
+import { list, rank, withoutEnded } from "./queries.ts";
 import type { Period, Timeline } from "./timeline.ts";
 
 export interface HistoryLimits {
@@ -121,6 +122,10 @@ export class HistoryStore {
 
   list(query: HistoryQuery): HistoryPage {
     return list(this.#timelines, readHeader(this.#file), query);
+  }
+
+  withoutEnded(holds: readonly HoldRecord[]): HoldRecord[] {
+    return withoutEnded(this.#timelines, holds);
   }
 
   rank(query: RankQuery): RankPage {

@@ -73,7 +73,7 @@ export class RecordingNode {
       const { message } = effect;
       if (message.type === "record" && !this.losesBatches) store.write(message.batch, now);
       if (message.type !== "query" || message.query.type !== "history") continue;
-      const page = joinedPage(message.query, message.lasting, (query) => store.list(query));
+      const page = joinedPage(message.query, message.lasting, store);
       return { ...page, gaps: [...page.gaps, ...unwrittenGaps(store.position(), message.lasting.index, now)] };
     }
     return null;

@@ -7,7 +7,7 @@ import { openHoldsMax } from "../../../../../src/actors/lock/history/lasting-hol
 import { waitAlarm } from "../../../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, applyWrite, nextEntry, noop, receive, snapshotOf, writeCommand } from "../build.ts";
 import { acquireAll, alarmEntry, cancel, endLease, forceRelease, releaseAll, shared } from "../queue-build.ts";
-import { queryOf, RecordingNode, withStore } from "./build.ts";
+import { queryOf, RecordingNode, textOf, withStore } from "./build.ts";
 
 const test = suite("the recorder of the history");
 
@@ -195,7 +195,56 @@ for (const limit of [1, 2, 3, 6]) {
   });
 }
 
-scenario("lasting holds are selected by name, prefix, rights and time", (node) => {
+scenario("a file that is ahead of the table says which holds last", (node, restart) => {
+  const [behind, restoring] = [restart(), restart()];
+  behind.replay(node.log);
+  for (const slice of snapshotOf(behind.state).slice(0, -1)) restoring.receive({ type: "restore", slice });
+  assert.equal(behind.lines(), ["x anna 10-"]);
+  node.write(20, releaseAll(1, 1));
+  node.write(30, acquireAll(2, "x"));
+  node.flush();
+  for (const each of [behind, restoring]) {
+    assert.equal(each.page().records.map(textOf), ["x bert 30-", "x anna 10-20 released"]);
+  }
+  assert.equal(behind.lines({ since: wallTime(21_000), until: wallTime(29_000) }), []);
+});
+
+scenario("the file of a longer log hides no holder while it cannot be written", (_, restart) => {
+  const other = restart();
+  other.losesBatches = true;
+  other.write(50, acquire("z", "new"));
+  assert.equal(other.page().records.map(textOf), ["z new 50-"]);
+});
+
+for (const others of [0, openHoldsMax]) {
+  for (const lagging of ["first", "later", "first and later"]) {
+    scenario(`a hold is listed once if the table is behind at ${lagging} pages (${others} more)`, (node, restart) => {
+      for (let lock = 0; lock < others; lock += 1) node.write(11, acquireAll(2, `many/${lock}`));
+      for (const lock of ["a1", "a2", "a3", "a4", "a5"]) node.write(12, acquire(lock, "job"));
+      const behind = restart();
+      behind.replay(node.log);
+      const pageOf = (which: string, after: string) => {
+        node.flush();
+        return (lagging.includes(which) ? behind : node).page({ prefix: "a", limit: 2, after });
+      };
+      for (const lock of ["a1", "a3"]) node.write(13, forceRelease(lock));
+      let page = pageOf("first", "");
+      const records = [...page.records];
+      for (const lock of ["a2", "a5"]) node.write(14, forceRelease(lock));
+      node.write(15, acquire("a6", "job"));
+      while (page.next !== "") {
+        page = pageOf("later", page.next);
+        records.push(...page.records);
+      }
+      assert.equal(
+        records.map(({ lock, endedAt }) => `${lock} ${endedAt}`),
+        ["a2 null", "a4 null", "a5 14000", "a3 13000", "a1 13000"],
+      );
+    });
+  }
+}
+
+scenario("lasting holds of the table and the file are selected by name, prefix, rights and time", (node, restart) => {
   for (const lock of ["w", "x1", "x2", "y"]) node.write(20, acquireAll(2, lock));
   const queries = [
     { lock: "x" },
@@ -204,15 +253,10 @@ scenario("lasting holds are selected by name, prefix, rights and time", (node) =
     { lock: "x", visible: ["y"] },
     { until: wallTime(19_999) },
   ];
-  assert.equal(
-    queries.map((query) =>
-      node
-        .page(query)
-        .records.map(({ lock }) => lock)
-        .join(),
-    ),
-    ["x", "x,x1,x2", "w,x2", "", "x"],
-  );
+  for (const each of [node, restart()]) {
+    const locks = queries.map((query) => each.page(query).records.map(({ lock }) => lock));
+    assert.equal(locks.map(String), ["x", "x,x1,x2", "w,x2", "", "x"]);
+  }
 });
 
 scenario("a gap covers the missed time even if the clock of a former leader was ahead", (node) => {
