@@ -5,6 +5,9 @@ import type { LockError, LockErrorCode } from "../client/index.ts";
 
 export const exitCodes = {
   done: 0,
+  /** `history --expect-success`: CRITICAL and UNKNOWN, as for the plugins of Nagios. */
+  noSuccess: 2,
+  unknownSuccess: 3,
   /** The lock was not acquired, the token is not current, or the object does not exist. */
   notAcquired: 11,
   /** A lock was held and then lost. */

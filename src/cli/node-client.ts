@@ -127,6 +127,15 @@ function stateWithin(client: Client, withinMs: number): Promise<"ready" | "faile
   });
 }
 
+/** Whether the endpoint accepts a connection within this time. */
+export function isReachable(shared: GlobalOptions, endpoint: string, withinMs: number): Promise<boolean> {
+  const connected = withNode(shared, endpoint, {}, async ({ client }) => {
+    if ((await stateWithin(client, withinMs)) !== "ready") throw unavailable(noResponse);
+    return true;
+  });
+  return Promise.race([connected.catch(() => false), pause(withinMs, false)]);
+}
+
 /** A change waits for the leader, which may have to wait for a quorum. */
 const askMsMax = 15_000;
 const rateLimitedPauseMs = 200;

@@ -105,7 +105,7 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
     case "ranking":
       return <RankingView route={route} />;
     case "history":
-      return <HistoryView route={route} />;
+      return <HistoryView route={route} cluster={cluster.value} />;
     case "clients":
       return <ClientsView route={route} usage={usage} />;
     case "client":

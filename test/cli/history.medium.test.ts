@@ -93,6 +93,27 @@ test("if a node fails between pages, the whole answer comes from the next", asyn
   assert.equal([node_id, records.map(({ owner }: HistoryRecord) => owner)], ["n1", ["y"]]);
 });
 
+test("another node fills a gap, and a hold that both have appears once", async () => {
+  const gaps = [{ kind: GapKind.GAP_KIND_AWAY, sinceMs: atMs, untilMs: atMs + 9_000n }];
+  const behind = { gaps, records: [{ ...hold("x"), endedAtMs: undefined }] };
+  const whole = { records: [hold("x"), { ...hold("y"), lock: "b" }] };
+  const { stdout } = await run("history --prefix", [behind], [null], [whole]);
+  assert.match(stdout, /^history of \* on n0, n2, .*\nNAME.*\na .* x .*at most.*\nb .* y .*\n$/, stdout);
+});
+
+test("an absence is an outage if all members share it, and nothing if one had a leader", async () => {
+  const absent = (ms: bigint): Pages => [
+    { presence: { sinceMs: 1n, members: 2, absences: ms ? [{ sinceMs: atMs, untilMs: atMs + ms }] : [] } },
+  ];
+  for (const [other, expected] of [
+    [absent(9_000n), /lock\noutage from .*03:00:00.* to .*03:00:09.*\n$/],
+    [absent(0n), /lock\n$/],
+    [[{}], /lock\naway from .* to .*03:01:00.*: n0 had no leader.*\n$/],
+  ] as const) {
+    assert.match((await run("history a", absent(60_000n), other)).stdout, expected);
+  }
+});
+
 test("pages of two nodes behind one address are refused", async () => {
   const { code, stdout, stderr } = await run("history a", [{}, { nodeId: "other" }]);
   assert.equal([code, stdout], [70, ""]);

@@ -708,6 +708,9 @@ export type StorageToLock = KindOf<typeof storageToLock>;
 
 // Lock → history → gateway.
 
+/** Tells the history when this node cannot serve. */
+const peersToHistory = { contact: { hasLeader: flag, members: integer } };
+
 const lockToHistory = {
   /** Gets no response. A batch that cannot be written becomes a gap. */
   record: { batch: historyBatch },
@@ -763,6 +766,7 @@ export const channelMessages = {
     gateway: peersToGateway,
     region: peersToRegion,
     founding: peersToFounding,
+    history: peersToHistory,
   },
   lock: {
     raft: lockToRaft,

@@ -11,6 +11,7 @@ import {
   oneOf,
   optional,
   record,
+  tagged,
   term,
   text,
   time,
@@ -45,6 +46,7 @@ const recordRows = {
       /** Null if the hold still lasts, or if this node has missed its end. */
       how: nullable(oneOf("end of a hold", { released: 0, expired: 1, revoked: 2, forced: 3 })),
       forcedBy: text,
+      /** Why it was forced. Otherwise how the command of `lockmgr run` has ended, if that is known. */
       reason: text,
     },
   },
@@ -148,8 +150,18 @@ export const historyQueryFields = { lock: text, ...selection };
 export const historyQuery = record(historyQueryFields);
 export type HistoryQuery = ValueOf<typeof historyQuery>;
 
+/** The periods after `since` in which this node had no leader or did not run, by its own clock. */
+const presenceFields = { since: time, absences: list(record({ since: time, until: time })) };
+export const historyPresence = record(presenceFields);
+export type HistoryPresence = ValueOf<typeof historyPresence>;
+
 /** `next` is empty on the last page. */
-export const historyPageFields = { records: list(historyRecord), gaps: list(historyGap), next: text };
+export const historyPageFields = {
+  presence: tagged(1, record({ ...presenceFields, members: integer })),
+  records: list(historyRecord),
+  gaps: list(historyGap),
+  next: text,
+};
 export const historyPage = record(historyPageFields);
 export type HistoryPage = ValueOf<typeof historyPage>;
 

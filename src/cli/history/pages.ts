@@ -14,7 +14,7 @@ interface Page {
   readonly nodeId: string;
 }
 
-interface Answer<Response, Item> {
+export interface Answer<Response, Item> {
   readonly first: Response;
   /** At most `--limit`. */
   readonly items: readonly Item[];

@@ -45,16 +45,20 @@ export function writeRecords(output: Output, records: readonly HistoryRecord[], 
     MODE: modeOf,
     TOKEN: ({ what }) => (what?.$case === "hold" ? String(what.value.token) : ""),
     WAITED: ({ waitedMs }) => (waitedMs === 0n ? "" : formatDuration(Number(waitedMs))),
-    OUTCOME: (record) => {
-      if (record.what === undefined) return "unknown";
-      return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
-    },
+    OUTCOME: outcomeText,
   };
   const rows = records.map((record) => Object.values(columns).map((cellOf) => cellOf(record)));
   writeTable(output, Object.keys(columns), rows);
 }
 
-function holdText({ beganAtMs, endedAtMs }: HistoryRecord, { how, forcedBy, reason }: HistoryHold): string {
+export function outcomeText(record: HistoryRecord): string {
+  if (record.what === undefined) return "unknown";
+  return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
+}
+
+function holdText({ beganAtMs, endedAtMs }: HistoryRecord, hold: HistoryHold): string {
+  const { how, forcedBy, exitCode, signal } = hold;
+  const reason = exitCode === undefined ? (signal ?? hold.reason) : `exit code ${exitCode}`;
   if (endedAtMs === undefined) return "still held";
   const held = formatDuration(Number(endedAtMs - beganAtMs));
   if (how === Ending.ENDING_UNSPECIFIED) return `held for at most ${held}; this node missed the end`;

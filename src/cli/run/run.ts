@@ -9,7 +9,7 @@ import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../cli
 import { argument, type Call, durationOf, textOf, waitOf } from "../command.ts";
 import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
-import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
+import { CommandError, exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped, reportQueued } from "../output.ts";
 import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
@@ -94,6 +94,9 @@ export async function run(call: Call): Promise<number> {
     isStarted = true;
     const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
+    // The release follows in the same stream without waiting, so a failure costs only the record in the history.
+    const { metadata = "" } = ownerAndMetadata(call);
+    lock.proclaim(`${metadata}\0lockmgr run: ${commandEndOf(plan, ending, lock)}`).catch(() => undefined);
     await Promise.race([lock.release(), sleep(releaseMsMax, undefined, { ref: false })]);
     return exitCodeOf(plan, ending, { lock, wasTaken });
   } catch (error) {
@@ -257,6 +260,17 @@ async function hold(
     clearTimeout(longestHold);
     stopListening();
     lock.signal.removeEventListener("abort", onLost);
+  }
+}
+
+/** A command that `run` has stopped is no success, even if it exits with 0. */
+function commandEndOf(plan: Plan, ending: Ending, lock: Lock): string {
+  const { outcome } = ending;
+  if (outcome.type === "gone" && outcome.signal !== null) return `signal ${outcome.signal}`;
+  try {
+    return `exit code ${exitCodeOf(plan, ending, { lock, wasTaken: false })}`;
+  } catch (error) {
+    return `exit code ${failureOf(error).exitCode}`;
   }
 }
 

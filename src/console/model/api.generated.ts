@@ -857,6 +857,19 @@ export interface components {
       /** @description What to do, for people. */
       readonly remedy: string;
     };
+    /** @description At least five seconds in which a node had no leader or did not run, by its own clock. */
+    readonly HistoryAbsence: {
+      /**
+       * Format: int64
+       * @description Its first moment.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description Its last moment.
+       */
+      readonly until_ms: number;
+    };
     /** @description Attempts that have failed in the same way. */
     readonly HistoryAttempts: {
       /** @description How they have failed. */
@@ -914,6 +927,28 @@ export interface components {
       readonly forced_by: string;
       /** @description The reason that was given for that. */
       readonly reason: string;
+      /**
+       * Format: int64
+       * @description The exit code of `lockmgr run`; absent if none was recorded.
+       */
+      readonly exit_code?: number;
+      /** @description Instead of an exit code: the signal that has ended the command, such as "SIGKILL". */
+      readonly signal?: string;
+    };
+    /** @description When a node had a leader. A period in which all members were absent is an outage. */
+    readonly HistoryPresence: {
+      /**
+       * Format: int64
+       * @description The node knows nothing about its absences before this time.
+       */
+      readonly since_ms: number;
+      /** @description The absences that overlap the requested period, the oldest first. */
+      readonly absences: readonly components["schemas"]["HistoryAbsence"][];
+      /**
+       * Format: int64
+       * @description The current number of members of the cluster; 0 if it is unknown.
+       */
+      readonly members: number;
     };
     /** @description A hold, or failed attempts of one owner. */
     readonly HistoryRecord: {
@@ -1094,6 +1129,8 @@ export interface components {
       readonly next_page_token: string;
       /** @description The node that has answered. */
       readonly node_id: string;
+      /** @description When this node could not serve. Only on the first page, and absent if the node does not know. */
+      readonly presence?: components["schemas"]["HistoryPresence"];
     };
     /** @description A page of the waiting requests of a lease. */
     readonly ListLeaseWaitersResponse: {

@@ -15,6 +15,7 @@ export interface LockHistory {
   /** The holds that still last, and then the others by their beginnings, the latest first. */
   readonly records: readonly HistoryRecord[];
   readonly gaps: readonly Gap[];
+  readonly presence?: HistoryPage["presence"];
 }
 
 export const recordsMax = 3_000;
@@ -36,18 +37,39 @@ export async function readHistory(
   /** Several pages can name the same gap. */
   const gaps = new Map<string, Gap>();
   let token = "";
+  let known: Pick<LockHistory, "presence"> = {};
   for (let pages = 0; pages < pagesMax && records.length < recordsMax; pages += 1) {
     const page = await get(withQuery("v1/history", { ...query, page_token: token }));
+    if (page.presence) known = { presence: page.presence };
     records.push(...page.records);
     for (const gap of page.gaps) gaps.set(JSON.stringify(gap), gap);
     token = page.next_page_token;
-    if (token === "") return { sinceMs, untilMs, records, gaps: [...gaps.values()] };
+    if (token === "") return { sinceMs, untilMs, records, gaps: [...gaps.values()], ...known };
   }
   // A hold that has begun before all these records can last until the first exclusive hold among them.
   const first = records.findLast(({ hold, mode, ended_at_ms }) => hold && mode === "exclusive" && ended_at_ms);
   const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: first?.began_at_ms ?? untilMs };
-  return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread] };
+  return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread], ...known };
 }
+
+/** Leaves out the empty time before the first record or absence, apart from a margin. */
+export function fitted(history: LockHistory): LockHistory {
+  const { records, presence, untilMs } = history;
+  if (records.length === 0) return history;
+  const firstMs = Math.min(
+    ...records.map((record) => record.began_at_ms - (record.hold ? record.waited_ms : 0)),
+    ...(presence?.absences ?? []).map((absence) => absence.since_ms),
+    untilMs,
+  );
+  return { ...history, sinceMs: Math.max(history.sinceMs, firstMs - Math.max(1_000, (untilMs - firstMs) / 10)) };
+}
+
+/** One sentence for each of the latest absences. Only the single member of a cluster knows that it was an outage. */
+export const describeAbsences = ({ presence }: LockHistory): string[] =>
+  (presence?.absences ?? []).slice(-5).map(({ since_ms: sinceMs, until_ms: untilMs }) => {
+    const cause = presence?.members === 1 ? "the service was down" : "this node had no leader or did not run";
+    return `From ${dateAndTime(sinceMs)} to ${dateAndTime(untilMs)}, ${cause}.`;
+  });
 
 export interface HistoryLane {
   readonly owners: readonly string[];

@@ -3,7 +3,7 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { counted, dateAndTime, span } from "../model/format.ts";
-import { describeGaps, type LockHistory, lanesOf, outcomeOf } from "../model/history.ts";
+import { describeGaps, fitted, type LockHistory, lanesOf, outcomeOf } from "../model/history.ts";
 import type { HistoryRecord } from "../model/responses.ts";
 import { visibleName } from "../model/text.ts";
 import { Legend } from "./timeline.tsx";
@@ -25,8 +25,8 @@ function describe(record: HistoryRecord): string {
 }
 
 /** There can be thousands of bars, so they are drawn only when the history has been read again. */
-export const HistoryTimeline = ({ history }: { history: LockHistory }): JSX.Element =>
-  useMemo(() => draw(history), [history]);
+export const HistoryTimeline = ({ history, fits }: { history: LockHistory; fits: boolean }): JSX.Element =>
+  useMemo(() => draw(fits ? fitted(history) : history), [history, fits]);
 
 function draw({ sinceMs, untilMs, records, gaps }: LockHistory): JSX.Element {
   const percent = (atMs: number): number => 100 * Math.min(1, Math.max(0, (atMs - sinceMs) / (untilMs - sinceMs)));

@@ -4,9 +4,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useLockHistory } from "../live.ts";
 import { age, dateAndTime, span, timeOfDay } from "../model/format.ts";
-import { type LockHistory, outcomeOf } from "../model/history.ts";
-import type { HistoryRecord } from "../model/responses.ts";
-import { linkTo, type Route } from "../model/routes.ts";
+import { describeAbsences, type LockHistory, outcomeOf } from "../model/history.ts";
+import { nodesOf } from "../model/nodes.ts";
+import type { Cluster, HistoryRecord } from "../model/responses.ts";
+import { dayMs, linkTo, type Route } from "../model/routes.ts";
 import { visibleName } from "../model/text.ts";
 import { HistoryTimeline } from "../parts/history-timeline.tsx";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
@@ -20,7 +21,12 @@ const filters = [
   ["lost", "Losses"],
 ] as const;
 
-export function HistoryView({ route }: { route: Extract<Route, { view: "history" }> }): JSX.Element {
+interface Props {
+  readonly route: Extract<Route, { view: "history" }>;
+  readonly cluster: Cluster | null;
+}
+
+export function HistoryView({ route, cluster }: Props): JSX.Element {
   const history = useLockHistory(route.name, route);
   return (
     <>
@@ -31,13 +37,35 @@ export function HistoryView({ route }: { route: Extract<Route, { view: "history"
       <Panel title="Timeline" note={history.value && `Read at ${timeOfDay(history.atMs)}`} live={history}>
         {(value) => (
           <>
-            <HistoryTimeline history={value} />
+            <HistoryTimeline history={value} fits={route.spanMs === dayMs && route.untilMs === 0} />
             <Gaps gaps={value.gaps} />
+            {describeAbsences(value).map((text) => (
+              <p key={text} class="notice warn">
+                {text}
+              </p>
+            ))}
+            {value.gaps.length + describeAbsences(value).length > 0 && <OtherNodes route={route} cluster={cluster} />}
           </>
         )}
       </Panel>
       {history.value !== null && <Records history={history.value} />}
     </>
+  );
+}
+
+function OtherNodes({ route, cluster }: Props): JSX.Element | null {
+  const others = (cluster ? nodesOf(cluster) : []).filter(({ isReachable, consoleUrl }) => isReachable && consoleUrl);
+  if (others.length === 0) return null;
+  return (
+    <p class="notice">
+      Other nodes may know more:
+      {others.map(({ id, consoleUrl }) => (
+        <span key={id}>
+          {" "}
+          <a href={`${consoleUrl}${linkTo(route)}`}>{id}</a>
+        </span>
+      ))}
+    </p>
   );
 }
 
@@ -83,7 +111,8 @@ const blockers = { holder: "held by", delay: "lock-delay or minimum hold after",
 
 function Details({ record: { hold, attempts } }: { record: HistoryRecord }): JSX.Element {
   if (attempts === undefined) {
-    return <Metadata text={[visibleName(hold?.forced_by ?? ""), hold?.reason].filter(Boolean).join(": ")} />;
+    const end = hold?.exit_code === undefined ? hold?.signal : `exit code ${hold.exit_code}`;
+    return <Metadata text={[visibleName(hold?.forced_by ?? ""), hold?.reason, end].filter(Boolean).join(": ")} />;
   }
   const { blocker_kind: kind, blocker_owner: owner, blocker_token: token } = attempts;
   if (kind === "unspecified") return <div class="cause">blocked at another of its locks</div>;

@@ -52,6 +52,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
         </Tile>
       </dl>
       <Warnings cluster={cluster} />
+      {cluster.value && <FollowerNote cluster={cluster.value} />}
       <Charts />
       <Panel
         title="Nodes"
@@ -94,6 +95,17 @@ const Warnings = ({ cluster }: { cluster: Live<Cluster> }): JSX.Element => (
     }
   </Panel>
 );
+
+function FollowerNote({ cluster }: { cluster: Cluster }): JSX.Element | null {
+  const leader = nodesOf(cluster).find(({ id }) => id === cluster.leader);
+  if (leader === undefined || leader.isSelf) return null;
+  return (
+    <p class="muted">
+      These rates count only the requests to this node. Most clients use{" "}
+      {leader.consoleUrl === null ? "the leader" : <a href={leader.consoleUrl}>the leader</a>}.
+    </p>
+  );
+}
 
 function Charts(): JSX.Element {
   const activity = usePoll<Activity>("v1/activity", slowPollMs);

@@ -1,6 +1,7 @@
 // The history actor: it queues the batches and queries of the lock actor for the history file. No other actor waits
 // for it, and it never stops the node. It drops batches that cannot be written, and the file shows them as a gap.
 
+import { dirname, join } from "node:path";
 import type { HistoryBatch } from "../../actors/formats/history.ts";
 import type { Result } from "../../actors/formats/operations.ts";
 import { bytesOf } from "../../actors/rules/limits.ts";
@@ -8,6 +9,7 @@ import { mebi } from "../../config/kinds.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
 import type { Question } from "./jobs.ts";
 import { historyPathIn } from "./path.ts";
+import { Presence } from "./presence.ts";
 import { type HistoryTasks, historyTasks } from "./tasks.ts";
 
 export const queuedBytesMax = 16 * mebi;
@@ -49,6 +51,10 @@ export class HistoryActor implements IoActor<"history"> {
   /** Null until the node has the lock of DATA_DIR, and if it keeps no history. */
   #file: HistoryTasks | null = null;
   #working: Promise<void> | null = null;
+  /** Null until its file has been read. */
+  #presence: Presence | null = null;
+  #saving: Promise<void> | null = null;
+  #contact = { hasLeader: false, members: 0 };
   #ticksHeld = 0;
   /** Since the last task began. */
   #ticks = 0;
@@ -59,10 +65,16 @@ export class HistoryActor implements IoActor<"history"> {
     const { dataDir, config } = context.settings;
     const limits = config.node.history;
     if (limits === undefined) return;
-    void context.nodeStarted().then(() => {
+    void context.nodeStarted().then(async () => {
       const onReplaced = (): void => void this.#counts.filesReplaced++;
       this.#file = historyTasks({ ...limits, dataDir, path: historyPathIn(dataDir), log: context.log, onReplaced });
       if (this.#questions.length > 0) this.#work();
+      const presence = new Presence(join(dirname(historyPathIn(dataDir)), "absences"));
+      await presence.load().catch(({ code, message }: NodeJS.ErrnoException) => {
+        if (code !== "ENOENT") context.log.warn({ reason: message }, "cannot read the earlier absences of this node");
+      });
+      this.#presence = presence;
+      this.#notePresence();
     });
   }
 
@@ -70,7 +82,11 @@ export class HistoryActor implements IoActor<"history"> {
 
   readonly receive = (message: IoMessage<"history">): void => {
     if (message.type === "record") this.#onBatch(message.batch);
-    else if (this.#questions.length >= questionsMax) this.#respond(message, { type: "refused", refusal: "overloaded" });
+    else if (message.type === "contact") {
+      this.#contact = message;
+      this.#notePresence();
+    } else if (this.#questions.length >= questionsMax)
+      this.#respond(message, { type: "refused", refusal: "overloaded" });
     else {
       this.#questions.push(message);
       this.#work();
@@ -78,6 +94,7 @@ export class HistoryActor implements IoActor<"history"> {
   };
 
   readonly tick = (): void => {
+    this.#notePresence();
     this.#ticks++;
     if (this.#batches.length > 0) this.#ticksHeld++;
     if (this.#stopping !== null) {
@@ -95,9 +112,28 @@ export class HistoryActor implements IoActor<"history"> {
     const timeout = new Promise<void>((giveUp) => {
       this.#stopping = { ticksLeft: ticks.stop, giveUp };
     });
-    await Promise.race([this.#working, timeout]);
+    await Promise.race([Promise.all([this.#working, this.#saving]), timeout]);
     await this.#file?.close();
   };
+
+  #notePresence(): void {
+    if (this.#presence === null || !this.#contact.hasLeader || this.#stopping !== null) return;
+    this.#presence.noteLeader(Date.now());
+    // The next tick tries again. The history file is in the same folder, and its failures are warnings.
+    this.#saving ??= this.#presence
+      .save()
+      .catch(({ message }: Error) => this.#context.log.debug({ reason: message }, "cannot write the absences"))
+      .finally(() => {
+        this.#saving = null;
+      });
+  }
+
+  #withPresence({ query }: Question, result: Result): Result {
+    const known = this.#presence?.at(Date.now());
+    if (!known || result.type !== "historyPage" || query.after !== "") return result;
+    const absences = known.absences.filter(({ since, until }) => since <= query.until && until >= query.since);
+    return { ...result, presence: { since: known.since, absences, members: this.#contact.members } };
+  }
 
   #onBatch(batch: HistoryBatch): void {
     if (this.#queuedBytes >= queuedBytesMax) {
@@ -143,7 +179,7 @@ export class HistoryActor implements IoActor<"history"> {
       this.#context.log.warn({ reason: reply.reason }, "cannot read the history");
       this.#respond(question, unreadable);
     } else if (reply.result !== null) {
-      this.#respond(question, reply.result);
+      this.#respond(question, this.#withPresence(question, reply.result));
     }
   }
 

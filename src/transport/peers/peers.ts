@@ -278,15 +278,20 @@ export async function startPeers(
     log.warn({ peers: others }, `RAFT_PEERS lists nodes that are not members: ${remedy}`);
   }
 
+  function reportContact(): void {
+    post("history", { type: "contact", hasLeader, members: identity?.membership?.members.length ?? 0 });
+  }
+
   function receive(message: IoMessage<"peers">): void {
     const way = "to" in message ? connections.to(message.to) : undefined;
     switch (message.type) {
       case "members":
         post("founding", message);
-        return onMembers(message);
+        onMembers(message);
+        return reportContact();
       case "led":
         hasLeader = message.hasLeader;
-        break;
+        return reportContact();
       case "dataLost":
         return log.warn({ member: message.node }, lossMessages[message.problem]);
       case "answer":

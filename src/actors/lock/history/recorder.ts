@@ -97,6 +97,10 @@ export function takeBatch(recorder: Recorder, table: Table): HistoryBatch {
 const longHoldMs = 10_000;
 const longWaitMs = 1000;
 
+/** `lockmgr run` appends how its command has ended, behind a NUL, which no argument of a program can contain. */
+const commandEndIn = (metadata: string): string =>
+  /\0lockmgr run: (exit code \d{1,3}|signal SIG[A-Z\d]{1,12})$/.exec(metadata)?.[1] ?? "";
+
 /** Adds a hold that the current entry ends. Its lease must still be in the table. */
 export function addHold(
   recorder: Recorder,
@@ -109,7 +113,7 @@ export function addHold(
   hold.index = end.index;
   hold.how = end.how;
   hold.forcedBy = end.forcedBy;
-  hold.reason = end.reason;
+  hold.reason = end.how === "forced" ? end.reason : commandEndIn(record.terms?.metadata ?? "");
   const isLong = hold.endedAt - hold.beganAt >= longHoldMs || hold.waitedMs >= longWaitMs;
   addRecord(recorder, hold, isLong || end.how !== "released" || record.terms?.hold !== undefined);
 }

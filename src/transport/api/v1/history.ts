@@ -70,6 +70,11 @@ type Context = Pick<RequestContext, "settings" | "wallNow">;
 
 export const toHistoryPage = (page: domain.HistoryPage, context: Context): ListHistoryResponse => ({
   records: page.records.map(toRecord),
+  presence: page.presence && {
+    sinceMs: BigInt(page.presence.since),
+    absences: page.presence.absences.map(({ since, until }) => ({ sinceMs: BigInt(since), untilMs: BigInt(until) })),
+    members: page.presence.members,
+  },
   ...toPage(page, context),
 });
 
@@ -127,8 +132,14 @@ const toHold = ({ token, how, forcedBy, reason }: domain.HoldRecord) => ({
   token: BigInt(token),
   how: how === null ? Ending.ENDING_UNSPECIFIED : endings[how],
   forcedBy,
-  reason,
+  ...(how === "forced" ? { reason } : toCommandEnd(reason)),
 });
+
+function toCommandEnd(reason: string): { reason: string; exitCode?: number; signal?: string } {
+  const [, code, signal] = /^(?:exit code (\d+)|signal (\w+))$/.exec(reason) ?? [];
+  if (code !== undefined) return { reason: "", exitCode: Number(code) };
+  return signal === undefined ? { reason } : { reason: "", signal };
+}
 
 const attemptEnds = {
   refused: AttemptEnd.ATTEMPT_END_REFUSED,

@@ -148,6 +148,26 @@ export interface ListHistoryResponse {
   nextPageToken: string;
   /** The node that has answered. */
   nodeId: string;
+  /** When this node could not serve. Only on the first page, and absent if the node does not know. */
+  presence?: HistoryPresence | undefined;
+}
+
+/** When a node had a leader. A period in which all members were absent is an outage. */
+export interface HistoryPresence {
+  /** The node knows nothing about its absences before this time. */
+  sinceMs: bigint;
+  /** The absences that overlap the requested period, the oldest first. */
+  absences: HistoryAbsence[];
+  /** The current number of members of the cluster; 0 if it is unknown. */
+  members: number;
+}
+
+/** At least five seconds in which a node had no leader or did not run, by its own clock. */
+export interface HistoryAbsence {
+  /** Its first moment. */
+  sinceMs: bigint;
+  /** Its last moment. */
+  untilMs: bigint;
 }
 
 /** A hold, or failed attempts of one owner. */
@@ -189,6 +209,10 @@ export interface HistoryHold {
   forcedBy: string;
   /** The reason that was given for that. */
   reason: string;
+  /** The exit code of `lockmgr run`; absent if none was recorded. */
+  exitCode?: number | undefined;
+  /** Instead of an exit code: the signal that has ended the command, such as "SIGKILL". */
+  signal?: string | undefined;
 }
 
 /** Attempts that have failed in the same way. */
@@ -371,7 +395,7 @@ export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
 };
 
 function createBaseListHistoryResponse(): ListHistoryResponse {
-  return { records: [], gaps: [], nextPageToken: "", nodeId: "" };
+  return { records: [], gaps: [], nextPageToken: "", nodeId: "", presence: undefined };
 }
 
 export const ListHistoryResponse: MessageFns<ListHistoryResponse> = {
@@ -387,6 +411,9 @@ export const ListHistoryResponse: MessageFns<ListHistoryResponse> = {
     }
     if (message.nodeId !== "") {
       writer.uint32(34).string(message.nodeId);
+    }
+    if (message.presence !== undefined) {
+      HistoryPresence.encode(message.presence, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -434,6 +461,148 @@ export const ListHistoryResponse: MessageFns<ListHistoryResponse> = {
             }
 
             message.nodeId = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.presence = HistoryPresence.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryPresence(): HistoryPresence {
+  return { sinceMs: 0n, absences: [], members: 0 };
+}
+
+export const HistoryPresence: MessageFns<HistoryPresence> = {
+  encode(message: HistoryPresence, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== 0n) {
+      if (BigInt.asIntN(64, message.sinceMs) !== message.sinceMs) {
+        throw new globalThis.Error("value provided for field message.sinceMs of type int64 too large");
+      }
+      writer.uint32(8).int64(message.sinceMs);
+    }
+    for (const v of message.absences) {
+      HistoryAbsence.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.members !== 0) {
+      writer.uint32(24).uint32(message.members);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryPresence {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryPresence();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sinceMs = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.absences.push(HistoryAbsence.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.members = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryAbsence(): HistoryAbsence {
+  return { sinceMs: 0n, untilMs: 0n };
+}
+
+export const HistoryAbsence: MessageFns<HistoryAbsence> = {
+  encode(message: HistoryAbsence, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== 0n) {
+      if (BigInt.asIntN(64, message.sinceMs) !== message.sinceMs) {
+        throw new globalThis.Error("value provided for field message.sinceMs of type int64 too large");
+      }
+      writer.uint32(8).int64(message.sinceMs);
+    }
+    if (message.untilMs !== 0n) {
+      if (BigInt.asIntN(64, message.untilMs) !== message.untilMs) {
+        throw new globalThis.Error("value provided for field message.untilMs of type int64 too large");
+      }
+      writer.uint32(16).int64(message.untilMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryAbsence {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryAbsence();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sinceMs = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.untilMs = reader.int64() as bigint;
             continue;
           }
         }
@@ -604,7 +773,7 @@ export const HistoryRecord: MessageFns<HistoryRecord> = {
 };
 
 function createBaseHistoryHold(): HistoryHold {
-  return { token: 0n, how: 0, forcedBy: "", reason: "" };
+  return { token: 0n, how: 0, forcedBy: "", reason: "", exitCode: undefined, signal: undefined };
 }
 
 export const HistoryHold: MessageFns<HistoryHold> = {
@@ -623,6 +792,12 @@ export const HistoryHold: MessageFns<HistoryHold> = {
     }
     if (message.reason !== "") {
       writer.uint32(34).string(message.reason);
+    }
+    if (message.exitCode !== undefined) {
+      writer.uint32(40).uint32(message.exitCode);
+    }
+    if (message.signal !== undefined) {
+      writer.uint32(50).string(message.signal);
     }
     return writer;
   },
@@ -670,6 +845,22 @@ export const HistoryHold: MessageFns<HistoryHold> = {
             }
 
             message.reason = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.exitCode = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.signal = reader.string();
             continue;
           }
         }
