@@ -15,8 +15,10 @@ const huntMsMax = 15 * 60_000;
 
 const compiled = (path: string): URL => new URL(`dist/${path.replace(/\.ts$/, ".js")}`, root);
 
+export type Change = Pick<Mutant, "name" | "file" | "search" | "replace">;
+
 /** The text of the source file with the bug in it. Throws unless the text to replace occurs exactly once. */
-export function mutated({ name, file, search, replace = "" }: Mutant): string {
+export function mutated({ name, file, search, replace = "" }: Change): string {
   const text = readFileSync(new URL(`src/${file}`, root), "utf8");
   const places = text.split(search).length - 1;
   if (places !== 1) throw new Error(`${name}: ${file} contains the text to replace ${places} times instead of once`);

@@ -1,0 +1,113 @@
+// Uses a cluster, and keeps what its clients were told and what its histories have answered. It judges nothing.
+
+import { setTimeout as pause } from "node:timers/promises";
+import * as assert from "uvu/assert";
+import { at, until } from "../../support/nodes/cluster.ts";
+import type { Site } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { newProc, perform, startWorkload } from "../clients/workload.ts";
+import { operationsOf } from "../recording/recording.ts";
+import { startRecording } from "../recording/recording-check.ts";
+import type { Answer, Told } from "./rules.ts";
+
+const locks = ["a", "b", "c"];
+
+export class Observer {
+  readonly recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 2_000 });
+  readonly answers: Answer[] = [];
+  readonly #sites: readonly Site[];
+
+  constructor(sites: readonly Site[]) {
+    this.#sites = sites;
+  }
+
+  /** Takes a free lock through the first node, for longer than the run. Returns the function that releases it. */
+  async hold(lock: string): Promise<() => Promise<unknown>> {
+    const { http, nodeId: node } = at(this.#sites, 0);
+    const post = async (verb: string, body: object): Promise<unknown> => {
+      const response = await fetch(`${http}/v1/locks/${lock}:${verb}`, { method: "POST", body: JSON.stringify(body) });
+      const text = await response.text();
+      assert.ok(response.ok, text);
+      return JSON.parse(text);
+    };
+    const [proc, ttlMs] = [newProc(), 300_000];
+    let grant = { token: 0, lease_id: 0 };
+    await perform(this.recording, { proc, action: "acquire", lock, ttlMs }, async () => {
+      grant = ((await post("acquire", { owner: `client-${proc}`, ttl_ms: ttlMs })) as { granted: typeof grant })
+        .granted;
+      return { node, outcome: { kind: "ok", out: "granted", token: grant.token } };
+    });
+    const { token, lease_id } = grant;
+    return () =>
+      perform(this.recording, { proc, action: "release", lock, token }, async () => {
+        await post("release", { token, lease_id });
+        return { node, outcome: { kind: "ok", out: "released" } };
+      });
+  }
+
+  /** Null if the node is down or unavailable. The first pages are short, so that holds end between them. */
+  async read({ http, nodeId: node }: Site): Promise<Answer | null> {
+    const pages: (Answer & { readonly next_page_token: string })[] = [];
+    do {
+      const page_size = String(pages.length < 3 ? 1 : 500);
+      const query = new URLSearchParams({ page_size, page_token: pages.at(-1)?.next_page_token ?? "" });
+      const reply = await fetch(`${http}/v1/history?${query}`, { signal: AbortSignal.timeout(patienceMs) })
+        .then(async (response) => ({ status: response.status, text: await response.text() }))
+        .catch(() => null);
+      if (reply === null || reply.status === 503) return null;
+      assert.is(reply.status, 200, reply.text);
+      pages.push(JSON.parse(reply.text));
+    } while (pages.at(-1)?.next_page_token);
+    const answer = { node, records: pages.flatMap(({ records }) => records), gaps: pages.flatMap(({ gaps }) => gaps) };
+    this.answers.push(answer);
+    return answer;
+  }
+
+  /** Gets an answer from each node that must account for everything so far, because it has a new token. */
+  async settle(): Promise<void> {
+    const mark = `mark-${this.answers.length}`;
+    const release = await this.hold(mark);
+    const hasMark = async (site: Site) => (await this.read(site))?.records.some(({ lock }) => lock === mark) ?? false;
+    await Promise.all(this.#sites.map((site) => until(`${site.nodeId} lists ${mark}`, () => hasMark(site))));
+    await release();
+  }
+
+  /** Clients compete for locks, and all histories are read, until `during` ends. */
+  async underLoad(during: () => Promise<void>): Promise<void> {
+    const [recording, sites] = [this.recording, this.#sites];
+    const workload = startWorkload({
+      recording,
+      sites,
+      locks,
+      clients: 6,
+      withinMs: 1_000,
+      attemptsMax: 4,
+      pauseMs: 100,
+    });
+    let isRunning = true;
+    const readers = sites.map(async (site) => {
+      for (; isRunning; await pause(700)) await this.read(site);
+    });
+    const work = during().finally(() => {
+      isRunning = false;
+      return workload.stop();
+    });
+    await Promise.all([work, ...readers]);
+  }
+
+  told(): Told[] {
+    const { lines } = this.recording;
+    const transmissions = new Map<number, number>();
+    for (const line of lines)
+      if (line.kind === "att") transmissions.set(line.id, (transmissions.get(line.id) ?? 0) + 1);
+    const first = BigInt(lines.find((line) => line.kind === "inv")?.t ?? 0);
+    const origin = Date.now() - Number(process.hrtime.bigint() - first) / 1e6;
+    return operationsOf(this.recording).map((operation) => ({
+      ...operation,
+      owner: `client-${operation.proc}`,
+      invokedAt: origin + operation.invokedAt,
+      endedAt: origin + operation.endedAt,
+      transmissions: transmissions.get(operation.id) ?? 0,
+    }));
+  }
+}
