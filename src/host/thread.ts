@@ -106,6 +106,8 @@ type AnyRules = Partial<Record<ActorName, Partial<Record<ActorName, (message: An
 type AnyEffect = Effect<"raft">;
 interface Hosted {
   readonly name: HostedActor;
+  /** What has arrived before the actor has started. An I/O actor that starts before it may already serve clients. */
+  readonly early: AnyMessage[];
   read: (message: AnyMessage) => void;
   inspect: () => Inspection;
   stop: () => Promise<void>;
@@ -209,8 +211,6 @@ export function hostThread(options: ThreadOptions): HostedThread {
 
   async function hostIoActor(actor: Hosted, start: StartIoActor<"peers">): Promise<void> {
     const routes = channelsFrom(actor.name);
-    const pending: AnyMessage[] = [];
-    actor.read = (message) => void pending.push(message);
     const context: ActorContext<"peers"> = {
       settings: withPorts(settings, ports),
       log: options.log.child({ actor: actor.name }),
@@ -233,7 +233,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
       actor.read = () => undefined;
       await running.stop();
     };
-    for (const message of pending) actor.read(message);
+    for (const message of actor.early.splice(0)) actor.read(message);
   }
 
   async function start(): Promise<Ports> {
@@ -277,7 +277,8 @@ const withSealedCommands = (codec: Codec<AnyMessage>, message: AnyMessage): AnyM
   decode(codec, encode(codec, message), "message", true);
 
 function notStarted(name: HostedActor): Hosted {
-  return { name, read: () => undefined, inspect: () => ({}), stop: async () => undefined };
+  const early: AnyMessage[] = [];
+  return { name, early, read: (message) => void early.push(message), inspect: () => ({}), stop: async () => undefined };
 }
 
 /**

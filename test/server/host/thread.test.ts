@@ -200,6 +200,19 @@ test("messages that arrive while an I/O actor starts are delivered afterwards, i
   assert.equal(received, ["open", "forward", "reply"]);
 });
 
+test("a message to an I/O actor that starts later is not lost (a history query hung after a start)", async () => {
+  const clients = recordingClients();
+  const peers = async () =>
+    ioActor<"peers">(async ({ post }) => {
+      post("gateway", { type: "replied", from: toySettings().config.node.nodeId, results: [] });
+      await turn();
+      return { receive: () => undefined, inspect: () => ({}), stop: async () => undefined };
+    });
+  const gateway = gatewayThat(() => [send("clients", counted(1))]);
+  await stage({ peers, gateway, clients: clients.start }, { actors: ["peers", "gateway", "clients"] }).thread.start();
+  assert.equal(clients.received, [counted(1)]);
+});
+
 test("an actor gets a timeout for an expired timer, but not for a cancelled one", async () => {
   const alarms: (() => void)[] = [];
   let time = 0;
