@@ -288,7 +288,8 @@ export async function startPeers(
       case "members":
         post("founding", message);
         onMembers(message);
-        return reportContact();
+        if (hasLeader) reportContact();
+        break;
       case "led":
         hasLeader = message.hasLeader;
         return reportContact();
