@@ -651,6 +651,7 @@ const foundingNotice = oneOf("notice", {
   clusterFound: 1,
   joinedByOthers: 2,
   doubtfulCall: 3,
+  restoredWithJoin: 4,
 });
 export type FoundingNotice = ValueOf<typeof foundingNotice>;
 
@@ -707,6 +708,9 @@ export type StorageToLock = KindOf<typeof storageToLock>;
 
 // Lock → history → gateway.
 
+/** Tells the history when this node cannot serve. */
+const peersToHistory = { contact: { hasLeader: flag, members: integer } };
+
 const lockToHistory = {
   /** Gets no response. A batch that cannot be written becomes a gap. */
   record: { batch: historyBatch },
@@ -762,6 +766,7 @@ export const channelMessages = {
     gateway: peersToGateway,
     region: peersToRegion,
     founding: peersToFounding,
+    history: peersToHistory,
   },
   lock: {
     raft: lockToRaft,

@@ -777,6 +777,8 @@ export interface components {
       readonly links: readonly components["schemas"]["Link"][];
       /** @description The nodes of other clusters that members have met in the last minute; at most 8. */
       readonly strangers?: readonly components["schemas"]["Stranger"][];
+      /** @description What needs the attention of an operator. Absent if the node has an earlier version. */
+      readonly health?: components["schemas"]["Health"];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {
@@ -839,6 +841,35 @@ export interface components {
       /** @description How it ended. */
       readonly how: components["schemas"]["Ending"];
     };
+    /** @description The health of all members, from the reports that they send each other every five seconds. */
+    readonly Health: {
+      /** @description Empty only if every member has reported, and none has a problem. */
+      readonly warnings: readonly components["schemas"]["HealthWarning"][];
+    };
+    /** @description A problem of some members. */
+    readonly HealthWarning: {
+      /** @description For programs: "unknown", "access-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds. */
+      readonly kind: string;
+      /** @description The ids of these members, as in Member. */
+      readonly node_ids: readonly string[];
+      /** @description What is wrong, for people. */
+      readonly message: string;
+      /** @description What to do, for people. */
+      readonly remedy: string;
+    };
+    /** @description At least five seconds in which a node had no leader or did not run, by its own clock. */
+    readonly HistoryAbsence: {
+      /**
+       * Format: int64
+       * @description Its first moment.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description Its last moment.
+       */
+      readonly until_ms: number;
+    };
     /** @description Attempts that have failed in the same way. */
     readonly HistoryAttempts: {
       /** @description How they have failed. */
@@ -896,6 +927,28 @@ export interface components {
       readonly forced_by: string;
       /** @description The reason that was given for that. */
       readonly reason: string;
+      /**
+       * Format: int64
+       * @description The exit code of `lockmgr run`; absent if none was recorded.
+       */
+      readonly exit_code?: number;
+      /** @description Instead of an exit code: the signal that has ended the command, such as "SIGKILL". */
+      readonly signal?: string;
+    };
+    /** @description When a node had a leader. A period in which all members were absent is an outage. */
+    readonly HistoryPresence: {
+      /**
+       * Format: int64
+       * @description The node knows nothing about its absences before this time.
+       */
+      readonly since_ms: number;
+      /** @description The absences that overlap the requested period, the oldest first. */
+      readonly absences: readonly components["schemas"]["HistoryAbsence"][];
+      /**
+       * Format: int64
+       * @description The current number of members of the cluster; 0 if it is unknown.
+       */
+      readonly members: number;
     };
     /** @description A hold, or failed attempts of one owner. */
     readonly HistoryRecord: {
@@ -1076,6 +1129,8 @@ export interface components {
       readonly next_page_token: string;
       /** @description The node that has answered. */
       readonly node_id: string;
+      /** @description When this node could not serve. Only on the first page, and absent if the node does not know. */
+      readonly presence?: components["schemas"]["HistoryPresence"];
     };
     /** @description A page of the waiting requests of a lease. */
     readonly ListLeaseWaitersResponse: {
