@@ -9,6 +9,7 @@ import { root, setUp } from "./setup.mjs";
 const [name, ...args] = process.argv.slice(2);
 
 const benchmarks = new Map([
+  ["busy", "bench/busy.js"],
   ["crowd", "bench/crowd.js"],
   ["libraries", "bench/libraries/main.js"],
   ["small", "bench/small/main.js"],
