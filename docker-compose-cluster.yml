@@ -14,7 +14,7 @@
 # traffic between nodes are not published. Stop docker-compose.yml first: both files use the same ports.
 
 x-node: &node
-  image: lockmgr
+  # Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
   build: .
   restart: unless-stopped
   stop_grace_period: 60s

@@ -11,7 +11,7 @@
 # because the nodes have no authentication here. LOCKMGR_BIND=0.0.0.0 opens them to other machines.
 
 x-node: &node
-  image: lockmgr
+  # Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
   build: .
   restart: unless-stopped
   stop_grace_period: 60s
