@@ -1,6 +1,6 @@
 // Bundles the command line, which would spend most of its time in finding and compiling modules: `lockmgr run`, its
 // guardian, the other commands, and the thread of their client. `npm run build` and the Dockerfile run this after the
-// compiler. `src/cli/run/bundles.ts` loads the results.
+// compiler. `src/cli/run/bundles.ts` loads the results. An argument names another root for them.
 
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -10,7 +10,7 @@ import { setFlagsFromString } from "node:v8";
 import { build } from "esbuild";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const folder = join(root, "dist/src/commonjs/cli/run");
+const folder = join(process.argv[2] ?? root, "dist/src/commonjs/cli/run");
 const licence = readFileSync(join(root, "node_modules", "commander", "LICENSE"), "utf8");
 
 const threadModule = 'exports.threadSource = "require(" + JSON.stringify(__filename) + ").runBundle(`thread`)";';

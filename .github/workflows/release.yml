@@ -33,15 +33,16 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v6
         with:
-          # The archive contains this Node.js. CI runs all checks with the same version.
-          node-version: 20
+          # The archive contains this Node.js. test/packages/server.long.test.ts packs the same major version.
+          node-version: 24
+          check-latest: true
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
       - name: Check that the tag names the version
         if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
-      - run: npm run archive
+      - run: npm run archive -- --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: scripts/release/trial.sh dist/release
       - uses: actions/upload-artifact@v5
         with:

@@ -1,21 +1,24 @@
 // `npm run archive [-- FOLDER]`: packs the server with its libraries and with the Node.js that runs this script, for
 // machines of the same platform that have no Node.js. It writes an archive and a wheel, to dist/release by default.
+// With `--repository URL`, the page of the wheel on PyPI links to that address.
 
 import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { parseArgs } from "node:util";
 import { root, setUp } from "../setup.mjs";
 import { fail, outputOf } from "./commands.mjs";
-import { checkLibraries, licenseFile } from "./node-runtime.mjs";
+import { stageManual } from "./manual.mjs";
+import { checkLibraries, endOfLifeWarning, licenseFile } from "./node-runtime.mjs";
+import { checkAddress } from "./repository.mjs";
 import { runtimeLibraries, stageServer } from "./server-tree.mjs";
 import { writeWheel } from "./wheel.mjs";
 
 /** Paths in a library that the packed Node.js never loads. Nested libraries have their own entries in the lock file. */
 const unused = /^(node_modules|tests?|docs?|examples?|benchmarks?|\.github|build\/esnext)$|\.(map|[cm]?ts)$|musl/;
 
-const [target = join(root, "dist/release"), ...surplus] = process.argv.slice(2);
-if (target.startsWith("-") || surplus.length > 0) fail("usage: npm run archive [-- FOLDER]");
+const { target, address } = readOptions();
 checkLibraries(process.execPath);
 const nodeLicense = licenseFile(process.execPath);
 await setUp();
@@ -25,9 +28,25 @@ const scratch = mkdtempSync(join(tmpdir(), "lockmgr-archive-"));
 process.once("exit", () => rmSync(scratch, { recursive: true }));
 const tree = join(scratch, `lockmgr-${version}-${process.platform}-${process.arch}`);
 stage(tree);
+const wheel = writeWheel(tree, scratch, address);
+stageManual(tree);
 mkdirSync(target, { recursive: true });
 publish(writeTarball(tree));
-publish(writeWheel(tree, scratch));
+publish(wheel);
+const warning = endOfLifeWarning(process.versions.node, new Date());
+if (warning !== null) console.error(warning);
+
+/** @returns {{ target: string, address: string | undefined }} */
+function readOptions() {
+  try {
+    const { values, positionals } = parseArgs({ options: { repository: { type: "string" } }, allowPositionals: true });
+    if (positionals.length > 1) throw new Error(`unexpected argument: ${positionals[1]}`);
+    if (values.repository !== undefined) checkAddress(values.repository);
+    return { target: positionals[0] ?? join(root, "dist/release"), address: values.repository };
+  } catch (error) {
+    fail(`${error.message}\nusage: npm run archive -- [FOLDER] [--repository URL]`);
+  }
+}
 
 function stage(folder) {
   const copy = (from, to, filter = () => true) =>
@@ -38,13 +57,13 @@ function stage(folder) {
   copy("deploy/systemd", "deploy/systemd");
   copy(process.execPath, "libexec/node");
   copy(nodeLicense, "libexec/LICENSE");
-  // Adds the bytecode of the command line.
-  copy("dist/src/commonjs", "dist/src/commonjs");
+  // Adds the bytecode of the command line. That of the checkout may be for another Node.js.
+  outputOf([process.execPath, "scripts/bundle-cli.mjs", folder]);
   for (const { path } of runtimeLibraries()) copy(path, path, (file) => !unused.test(relative(join(root, path), file)));
-  outputOf(["chmod", "-R", "u+w,go-w,a+rX", folder]);
 }
 
 function writeTarball(folder) {
+  outputOf(["chmod", "-R", "u+w,go-w,a+rX", folder]);
   // When root unpacks the archive, the files get the owner that it names.
   const owner = process.platform === "darwin" ? ["--uid=0", "--gid=0"] : ["--owner=0", "--group=0"];
   outputOf(["tar", "-czf", `${folder}.tar.gz`, ...owner, "--numeric-owner", "--no-xattrs", basename(folder)], {

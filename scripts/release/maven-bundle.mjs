@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { root } from "../setup.mjs";
 import { run } from "./commands.mjs";
-import { copyOf } from "./repository.mjs";
+import { copyOf, homepageOf } from "./repository.mjs";
 import { version } from "./versions.mjs";
 
 /** The published folders of clients/java. Their artifacts are `lockmgr-FOLDER`. */
@@ -54,7 +54,7 @@ export function buildBundle({ commit, group, address }) {
 
 /** The attributes keep Maven from appending the name of a module to the addresses that the module inherits. */
 function withAddress(pom, address, commit) {
-  const url = address.replace(/\.git$/, "");
+  const url = homepageOf(address);
   const unchanged = (...names) => names.map((name) => `child.${name}.inherit.append.path="false"`).join(" ");
   const elements = `
   <url>${url}</url>

@@ -15,6 +15,7 @@ import { fail, outputOf, run } from "./commands.mjs";
 import { commitModule, modulePath } from "./go-module.mjs";
 import { buildBundle, checkGroup } from "./maven-bundle.mjs";
 import { pack } from "./pack.mjs";
+import { linkTarball, stagePython } from "./package-pages.mjs";
 import { checkAddress } from "./repository.mjs";
 import { version, versionProblems } from "./versions.mjs";
 
@@ -34,7 +35,10 @@ const goCommit = address === undefined ? commit : commitModule(commit, modulePat
 const tags = { [`v${version}`]: commit, [`clients/go/v${version}`]: goCommit };
 checkTags();
 if (options.publish) run(["npm", "whoami"]);
-const unpublished = pack().filter((tarball) => !isPublished(tarball));
+const tarballs = pack();
+if (address !== undefined) for (const tarball of tarballs) linkTarball(tarball, address);
+const unpublished = tarballs.filter((tarball) => !isPublished(tarball));
+stagePython(commit, address);
 const needsBundle = group !== undefined && !(await isOnCentral(group, commit));
 const bundle = needsBundle ? buildBundle({ commit, group, address }) : null;
 run(["docker", "build", "--build-arg", `REVISION=${commit}`, "--tag", image, "--tag", latest, "."]);

@@ -12,6 +12,9 @@ export function checkAddress(address) {
   }
 }
 
+/** @type {(address: string) => string} */
+export const homepageOf = (address) => address.replace(/\.git$/, "");
+
 /**
  * A temporary folder with the files of a commit. Its `git` has an index of its own, so the checkout never changes.
  * `edit` replaces the text of each file that matches a pattern of git.

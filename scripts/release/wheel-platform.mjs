@@ -29,9 +29,9 @@ function linuxTag(binaries) {
   return policy && glibc > 0 ? `manylinux_2_${policy.glibc}` : "linux";
 }
 
-/** From macOS 11, installers accept only tags of major versions, so 13.5 becomes 14. */
+/** Installers accept only tags of major versions, so 13.5 becomes 14. The launcher's `readlink -f` needs 12.3. */
 const macosTag = (binaries) =>
-  `macosx_${Math.max(11, ...binaries.map((it) => Math.ceil(oldestMacos(it) / 2 ** 16)))}_0`;
+  `macosx_${Math.max(13, ...binaries.map((it) => Math.ceil(oldestMacos(it) / 2 ** 16)))}_0`;
 
 /** Reads the load commands of <mach-o/loader.h>. The major version is in the upper 16 bits of the result. */
 function oldestMacos(binary) {

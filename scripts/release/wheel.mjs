@@ -1,17 +1,18 @@
-// Packs the contents of the archive as the wheel `lockmgr-server` (PEP 427). It needs no Python.
+// Packs the server of the archive as the wheel `lockmgr-server` (PEP 427). It needs no Python.
 
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { root } from "../setup.mjs";
+import { homepageOf } from "./repository.mjs";
 import { platformTag } from "./wheel-platform.mjs";
 
 const copyOf = (path) => ({ bytes: readFileSync(path), isExecutable: (statSync(path).mode & 0o100) !== 0 });
 const textOf = (...lines) => ({ bytes: Buffer.from(`${lines.join("\n")}\n`), isExecutable: false });
 
 /** Writes the wheel of `tree`, which has bin/lockmgr, to `folder`, and returns its path. */
-export function writeWheel(tree, folder) {
+export function writeWheel(tree, folder, address) {
   // A fresh clone has fflate only after the build.
   const { zipSync } = createRequire(import.meta.url)("fflate");
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -31,6 +32,7 @@ export function writeWheel(tree, folder) {
     "Summary: The server and the command line of lockmgr, a distributed lock service.",
     "License: MIT. The licences of Node.js and the libraries are in lockmgr_server/server.",
     "Requires-Python: >=3.11",
+    ...(address === undefined ? [] : [`Project-URL: Repository, ${homepageOf(address)}`]),
   );
   files[`${name}.dist-info/WHEEL`] = textOf(
     "Wheel-Version: 1.0",
