@@ -161,6 +161,8 @@ export interface RevokeLeaseRequest {
   leaseId: bigint;
   /** See LockService. */
   requestId: string;
+  /** Fails with `lease-in-use` if a lock is held or awaited under the lease. Nodes up to 0.3.0 ignore this field. */
+  onlyUnused?: boolean | undefined;
 }
 
 /** A lease that has been ended. */
@@ -674,7 +676,9 @@ export interface ClientMessage {
     /** Lists the waiting requests of a lease. */
     | { $case: "listLeaseWaiters"; value: ListLeaseWaitersRequest } //
     /** Changes the ttl of a lease. */
-    | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest }
+    | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest } //
+    /** `revoke_lease` with `only_unused`. Nodes up to 0.3.0, which would ignore that field, reject this message. */
+    | { $case: "revokeUnusedLease"; value: RevokeLeaseRequest }
     | undefined;
   /** The W3C `traceparent` of the caller's span. A node that exports spans continues this trace. */
   traceparent?: string | undefined;
@@ -1244,7 +1248,7 @@ export const SetLeaseTtlResponse: MessageFns<SetLeaseTtlResponse> = {
 };
 
 function createBaseRevokeLeaseRequest(): RevokeLeaseRequest {
-  return { leaseId: 0n, requestId: "" };
+  return { leaseId: 0n, requestId: "", onlyUnused: undefined };
 }
 
 export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
@@ -1257,6 +1261,9 @@ export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
     }
     if (message.requestId !== "") {
       writer.uint32(18).string(message.requestId);
+    }
+    if (message.onlyUnused !== undefined) {
+      writer.uint32(24).bool(message.onlyUnused);
     }
     return writer;
   },
@@ -1288,6 +1295,14 @@ export const RevokeLeaseRequest: MessageFns<RevokeLeaseRequest> = {
             }
 
             message.requestId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.onlyUnused = reader.bool();
             continue;
           }
         }
@@ -4206,6 +4221,9 @@ export const ClientMessage: MessageFns<ClientMessage> = {
       case "setLeaseTtl":
         SetLeaseTtlRequest.encode(message.message.value, writer.uint32(186).fork()).join();
         break;
+      case "revokeUnusedLease":
+        RevokeLeaseRequest.encode(message.message.value, writer.uint32(194).fork()).join();
+        break;
     }
     if (message.traceparent !== undefined) {
       writer.uint32(322).string(message.traceparent);
@@ -4411,6 +4429,14 @@ export const ClientMessage: MessageFns<ClientMessage> = {
             }
 
             message.message = { $case: "setLeaseTtl", value: SetLeaseTtlRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.message = { $case: "revokeUnusedLease", value: RevokeLeaseRequest.decode(reader, reader.uint32()) };
             continue;
           }
           case 40: {
