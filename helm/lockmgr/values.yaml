@@ -139,6 +139,7 @@ resources:
     cpu: 500m
     memory: 512Mi
   limits:
+    # At least 512Mi for a new installation, unless maxOldSpaceMiB is set.
     memory: 2Gi
 
 # The maximum JavaScript heap per thread, in MiB. One or two threads of a node use nearly all of the memory. null: half

@@ -30,6 +30,7 @@ const switched = (name: string, ...sets: readonly string[]): Render => ({
   namespace: "default",
   args: sets.flatMap((set) => ["--set", set]),
 });
+const littleMemory = "resources.limits.memory=511Mi,resources.requests.memory=256Mi";
 const secured = (name: string, nodes: string): Render =>
   switched(name, nodes, "tls.existingSecret=certificates", "access.file.principals.billing.hold={billing/}");
 const backedUp = (name: string, ...sets: readonly string[]): Render =>
@@ -124,7 +125,9 @@ export const renders: readonly Render[] = [
   switched("joining the region default", "join={far:9090}", "regionId=default", "serviceMonitor.enabled=true"),
   switched("regions elsewhere by node port", "regionService.enabled=true", "regionService.type=NodePort"),
   switched("regions elsewhere by cluster address", "regionService.enabled=true", "regionService.type=ClusterIP"),
-  switched("a smaller machine", "resources.limits.memory=768Mi", "resources.requests.memory=256Mi"),
+  switched("a smaller machine", "resources.limits.memory=512Mi", "resources.requests.memory=256Mi"),
+  switched("little memory with a heap size", littleMemory, "maxOldSpaceMiB=128"),
+  { ...switched("little memory in an upgrade"), args: ["--set", littleMemory, "--is-upgrade"] },
   switched("a wider budget", "replicaCount=5", "podDisruptionBudget.maxUnavailable=2"),
   switched("a region by address", "regions[0].name=far", "regions[0].hosts={10.1.0.1,10.1.0.2:9191,[fd00::1]:9091}"),
   switched("no policy", "networkPolicy.enabled=false"),
@@ -230,6 +233,7 @@ export const refused: readonly (Render & { readonly error: RegExp })[] = [
     ...switched("a grace period that is too short", "preStopSeconds=40"),
     error: /terminationGracePeriodSeconds 60 leaves less/,
   },
+  { ...switched("little memory", littleMemory), error: /511Mi is too small \(minimum 512Mi\).*maxOldSpaceMiB=255/ },
   { ...switched("a heap as large as the memory", "maxOldSpaceMiB=2048"), error: /maxOldSpaceMiB 2048/ },
   {
     ...switched("a heap above a limit with a fraction", "resources.limits.memory=1.5Gi", "maxOldSpaceMiB=1536"),

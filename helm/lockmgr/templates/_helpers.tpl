@@ -510,6 +510,8 @@ app.kubernetes.io/instance: {{ .root.Release.Name }}
 {{- if and $limitMiB (ge (float64 $heapMiB) $limitMiB) }}
 {{- fail (printf "maxOldSpaceMiB %d must be less than resources.limits.memory %s: otherwise Kubernetes kills the node before it collects garbage" $heapMiB (include "lockmgr.text" $limit)) }}
 {{- end }}
+{{- else if and $limitMiB (lt $limitMiB 512.0) .Release.IsInstall (not (include "lockmgr.volume" (dict "root" . "number" 0))) }}
+{{- fail (printf "resources.limits.memory %s is too small (minimum 512Mi): Kubernetes would kill a busy node. To keep this limit for a quiet cluster, set maxOldSpaceMiB=%d" (include "lockmgr.text" $limit) $heapMiB) }}
 {{- end }}
 {{- if $heapMiB }}{{ $heapMiB }}{{ end }}
 {{- end }}
