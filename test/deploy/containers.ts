@@ -28,6 +28,8 @@ await withTools(report, "the image and the compose files work", async () => {
         .flatMap(Object.keys)
         .filter((field) => field.startsWith("x-"));
       deepEqual(ignored, []);
+      const misbuilt = Object.values(services).filter(({ build, image }) => Boolean(build) === Boolean(image));
+      deepEqual(misbuilt, [], "a service that builds names no image, because parallel builds of one tag collide");
     });
   }
   const engine = await docker("version", "--format", "{{.Server.Version}}");

@@ -279,7 +279,7 @@ async function nineNodes(report: Report): Promise<void> {
 async function within(report: Report, file: string, check: () => Promise<void>): Promise<void> {
   const failedBefore = report.failures();
   // An interrupted run may have left containers.
-  await compose(file, "down", "--volumes").catch(() => undefined);
+  await compose(file, "down", "--volumes", "--rmi", "local").catch(() => undefined);
   try {
     await report.rule(`${file} starts`, async () => {
       await compose(file, "up", "-d");
@@ -298,7 +298,7 @@ async function within(report: Report, file: string, check: () => Promise<void>):
         match(output, /"msg":"stopped"/, `${name} exited with code ${code}:\n${output.slice(-2_000)}`);
         equal(code, "0", `${name} stopped with exit code ${code}:\n${output.slice(-2_000)}`);
       }
-      await compose(file, "down", "--volumes");
+      await compose(file, "down", "--volumes", "--rmi", "local");
     });
   }
 }

@@ -3,7 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
@@ -13,6 +13,7 @@ import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from ".
 import { freePort } from "../support/nodes/ports.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
+import { installed } from "./loaders.ts";
 import { attempt, must, projectWith } from "./projects.ts";
 
 const test = suite("packages/server");
@@ -25,8 +26,17 @@ const unpacked = join(folder, "read only", name);
 const archive = [join(unpacked, "bin/lockmgr")];
 const npmPackage = [process.execPath, join(folder, "read only/node_modules/.bin/lockmgr")];
 
+const nodeVersion = "24.24.0";
+const repository = "https://git.example.test/team/lockmgr";
+let packedNode = process.execPath;
+
 test.before(async () => {
-  await must(root, `npm run archive -- "${folder}"`);
+  if (process.platform === "linux") {
+    // This package has the build of nodejs.org. That of conda-forge needs further libraries, so it cannot be packed.
+    const runtime = `node-linux-${process.arch}`;
+    packedNode = join(await installed(runtime, `${runtime}@${nodeVersion}`), runtime, "bin/node");
+  }
+  await must(root, `"${packedNode}" scripts/release/archive.mjs "${folder}" --repository ${repository}.git`);
   await must(join(root, "packages/lockmgr-server"), `npm pack --pack-destination "${folder}"`);
   const project = await projectWith(`--ignore-scripts "${folder}"/*.tgz`);
   await must(folder, `mv "${project}" "read only" && tar -xzf ${name}.tar.gz -C "read only"`);
@@ -156,14 +166,28 @@ for (const [source, lockmgr] of Object.entries({ archive, "npm package": npmPack
   });
 }
 
-test("the archive has a checksum, the systemd units and all licences, and below 60 MB with Node.js 20", async () => {
+test("the archive has a checksum, the systemd units and all licences, and below 70 MB", async () => {
   await must(folder, `${process.platform === "darwin" ? "shasum" : "sha256sum"} -c ${name}.tar.gz.sha256`);
-  if (process.version.startsWith("v20.")) assert.ok(statSync(join(folder, `${name}.tar.gz`)).size < 60_000_000);
-  await must(unpacked, `cmp libexec/node "${process.execPath}"`);
+  assert.ok(statSync(join(folder, `${name}.tar.gz`)).size < 70_000_000);
+  await must(unpacked, `cmp libexec/node "${packedNode}"`);
   for (const path of ["LICENSE", "deploy/systemd/lockmgr.service"]) assert.is(read(unpacked, path), read(root, path));
   assert.match(read(unpacked, "libexec/LICENSE"), "Node.js is licensed");
   const licenses = read(unpacked, "dist/THIRD-PARTY-LICENSES");
   for (const library of Object.keys(dependencies)) assert.ok(licenses.includes(`=== ${library} `), library);
+});
+
+test("a release packs the major version of Node.js that these tests pack", () =>
+  assert.match(read(root, ".github/workflows/release.yml"), `node-version: ${nodeVersion.split(".")[0]}\n`));
+
+test("the Node.js of the archive accepts its bytecode, although another one has built the checkout", async () => {
+  const program = 'require("./dist/src/commonjs/cli/run/bundles.js").compile("main").cachedDataRejected';
+  assert.is(await must(unpacked, `libexec/node -p 'String(${program})'`), "false");
+});
+
+test("the archive has the manual, and the wheel links to the repository", async () => {
+  assert.ok(existsSync(join(unpacked, "docs/README.md")));
+  const program = 'from importlib.metadata import metadata; print(metadata("lockmgr-server")["Project-URL"])';
+  assert.is(await must(folder, `PYTHONPATH=$(ls *.whl) python3 -c '${program}'`), `Repository, ${repository}`);
 });
 
 test("pip and uv install both wheels, which take a lock without Node.js", async () => {

@@ -5,6 +5,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { at, withCluster } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 import { attempt, freshClone, must } from "./projects.ts";
@@ -93,6 +94,31 @@ test("set-version leaves the old version in no manifest, and dates the changelog
   );
 });
 
+const homepage = "https://git.example.test/team/lockmgr";
+const preparePage = (call: string): Promise<string> =>
+  must(clone, `node -e 'import("./scripts/release/package-pages.mjs").then((it) => it.${call})'`);
+
+for (const name of ["lockmgr", "lockmgr-server"]) {
+  test(`the page of ${name} on npm links to the repository`, async () => {
+    const folder = temporaryDirectory();
+    const path = join(folder, `${name}-90.1.2.tgz`);
+    await must(clone, `tar -czf "${path}" -C packages ${name}/package.json ${name}/README.md`);
+    await preparePage(`linkTarball(${JSON.stringify({ name, path })}, "${homepage}.git")`);
+    const read = (file: string) => must(folder, `tar -xzOf "${path}" package/${file}`);
+    assert.is(JSON.parse(await read("package.json")).repository.url, `git+${homepage}.git`);
+    assert.match(await read("README.md"), `[repository](${homepage})`);
+  });
+}
+
+test("the page on PyPI links to the repository, and needs no checkout", async () => {
+  await preparePage(`stagePython("HEAD", "${homepage}.git")`);
+  const readme = await must(clone, "cat dist/python/README.md");
+  assert.match(readme, `[repository](${homepage})`);
+  assert.not.match(readme, /checkout|clients\/python|npm/);
+  assert.match(await must(clone, "cat dist/python/pyproject.toml"), `Repository = "${homepage}"`);
+  assert.is(await must(clone, "git status --porcelain"), "");
+});
+
 const withOld = (path: string) => `git checkout HEAD~ -- ${path} && git commit -m old && ${dryRun}`;
 for (const [command, problem] of [
   [`${setVersion} v91.0.0`, 'invalid version: "v91.0.0" (expected MAJOR.MINOR.PATCH)'],
@@ -111,6 +137,7 @@ for (const [command, problem] of [
   [withOld("Dockerfile"), `wrong version in Dockerfile: ${own.version} (expected 90.1.2)`],
   [withOld("CHANGELOG.md"), "CHANGELOG.md does not begin with version 90.1.2"],
   [`git tag v90.1.2 HEAD~ && ${dryRun}`, "the tag v90.1.2 belongs to another commit"],
+  ["node scripts/release/archive.mjs --repository a/b", "invalid --repository: a/b"],
   ["npm pack", "use 'npm run pack' instead"],
 ] as const) {
   test(`rejected: ${command}`, async () => {

@@ -22,7 +22,7 @@ for (const [tag, platform, arch, files] of [
   ["manylinux_2_35_x86_64", "linux", "x64", [elf("GLIBC_2.17", "GLIBCXX_3.4.30")]],
   ["linux_x86_64", "linux", "x64", [elf("GLIBC_2.99")]],
   ["linux_aarch64", "linux", "arm64", [elf("GLIBC_2.0")]],
-  ["macosx_11_0_x86_64", "darwin", "x64", [machO(10, 15), machO(11, 0)]],
+  ["macosx_13_0_x86_64", "darwin", "x64", [machO(10, 15), machO(11, 0)]],
   ["macosx_14_0_arm64", "darwin", "arm64", [machO(11, 0), machO(13, 5)]],
 ] as const) {
   test(`the most demanding binary decides the tag: ${tag}`, () =>

@@ -175,7 +175,11 @@ export const parts: readonly Part[] = [
   suite(
     "server-package",
     "packages/server.long.test.ts",
-    [...product, ...clients.python.sources, "packages/", "packages/lockmgr-server/README.md", "deploy/systemd/"],
+    [
+      ...product,
+      ...clients.python.sources,
+      ...["packages/", "packages/lockmgr-server/README.md", "deploy/systemd/", ".github/workflows/release.yml"],
+    ],
     ["python"],
   ),
   suite("sdk-package", "packages/client.long.test.ts", [
