@@ -202,7 +202,7 @@ try {
   equal(drivers.size, 4);
   process.exit(0);
 } catch (error) {
-  const { output } = await attempt("tail -n 15 hosts/*/home/log");
+  const { output } = await attempt("tail -n 15 hosts/*/*/log");
   console.error(output, ...[...drivers.values()].map((driver) => driver.stderr()), error);
   process.exit(1);
 }
