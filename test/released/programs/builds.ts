@@ -17,7 +17,7 @@ import {
 } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 
-/** The folders of the builds. Programs for `b606a57` may need the steps of UPGRADING.md, which the tests list. */
+/** The folders of the builds. Programs for `b606a57` may need the steps of UPGRADING-0.1.md, as the tests list. */
 export const today = root;
 export const released = Object.fromEntries(
   await Promise.all(testedReleases.map(async (name) => [name, await buildRelease(name)])),
