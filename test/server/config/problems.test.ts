@@ -205,7 +205,9 @@ test("docs/operate/CONFIGURATION.md lists exactly the settings of the table", ()
   const expected = variables.map((variable) => {
     const { defaultValue, description, kind } = table[variable];
     const shown = defaultValue === "" ? "–" : `\`${defaultValue}\``;
-    return `| \`${variable}\` | \`--${flagOf(variable)}\` | ${shown} | ${description} | ${kind.accepts} |`;
+    // The page explains units and brackets once, above the table.
+    const allowed = kind.accepts.replace(/^a (duration|size) .*? number of |(, with| and) IPv6 hosts .*/, "");
+    return `| \`${variable}\` | \`--${flagOf(variable)}\` | ${shown} | ${description} | ${allowed} |`;
   });
   assert.equal(rows, expected);
   for (const flag of [...Object.keys(addressFlags), ...Object.keys(otherFlags)]) {
