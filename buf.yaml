@@ -8,7 +8,8 @@ lint:
     PACKAGE_VERSION_SUFFIX: [proto/com]
     SERVICE_SUFFIX: [proto/com, proto/lowkey]
     RPC_REQUEST_STANDARD_NAME: [proto/com, proto/lowkey]
-    RPC_RESPONSE_STANDARD_NAME: [proto/com, proto/lowkey]
-    RPC_REQUEST_RESPONSE_UNIQUE: [proto/com, proto/lowkey]
+    # TakeOver has the response of Acquire, so that clients treat both alike.
+    RPC_RESPONSE_STANDARD_NAME: [proto/com, proto/lowkey, proto/lockmgr/v1/ticket.proto]
+    RPC_REQUEST_RESPONSE_UNIQUE: [proto/com, proto/lowkey, proto/lockmgr/v1/lock.proto, proto/lockmgr/v1/ticket.proto]
 breaking:
   use: [WIRE]

@@ -51,6 +51,7 @@ const leader = {
 };
 const learner = { ...leader, node_id: "node-2", role: "learner", address: "10.0.0.2:9091", last_contact_ms: 12 };
 const name = "invoices/2026";
+const ticket = "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL";
 const held = { lease_id: 7, token: 42 };
 
 /** The response if the lock is held and the request does not wait. */
@@ -86,6 +87,10 @@ export const examples: Readonly<Record<string, Examples>> = {
     response: { ttl_ms: 10_000, usable_ms: 9_850 },
   },
   "DELETE /v1/leases/{lease_id}": { parameters: { lease_id: 7 }, response: { locks: 1 } },
+  "POST /v1/locks/{name}:detach": { parameters: { name }, body: { ...held, ttl_ms: 3_600_000 }, response: { ticket } },
+  "POST /v1/locks/{name}:takeOver": { parameters: { name }, body: { ticket, lease_id: 7 }, response: granted },
+  "POST /v1/locks:takeOver": { body: { ticket, demands: [{ lock: name }], lease_id: 7 }, response: granted },
+  "POST /v1/tickets:release": { body: { ticket }, response: {} },
   "GET /v1/leases": {
     parameters: { owner: "billing-1" },
     response: {

@@ -6,6 +6,7 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import type { Settings } from "../config/settings.ts";
 import { methodNamed } from "../transport/api/descriptors.ts";
 import { type JsonSchema, numberSchema } from "../transport/api/http/openapi.ts";
+import { addMemberLimits } from "../transport/api/v1/conversions.ts";
 import {
   type FieldLimits,
   id,
@@ -14,7 +15,6 @@ import {
   number,
   ttlSecondsMax,
 } from "../transport/api/v1/limits.ts";
-import { addMemberLimits } from "../transport/api/v1/methods.ts";
 import { commentOf } from "./comments.ts";
 import { addComponent, isAlwaysPresent, json, requestObject } from "./schemas.ts";
 

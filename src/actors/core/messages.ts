@@ -157,7 +157,8 @@ const audit = { audit: { events: list(lockEvent) } };
 
 /** To a watcher: all events up to `revision`, or the end of the watch. */
 const watched = {
-  watched: { call, revision: index, events: list(lockEvent) },
+  /** `isStreamed`: this page needs no `continueWatch`. */
+  watched: { call, revision: index, events: list(lockEvent), isStreamed: optional(flag) },
   /** The watch ends, because events after the revision that it started from have been dropped. */
   watchTooOld: { call, oldest: index },
 };

@@ -42,6 +42,8 @@ export const aliasLevel = 4;
 export const wallTimeLevel = 5;
 /** Adds the operation `endUnusedLease`, and the outcome `leaseInUse`. */
 export const unusedLeaseLevel = 6;
+/** Adds the operations `detach` and `releaseTicket`, the field `ticket` of acquires, and their outcomes. */
+export const ticketLevel = 6;
 
 const memberFields = {
   node,

@@ -47,6 +47,7 @@ import {
   leaseTtlLevel,
   memberProblem,
   memberView,
+  ticketLevel,
   unusedLeaseLevel,
 } from "./members.ts";
 import { principal, type Quotas, type Right } from "./principals.ts";
@@ -99,6 +100,10 @@ export const demands = checked(list(demand), (requested) => {
 /** The lease that will hold a lock: one that the client opened, or an implicit one with this ttl. */
 type Under = { readonly lease: LeaseId } | { readonly ttl: Millis };
 const under = either<Under>("lease to acquire under", { lease: [0, lease], ttl: [1, span] });
+
+/** Names a detached grant. See lock/rules/hand-over.ts. */
+const ticket = record({ token, mark: text });
+export type Ticket = ValueOf<typeof ticket>;
 
 /** A page of the wait-for graph begins after so many `edges` of the request that the entry `index` has queued. */
 const waitCursor = record({ index, edges: integer });
@@ -239,6 +244,8 @@ const operations = {
     fields: {
       isElection,
       within,
+      /** Takes over the locks of this grant, and never waits. */
+      ticket: tagged(3, ticket),
       /** At least one. Every lock occurs once. */
       demands,
       /** "" stands for the owner of the lease, if there is one. */
@@ -272,10 +279,31 @@ const operations = {
     // could not cancel it.
     identity: (known, retry) =>
       known.owner === retry.owner &&
+      isEqual(known.ticket, retry.ticket) &&
       ("ttl" in known.under ? "ttl" in retry.under : isEqual(known.under, retry.under)) &&
       // A retry may have no time left to wait. One that waits cannot share the response to a request that did not.
       (known.wait > 0 || retry.wait === 0),
-    level: ({ demands }) => (demands.some((each) => each.hold !== undefined) ? holdLevel : firstLevel),
+    level: ({ demands, ticket }) =>
+      ticket !== undefined ? ticketLevel : demands.some((each) => each.hold !== undefined) ? holdLevel : firstLevel,
+  }),
+  /** Replaces a grant, of which `lock` is one lock, by one under an implicit lease with this ttl. */
+  detach: row({
+    number: 32,
+    kind: "write",
+    fields: { lock: text, lease, token, ttl: span, mark: text, by },
+    right: "hold",
+    cost: "state",
+    identity: ["lock", "lease", "token", "ttl"],
+    level: ticketLevel,
+  }),
+  releaseTicket: row({
+    number: 33,
+    kind: "write",
+    fields: { ticket, by },
+    right: null,
+    cost: "free",
+    identity: ["ticket"],
+    level: ticketLevel,
   }),
   /** Releases all locks of a grant. `lock` is one of them, if the client names one. */
   releaseAll: row({
@@ -926,6 +954,12 @@ export const outcomeRows = {
   /** `endLease`, with the number of locks that were released. */
   leaseClosed: { number: 28, fields: { locks: integer }, status: "OK" },
   leaseInUse: { number: 52, fields: { lease }, status: "FAILED_PRECONDITION" },
+  /** The ticket was used, or its grant has ended. */
+  ticketSpent: { number: 53, fields: {}, status: "FAILED_PRECONDITION" },
+  /** The ticket is for other locks or modes than the request. */
+  ticketDiffers: { number: 54, fields: {}, status: "INVALID_ARGUMENT" },
+  /** The ticket belongs to another principal. */
+  ticketOfAnother: { number: 55, fields: {}, status: "PERMISSION_DENIED" },
   proclaimed: { number: 29, fields: { token }, status: "OK" },
   /** `askYield`: the grants whose holders have received the request. */
   yieldAsked: { number: 30, fields: { tokens: list(token) }, status: "OK" },
@@ -1068,6 +1102,8 @@ export const watchOptions = record({
   recent: optional(integer),
   /** Whether it receives `deadlock` events. Older clients do not know them. */
   hasDeadlocks: optional(flag),
+  /** Small pages follow each other without a `continueWatch`, until together they are as large as a full one. */
+  isStreamed: optional(flag),
 });
 export type WatchOptions = ValueOf<typeof watchOptions>;
 

@@ -125,6 +125,7 @@ function isInVain({ type }: ReleaseOrRenewal, result: Result, hadWaiter: boolean
   switch (type) {
     case "release":
     case "releaseAll":
+    case "releaseTicket":
       return result.type !== "released";
     case "endUnusedLease":
     case "endLease":

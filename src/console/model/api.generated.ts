@@ -162,6 +162,34 @@ export interface paths {
      */
     post: operations["setLeaseTtl"];
   };
+  "/v1/locks/{name}:detach": {
+    /**
+     * Replaces a grant by one that no client renews, and returns its ticket
+     * @description Replaces a grant by one that no client renews, and returns its ticket. Cancel undoes it.
+     */
+    post: operations["detach"];
+  };
+  "/v1/locks/{name}:takeOver": {
+    /**
+     * Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between
+     * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
+     */
+    post: operations["takeOver"];
+  };
+  "/v1/locks:takeOver": {
+    /**
+     * Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between
+     * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
+     */
+    post: operations["takeOver"];
+  };
+  "/v1/tickets:release": {
+    /**
+     * Spends a ticket, and releases its locks
+     * @description Spends a ticket, and releases its locks.
+     */
+    post: operations["releaseTicket"];
+  };
   "/v1/elections/{name}:campaign": {
     /**
      * Waits until the caller is the leader
@@ -661,6 +689,31 @@ export interface components {
        */
       readonly limit: number;
     };
+    /** @description Detaches a grant, with all its locks, from its lease. The grant ends as released, and a new one takes its place. */
+    readonly DetachRequest: {
+      /**
+       * Format: int64
+       * @description The lease that holds the grant.
+       */
+      readonly lease_id: number | string;
+      /**
+       * Format: int64
+       * @description The fencing token of the grant.
+       */
+      readonly token: number | string;
+      /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. Without it, the ticket is lost if the response is. */
+      readonly request_id?: string | null;
+      /**
+       * Format: int64
+       * @description How long the locks stay held if the ticket is not used, in milliseconds. The limits are those of a lease.
+       */
+      readonly ttl_ms: number | string;
+    };
+    /** @description A grant has been detached. */
+    readonly DetachResponse: {
+      /** @description Letters, digits, `-` and `_`; at most 64. It contains no credential. */
+      readonly ticket: string;
+    };
     /**
      * @description How a grant ended.
      *
@@ -925,7 +978,7 @@ export interface components {
       readonly how: components["schemas"]["Ending"];
       /** @description The principal that has forced or revoked it; empty if there was none. */
       readonly forced_by: string;
-      /** @description The reason that was given for that. */
+      /** @description The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". */
       readonly reason: string;
       /**
        * Format: int64
@@ -1644,6 +1697,15 @@ export interface components {
       /** @description Present, and true, if another request had released the grant. A late retry may count as another request. */
       readonly already_released?: boolean;
     };
+    /** @description Releases the locks of a ticket. */
+    readonly ReleaseTicketRequest: {
+      /** @description From DetachResponse. */
+      readonly ticket: string;
+      /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. It must be unique for this ticket. */
+      readonly request_id?: string | null;
+    };
+    /** @description The locks of the ticket have been released. */
+    readonly ReleaseTicketResponse: Record<string, never>;
     /** @description The node is not a member. */
     readonly RemoveMemberResponse: {
       /** @description The remaining members. */
@@ -1742,6 +1804,135 @@ export interface components {
       /** @description The id of its cluster. */
       readonly cluster_uid: string;
     };
+    /** @description Takes over the locks of a ticket. It never waits. Except for the ticket, the fields are those of AcquireRequest. */
+    readonly TakeOverOneRequest: (({
+      /** @description How the lock is to be held. */
+      readonly mode?: components["schemas"]["Mode"] | null;
+      /**
+       * Format: int64
+       * @description `semaphore`: the number of permits, 1 to `limit`; 0 means 1. Otherwise 0 or 1.
+       */
+      readonly permits?: number | null;
+      /**
+       * Format: int64
+       * @description `semaphore`: the total number of permits, 1 to 1000000. Of different limits, the lowest counts. Otherwise 0.
+       */
+      readonly limit?: number | null;
+      /** @description The new owner. */
+      readonly owner?: string | null;
+      /**
+       * Format: int64
+       * @description A lease that the client has opened and renews.
+       */
+      readonly lease_id?: number | string | null;
+      /**
+       * Format: int64
+       * @description The ttl of an implicit lease, in milliseconds.
+       */
+      readonly ttl_ms?: number | string | null;
+      /**
+       * Format: int64
+       * @description The lock-delay of the new grant, in milliseconds.
+       */
+      readonly lock_delay_ms?: number | string | null;
+      /** @description The metadata of the new grant. */
+      readonly metadata?: string | null;
+      /** @description The task of the new grant. */
+      readonly context?: string | null;
+      /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. Without it, a retry finds the ticket spent. */
+      readonly request_id?: string | null;
+      /**
+       * Format: int64
+       * @description The minimum hold of the new grant, in milliseconds.
+       */
+      readonly hold_at_least_ms?: number | string | null;
+      /** @description From DetachResponse. */
+      readonly ticket: string;
+    }) & ({
+      /** @constant */
+      readonly mode: "semaphore";
+      readonly limit: number;
+    } | {
+      readonly mode?: unknown;
+      readonly permits?: unknown;
+      readonly limit?: unknown;
+    })) & (OneOf<[{
+      readonly lease_id: unknown;
+      readonly ttl_ms?: null;
+    }, {
+      readonly lease_id?: null;
+      readonly ttl_ms: unknown;
+      readonly owner: string;
+      /** @enum {unknown} */
+      readonly wait_ms?: "" | "0";
+    }]>);
+    /** @description Takes over the locks of a ticket. It never waits. Except for the ticket, the fields are those of AcquireRequest. */
+    readonly TakeOverRequest: ({
+      /** @description All locks of the ticket, in their modes. */
+      readonly demands: readonly (({
+          /** @description The lock's name: 1 to 512 bytes of UTF-8. Locks have no hierarchy: a common prefix has no effect. */
+          readonly lock: string;
+          /** @description How the lock is to be held. */
+          readonly mode?: components["schemas"]["Mode"] | null;
+          /**
+           * Format: int64
+           * @description `semaphore`: the number of permits, 1 to `limit`; 0 means 1. Otherwise 0 or 1.
+           */
+          readonly permits?: number | null;
+          /**
+           * Format: int64
+           * @description `semaphore`: the total number of permits, 1 to 1000000. Of different limits, the lowest counts. Otherwise 0.
+           */
+          readonly limit?: number | null;
+        }) & ({
+          /** @constant */
+          readonly mode: "semaphore";
+          readonly limit: number;
+        } | {
+          readonly mode?: unknown;
+          readonly permits?: unknown;
+          readonly limit?: unknown;
+        }))[];
+      /** @description The new owner. */
+      readonly owner?: string | null;
+      /**
+       * Format: int64
+       * @description A lease that the client has opened and renews.
+       */
+      readonly lease_id?: number | string | null;
+      /**
+       * Format: int64
+       * @description The ttl of an implicit lease, in milliseconds.
+       */
+      readonly ttl_ms?: number | string | null;
+      /**
+       * Format: int64
+       * @description The lock-delay of the new grant, in milliseconds.
+       */
+      readonly lock_delay_ms?: number | string | null;
+      /** @description The metadata of the new grant. */
+      readonly metadata?: string | null;
+      /** @description The task of the new grant. */
+      readonly context?: string | null;
+      /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. Without it, a retry finds the ticket spent. */
+      readonly request_id?: string | null;
+      /**
+       * Format: int64
+       * @description The minimum hold of the new grant, in milliseconds.
+       */
+      readonly hold_at_least_ms?: number | string | null;
+      /** @description From DetachResponse. */
+      readonly ticket: string;
+    }) & (OneOf<[{
+      readonly lease_id: unknown;
+      readonly ttl_ms?: null;
+    }, {
+      readonly lease_id?: null;
+      readonly ttl_ms: unknown;
+      readonly owner: string;
+      /** @enum {unknown} */
+      readonly wait_ms?: "" | "0";
+    }]>);
     /** @description Makes another voter the leader. */
     readonly TransferLeaderRequest: {
       /** @description The id of the member, as in the list. Empty: the leader chooses one that is up to date. */
@@ -1864,7 +2055,7 @@ export interface components {
     };
   };
   responses: {
-    /** @description A field is invalid. The message names the field, the problem and the limit. Reasons: `invalid-page-token`, `invalid`. */
+    /** @description A field is invalid. The message names the field, the problem and the limit. Reasons: `ticket-differs`, `invalid-page-token`, `invalid`. */
     readonly 400: {
       content: {
         readonly "application/json": components["schemas"]["Refusal"];
@@ -1876,13 +2067,13 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description The client has no right to do this, or the lease belongs to another owner. Reasons: `lease-of-another`, `held-by-another-lease`, `held-by-another-owner`, `forbidden`. */
+    /** @description The client has no right to do this, or the lease belongs to another owner. Reasons: `lease-of-another`, `held-by-another-lease`, `held-by-another-owner`, `forbidden`, `ticket-of-another`. */
     readonly 403: {
       content: {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description There is no such lease, lock or path. Reasons: `lease-unknown`, `not-held`. */
+    /** @description There is no such lease, lock or path. Reasons: `lease-unknown`, `not-held`, `ticket-of-another-cluster`. */
     readonly 404: {
       content: {
         readonly "application/json": components["schemas"]["Refusal"];
@@ -1904,7 +2095,7 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `lease-in-use`, `member-rejected`, `history-off`, `conflict`. */
+    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `lease-in-use`, `ticket-spent`, `member-rejected`, `history-off`, `conflict`. */
     readonly 409: {
       headers: {
         /** @description When to try again, in seconds. */
@@ -3007,6 +3198,159 @@ export interface operations {
       200: {
         content: {
           readonly "application/json": components["schemas"]["SetLeaseTtlResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Replaces a grant by one that no client renews, and returns its ticket
+   * @description Replaces a grant by one that no client renews, and returns its ticket. Cancel undoes it.
+   */
+  detach: {
+    parameters: {
+      path: {
+        /**
+         * @description One of the locks of the grant.
+         * @example invoices/2026
+         */
+        name: string;
+      };
+    };
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "lease_id": 7,
+         *   "token": 42,
+         *   "ttl_ms": 3600000
+         * }
+         */
+        readonly "application/json": components["schemas"]["DetachRequest"];
+      };
+    };
+    responses: {
+      /** @description A grant has been detached. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["DetachResponse"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between
+   * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
+   */
+  takeOver: {
+    parameters: {
+      header?: {
+        /**
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
+         * @example wait=5
+         */
+        Prefer?: string;
+      };
+    };
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL",
+         *   "demands": [
+         *     {
+         *       "lock": "invoices/2026"
+         *     }
+         *   ],
+         *   "lease_id": 7
+         * }
+         */
+        readonly "application/json": components["schemas"]["TakeOverRequest"];
+      };
+    };
+    responses: {
+      /** @description The locks are held. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["Acquired"];
+        };
+      };
+      /** @description The request keeps waiting. Repeat it with the same `request_id` to get its result; it keeps its position. */
+      202: {
+        headers: {
+          /** @description The path for repeating the request. */
+          readonly Location?: string;
+        };
+        content: {
+          readonly "application/json": components["schemas"]["Waiting"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Spends a ticket, and releases its locks
+   * @description Spends a ticket, and releases its locks.
+   */
+  releaseTicket: {
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL"
+         * }
+         */
+        readonly "application/json": components["schemas"]["ReleaseTicketRequest"];
+      };
+    };
+    responses: {
+      /** @description The locks of the ticket have been released. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["ReleaseTicketResponse"];
         };
       };
       400: components["responses"]["400"];

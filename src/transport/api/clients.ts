@@ -39,6 +39,7 @@ import {
   historyService,
   leaseService,
   nativeService,
+  ticketService,
 } from "./v1/services.ts";
 
 /**
@@ -59,6 +60,7 @@ const serviceNames = [
   leasedService,
   nativeService,
   leaseService,
+  ticketService,
   electionService,
   clusterService,
   historyService,

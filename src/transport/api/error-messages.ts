@@ -139,6 +139,12 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
       return `lease ${result.lease} has expired or was revoked; open a new one`;
     case "leaseInUse":
       return `lease ${result.lease} was not revoked, because a lock is held or awaited under it`;
+    case "ticketSpent":
+      return "the ticket is spent: its lock was taken over or released, or has expired";
+    case "ticketDiffers":
+      return "the ticket is for other locks or modes; request exactly those that were detached";
+    case "ticketOfAnother":
+      return "the ticket belongs to another principal; use the credentials of the one that has detached the lock";
     case "leaseOfAnother":
       return `the lease belongs to owner ${quote(result.owner)}, not to the owner in the request`;
     case "notHeld":

@@ -22,6 +22,7 @@ const errorRows = {
   unserved: { status: "UNIMPLEMENTED" },
   /** A watch: the events after the given revision are no longer available. */
   revisionGone: { status: "OUT_OF_RANGE" },
+  ticketOfAnotherCluster: { status: "NOT_FOUND" },
   /** A stream: its client is a slow consumer. */
   unread: { status: "RESOURCE_EXHAUSTED" },
   /** The response does not belong to the request: a node of another version, or a defect. */
@@ -79,7 +80,8 @@ export const httpStatus = { ...byReason((code) => nativeHttpStatus[code]), "disk
 export const reasonWord = (reason: Reason): string => reason.replace(/[A-Z]/g, (char) => `-${char.toLowerCase()}`);
 
 /** The reason of a failure. An outcome that only another call can have is unexpected. */
-export const reasonOf = (row: Success["type"] | Reason): Reason => (row in grpcStatus ? (row as Reason) : "unexpected");
+export const reasonOf = (row: Success["type"] | Reason): Reason =>
+  row === "ticketOfAnother" ? "forbidden" : row in grpcStatus ? (row as Reason) : "unexpected";
 
 /** The stateless interface returns these in a field of the response, and all others as a gRPC error. */
 export const lockStatus = {

@@ -27,6 +27,7 @@ export interface ConnectFields {
   readonly isLazy?: boolean;
   readonly closeTimeoutMs?: number;
   readonly closeAtOnce?: boolean;
+  readonly reentrant?: boolean;
   /** For `warnings`: gives a logger to a client that has none by default. */
   readonly hasLogger?: boolean;
 }
@@ -67,6 +68,13 @@ export interface LockFields extends ModeFields, Workers {
   readonly hasBrokenCallbacks?: boolean;
   /** False: `unlock` responds when the release is sent. `lost` may follow it. */
   readonly waitForRelease?: boolean;
+  readonly reentrant?: boolean;
+  /**
+   * The id of a `lock` command, whose block makes this request, and stays open whatever the result. Unless this request
+   * `isPlain`, it is unlocked before that block gets another `inside` or its `unlock`.
+   */
+  readonly inside?: number;
+  readonly ticket?: string;
 }
 
 export interface CampaignFields extends Workers {
@@ -107,6 +115,9 @@ type Operation =
    * signal of a loss or the cancellation of its task.
    */
   | ({ readonly op: "lock" } & LockFields)
+  /** Acquires detached for `forMs`, and responds with `ticket`. `cancel` applies to it. */
+  | ({ readonly op: "detach"; readonly forMs: number } & LockFields)
+  | { readonly op: "releaseTicket"; readonly ticket: string }
   /** Leaves the block of a `lock` command, and responds with its result. */
   | { readonly op: "unlock"; readonly lock: number }
   /** Cancels the wait, which then responds with `ABORTED`. */
@@ -154,6 +165,7 @@ type Operation =
 /** The objects in a response have exactly the fields of their types, also those that are 0 or empty. */
 export interface Response {
   readonly token?: number;
+  readonly ticket?: string;
   readonly held?: boolean;
   readonly error?: LockErrorCode;
   readonly message?: string;

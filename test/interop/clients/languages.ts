@@ -17,6 +17,7 @@ import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
+import { handOverScenarios } from "./scenarios/hand-over.ts";
 import { holderScenarios } from "./scenarios/holders.ts";
 import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
@@ -63,6 +64,7 @@ const scenarios = [
   ...electionScenarios,
   ...queryScenarios,
   ...lockScenarios,
+  ...handOverScenarios,
   ...releaseScenarios,
   ...moveScenarios,
   ...lifecycleScenarios,
@@ -76,6 +78,7 @@ const variantScenarios = [
   ...watchScenarios,
   ...queryScenarios,
   ...lockScenarios,
+  ...handOverScenarios,
   ...releaseScenarios,
   ...lifecycleScenarios,
   ...profileScenarios,

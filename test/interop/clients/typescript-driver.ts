@@ -84,6 +84,9 @@ async function execute(id: number, command: Command): Promise<Response> {
       return {};
     case "lock":
       return enter(id, fields as LockFields);
+    case "detach":
+    case "releaseTicket":
+      throw new Error(`the SDK has no ${command.op}`);
     case "unlock":
       await blockOf(command).leave();
       return {};

@@ -3,7 +3,12 @@
 
 import { status } from "@grpc/grpc-js";
 import type { ClientPayload, ServerPayload } from "../../../src/client/threads/messages.ts";
-import type { AcquireRequest, Hello, WaitEnd } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
+import type {
+  AcquireRequest,
+  Hello,
+  TakeOverRequest,
+  WaitEnd,
+} from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Ending, Event, Holder, Lock, Obstacle } from "../../../src/transport/generated/lockmgr/v1/types.ts";
 
 /** A message with these fields, and the defaults of all others. */
@@ -84,7 +89,15 @@ export class Table {
       case "renew":
         return { $case: "renewed", value: { ...this.#lease(value.leaseId), ...this.#leadership(nodeId) } };
       case "acquire":
+      case "takeOver":
         return this.#grant(value, lease);
+      case "detach": {
+        const detached = { requestId: value.requestId, holder: filled(Holder, { leaseId: 99n, token: 99n }) };
+        this.grants = this.grants.map((each) => (each.holder.token === value.token ? { ...each, ...detached } : each));
+        return { $case: "detached", value: { ticket: `ticket-${value.token}` } };
+      }
+      case "releaseTicket":
+        return { $case: "ticketReleased", value: {} };
       case "release":
         this.grants = this.grants.filter(({ holder }) => holder.token !== value.token);
         return { $case: "released", value: { how: Ending.ENDING_RELEASED } };
@@ -150,7 +163,7 @@ export class Table {
     };
   }
 
-  #grant({ requestId, demands, context, under }: AcquireRequest, ofStream: bigint): ServerPayload {
+  #grant({ requestId, demands, context, under }: AcquireRequest | TakeOverRequest, ofStream: bigint): ServerPayload {
     const leaseId = under?.$case === "ttlMs" ? this.#open({ requestId, ttlMs: under.value }) : under?.value || ofStream;
     const known = this.grants.find((grant) => grant.requestId === requestId);
     const holder = known?.holder ?? filled(Holder, { leaseId, context, token: ++this.lastToken });

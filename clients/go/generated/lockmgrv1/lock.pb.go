@@ -1534,6 +1534,385 @@ func (x *ReleaseResponse) GetAlreadyReleased() bool {
 	return false
 }
 
+// Detaches a grant, with all its locks, from its lease. The grant ends as released, and a new one takes its place.
+type DetachRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lease that holds the grant.
+	LeaseId uint64 `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The fencing token of the grant.
+	Token uint64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	// See LockService. Without it, the ticket is lost if the response is.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// One of the locks of the grant.
+	Lock string `protobuf:"bytes,4,opt,name=lock,proto3" json:"lock,omitempty"`
+	// How long the locks stay held if the ticket is not used, in milliseconds. The limits are those of a lease.
+	TtlMs         int64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachRequest) Reset() {
+	*x = DetachRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachRequest) ProtoMessage() {}
+
+func (x *DetachRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
+func (*DetachRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *DetachRequest) GetLeaseId() uint64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *DetachRequest) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *DetachRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *DetachRequest) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *DetachRequest) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+// A grant has been detached.
+type DetachResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Letters, digits, `-` and `_`; at most 64. It contains no credential.
+	Ticket        string `protobuf:"bytes,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DetachResponse) Reset() {
+	*x = DetachResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DetachResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DetachResponse) ProtoMessage() {}
+
+func (x *DetachResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
+func (*DetachResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *DetachResponse) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+// Takes over the locks of a ticket. It never waits. Except for the ticket, the fields are those of AcquireRequest.
+type TakeOverRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All locks of the ticket, in their modes.
+	Demands []*Demand `protobuf:"bytes,1,rep,name=demands,proto3" json:"demands,omitempty"`
+	// The new owner.
+	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The lease that will hold the locks. Exactly one of the two is required.
+	//
+	// Types that are valid to be assigned to Under:
+	//
+	//	*TakeOverRequest_LeaseId
+	//	*TakeOverRequest_TtlMs
+	Under isTakeOverRequest_Under `protobuf_oneof:"under"`
+	// The lock-delay of the new grant, in milliseconds.
+	LockDelayMs int64 `protobuf:"varint,7,opt,name=lock_delay_ms,json=lockDelayMs,proto3" json:"lock_delay_ms,omitempty"`
+	// The metadata of the new grant.
+	Metadata string `protobuf:"bytes,8,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	// The task of the new grant.
+	Context string `protobuf:"bytes,9,opt,name=context,proto3" json:"context,omitempty"`
+	// See LockService. Without it, a retry finds the ticket spent.
+	RequestId string `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The minimum hold of the new grant, in milliseconds.
+	HoldAtLeastMs int64 `protobuf:"varint,11,opt,name=hold_at_least_ms,json=holdAtLeastMs,proto3" json:"hold_at_least_ms,omitempty"`
+	// From DetachResponse.
+	Ticket        string `protobuf:"bytes,20,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakeOverRequest) Reset() {
+	*x = TakeOverRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakeOverRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakeOverRequest) ProtoMessage() {}
+
+func (x *TakeOverRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakeOverRequest.ProtoReflect.Descriptor instead.
+func (*TakeOverRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *TakeOverRequest) GetDemands() []*Demand {
+	if x != nil {
+		return x.Demands
+	}
+	return nil
+}
+
+func (x *TakeOverRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *TakeOverRequest) GetUnder() isTakeOverRequest_Under {
+	if x != nil {
+		return x.Under
+	}
+	return nil
+}
+
+func (x *TakeOverRequest) GetLeaseId() uint64 {
+	if x != nil {
+		if x, ok := x.Under.(*TakeOverRequest_LeaseId); ok {
+			return x.LeaseId
+		}
+	}
+	return 0
+}
+
+func (x *TakeOverRequest) GetTtlMs() int64 {
+	if x != nil {
+		if x, ok := x.Under.(*TakeOverRequest_TtlMs); ok {
+			return x.TtlMs
+		}
+	}
+	return 0
+}
+
+func (x *TakeOverRequest) GetLockDelayMs() int64 {
+	if x != nil {
+		return x.LockDelayMs
+	}
+	return 0
+}
+
+func (x *TakeOverRequest) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
+func (x *TakeOverRequest) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
+func (x *TakeOverRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *TakeOverRequest) GetHoldAtLeastMs() int64 {
+	if x != nil {
+		return x.HoldAtLeastMs
+	}
+	return 0
+}
+
+func (x *TakeOverRequest) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+type isTakeOverRequest_Under interface {
+	isTakeOverRequest_Under()
+}
+
+type TakeOverRequest_LeaseId struct {
+	// A lease that the client has opened and renews.
+	LeaseId uint64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3,oneof"`
+}
+
+type TakeOverRequest_TtlMs struct {
+	// The ttl of an implicit lease, in milliseconds.
+	TtlMs int64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3,oneof"`
+}
+
+func (*TakeOverRequest_LeaseId) isTakeOverRequest_Under() {}
+
+func (*TakeOverRequest_TtlMs) isTakeOverRequest_Under() {}
+
+// Releases the locks of a ticket.
+type ReleaseTicketRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From DetachResponse.
+	Ticket string `protobuf:"bytes,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// See LockService. It must be unique for this ticket.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseTicketRequest) Reset() {
+	*x = ReleaseTicketRequest{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseTicketRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseTicketRequest) ProtoMessage() {}
+
+func (x *ReleaseTicketRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseTicketRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseTicketRequest) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReleaseTicketRequest) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+func (x *ReleaseTicketRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// The locks of the ticket have been released.
+type ReleaseTicketResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseTicketResponse) Reset() {
+	*x = ReleaseTicketResponse{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseTicketResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseTicketResponse) ProtoMessage() {}
+
+func (x *ReleaseTicketResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseTicketResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseTicketResponse) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
+}
+
 // Cancels a request.
 type CancelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1557,7 +1936,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1948,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1961,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CancelRequest) GetRequestId() string {
@@ -1678,7 +2057,7 @@ type CancelResponse struct {
 
 func (x *CancelResponse) Reset() {
 	*x = CancelResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +2069,7 @@ func (x *CancelResponse) String() string {
 func (*CancelResponse) ProtoMessage() {}
 
 func (x *CancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +2082,7 @@ func (x *CancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelResponse.ProtoReflect.Descriptor instead.
 func (*CancelResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelResponse) GetToken() uint64 {
@@ -1726,7 +2105,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +2117,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +2130,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VerifyRequest) GetLock() string {
@@ -1781,7 +2160,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1793,7 +2172,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1806,7 +2185,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VerifyResponse) GetCurrent() bool {
@@ -1834,7 +2213,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +2225,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +2238,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckRequest) GetLock() string {
@@ -1880,7 +2259,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2271,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2284,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckResponse) GetLock() *Lock {
@@ -1938,7 +2317,7 @@ type ListLocksRequest struct {
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2329,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2342,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListLocksRequest) GetPrefix() string {
@@ -2028,7 +2407,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2419,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2432,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListLocksResponse) GetLocks() []*Lock {
@@ -2085,7 +2464,7 @@ type ListWaitersRequest struct {
 
 func (x *ListWaitersRequest) Reset() {
 	*x = ListWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2476,7 @@ func (x *ListWaitersRequest) String() string {
 func (*ListWaitersRequest) ProtoMessage() {}
 
 func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2489,7 @@ func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListWaitersRequest) GetLock() string {
@@ -2149,7 +2528,7 @@ type ListWaitersResponse struct {
 
 func (x *ListWaitersResponse) Reset() {
 	*x = ListWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2540,7 @@ func (x *ListWaitersResponse) String() string {
 func (*ListWaitersResponse) ProtoMessage() {}
 
 func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2553,7 @@ func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListWaitersResponse) GetWaiters() []*Waiter {
@@ -2223,7 +2602,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2235,7 +2614,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2248,7 +2627,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchRequest) GetWhat() isWatchRequest_What {
@@ -2346,7 +2725,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2737,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2750,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -2407,7 +2786,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2798,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2811,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProclaimRequest) GetLock() string {
@@ -2479,7 +2858,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2870,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2883,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
 }
 
 // Asks the holders to release a lock.
@@ -2528,7 +2907,7 @@ type AskYieldRequest struct {
 
 func (x *AskYieldRequest) Reset() {
 	*x = AskYieldRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2919,7 @@ func (x *AskYieldRequest) String() string {
 func (*AskYieldRequest) ProtoMessage() {}
 
 func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2932,7 @@ func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldRequest.ProtoReflect.Descriptor instead.
 func (*AskYieldRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AskYieldRequest) GetLock() string {
@@ -2609,7 +2988,7 @@ type AskYieldResponse struct {
 
 func (x *AskYieldResponse) Reset() {
 	*x = AskYieldResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +3000,7 @@ func (x *AskYieldResponse) String() string {
 func (*AskYieldResponse) ProtoMessage() {}
 
 func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +3013,7 @@ func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldResponse.ProtoReflect.Descriptor instead.
 func (*AskYieldResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AskYieldResponse) GetTokens() []uint64 {
@@ -2661,7 +3040,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +3052,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +3065,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ForceReleaseRequest) GetLock() string {
@@ -2728,7 +3107,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2740,7 +3119,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2753,7 +3132,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ForceReleaseResponse) GetTokens() []uint64 {
@@ -2779,7 +3158,7 @@ type GetWaitGraphRequest struct {
 
 func (x *GetWaitGraphRequest) Reset() {
 	*x = GetWaitGraphRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +3170,7 @@ func (x *GetWaitGraphRequest) String() string {
 func (*GetWaitGraphRequest) ProtoMessage() {}
 
 func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2804,7 +3183,7 @@ func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetWaitGraphRequest) GetLimit() uint32 {
@@ -2843,7 +3222,7 @@ type GetWaitGraphResponse struct {
 
 func (x *GetWaitGraphResponse) Reset() {
 	*x = GetWaitGraphResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +3234,7 @@ func (x *GetWaitGraphResponse) String() string {
 func (*GetWaitGraphResponse) ProtoMessage() {}
 
 func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +3247,7 @@ func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetWaitGraphResponse) GetWaits() []*Wait {
@@ -2908,7 +3287,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3299,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3312,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListQueuesRequest) GetPrefix() string {
@@ -2972,7 +3351,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2984,7 +3363,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3376,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*Queue {
@@ -3036,7 +3415,7 @@ type ListLeaseWaitersRequest struct {
 
 func (x *ListLeaseWaitersRequest) Reset() {
 	*x = ListLeaseWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3048,7 +3427,7 @@ func (x *ListLeaseWaitersRequest) String() string {
 func (*ListLeaseWaitersRequest) ProtoMessage() {}
 
 func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3061,7 +3440,7 @@ func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListLeaseWaitersRequest) GetLeaseId() uint64 {
@@ -3100,7 +3479,7 @@ type ListLeaseWaitersResponse struct {
 
 func (x *ListLeaseWaitersResponse) Reset() {
 	*x = ListLeaseWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3491,7 @@ func (x *ListLeaseWaitersResponse) String() string {
 func (*ListLeaseWaitersResponse) ProtoMessage() {}
 
 func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3504,7 @@ func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListLeaseWaitersResponse) GetWaiters() []*Waiter {
@@ -3158,7 +3537,7 @@ type ListDeadlocksRequest struct {
 
 func (x *ListDeadlocksRequest) Reset() {
 	*x = ListDeadlocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3549,7 @@ func (x *ListDeadlocksRequest) String() string {
 func (*ListDeadlocksRequest) ProtoMessage() {}
 
 func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3562,7 @@ func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
 }
 
 // The last requests that were rejected because of a deadlock.
@@ -3197,7 +3576,7 @@ type ListDeadlocksResponse struct {
 
 func (x *ListDeadlocksResponse) Reset() {
 	*x = ListDeadlocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3588,7 @@ func (x *ListDeadlocksResponse) String() string {
 func (*ListDeadlocksResponse) ProtoMessage() {}
 
 func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3601,7 @@ func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListDeadlocksResponse) GetEvents() []*Event {
@@ -3241,7 +3620,7 @@ type BackUpRequest struct {
 
 func (x *BackUpRequest) Reset() {
 	*x = BackUpRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3632,7 @@ func (x *BackUpRequest) String() string {
 func (*BackUpRequest) ProtoMessage() {}
 
 func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3645,7 @@ func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpRequest.ProtoReflect.Descriptor instead.
 func (*BackUpRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
 }
 
 // The next bytes of the backup.
@@ -3280,7 +3659,7 @@ type BackUpResponse struct {
 
 func (x *BackUpResponse) Reset() {
 	*x = BackUpResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3671,7 @@ func (x *BackUpResponse) String() string {
 func (*BackUpResponse) ProtoMessage() {}
 
 func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3684,7 @@ func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpResponse.ProtoReflect.Descriptor instead.
 func (*BackUpResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *BackUpResponse) GetContent() []byte {
@@ -3328,7 +3707,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3719,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3732,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SessionRequest) GetMessages() []*ClientMessage {
@@ -3395,6 +3774,9 @@ type ClientMessage struct {
 	//	*ClientMessage_ListLeaseWaiters
 	//	*ClientMessage_SetLeaseTtl
 	//	*ClientMessage_RevokeUnusedLease
+	//	*ClientMessage_Detach
+	//	*ClientMessage_TakeOver
+	//	*ClientMessage_ReleaseTicket
 	Message isClientMessage_Message `protobuf_oneof:"message"`
 	// The W3C `traceparent` of the caller's span. A node that exports spans continues this trace.
 	Traceparent   *string `protobuf:"bytes,40,opt,name=traceparent,proto3,oneof" json:"traceparent,omitempty"`
@@ -3404,7 +3786,7 @@ type ClientMessage struct {
 
 func (x *ClientMessage) Reset() {
 	*x = ClientMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3416,7 +3798,7 @@ func (x *ClientMessage) String() string {
 func (*ClientMessage) ProtoMessage() {}
 
 func (x *ClientMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3429,7 +3811,7 @@ func (x *ClientMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMessage.ProtoReflect.Descriptor instead.
 func (*ClientMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ClientMessage) GetId() uint64 {
@@ -3653,6 +4035,33 @@ func (x *ClientMessage) GetRevokeUnusedLease() *RevokeLeaseRequest {
 	return nil
 }
 
+func (x *ClientMessage) GetDetach() *DetachRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_Detach); ok {
+			return x.Detach
+		}
+	}
+	return nil
+}
+
+func (x *ClientMessage) GetTakeOver() *TakeOverRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_TakeOver); ok {
+			return x.TakeOver
+		}
+	}
+	return nil
+}
+
+func (x *ClientMessage) GetReleaseTicket() *ReleaseTicketRequest {
+	if x != nil {
+		if x, ok := x.Message.(*ClientMessage_ReleaseTicket); ok {
+			return x.ReleaseTicket
+		}
+	}
+	return nil
+}
+
 func (x *ClientMessage) GetTraceparent() string {
 	if x != nil && x.Traceparent != nil {
 		return *x.Traceparent
@@ -3780,6 +4189,21 @@ type ClientMessage_RevokeUnusedLease struct {
 	RevokeUnusedLease *RevokeLeaseRequest `protobuf:"bytes,24,opt,name=revoke_unused_lease,json=revokeUnusedLease,proto3,oneof"`
 }
 
+type ClientMessage_Detach struct {
+	// Detaches a grant from its lease.
+	Detach *DetachRequest `protobuf:"bytes,25,opt,name=detach,proto3,oneof"`
+}
+
+type ClientMessage_TakeOver struct {
+	// Takes over the locks of a ticket. The response is `acquired`.
+	TakeOver *TakeOverRequest `protobuf:"bytes,26,opt,name=take_over,json=takeOver,proto3,oneof"`
+}
+
+type ClientMessage_ReleaseTicket struct {
+	// Releases the locks of a ticket.
+	ReleaseTicket *ReleaseTicketRequest `protobuf:"bytes,27,opt,name=release_ticket,json=releaseTicket,proto3,oneof"`
+}
+
 func (*ClientMessage_Hello) isClientMessage_Message() {}
 
 func (*ClientMessage_Renew) isClientMessage_Message() {}
@@ -3826,6 +4250,12 @@ func (*ClientMessage_SetLeaseTtl) isClientMessage_Message() {}
 
 func (*ClientMessage_RevokeUnusedLease) isClientMessage_Message() {}
 
+func (*ClientMessage_Detach) isClientMessage_Message() {}
+
+func (*ClientMessage_TakeOver) isClientMessage_Message() {}
+
+func (*ClientMessage_ReleaseTicket) isClientMessage_Message() {}
+
 // Begins a session: opens a lease, or resumes one. Until the stream ends, the events about the end of its grants and
 // about requests to yield arrive with the id of this message.
 type Hello struct {
@@ -3841,14 +4271,16 @@ type Hello struct {
 	ClusterUid *string `protobuf:"bytes,4,opt,name=cluster_uid,json=clusterUid,proto3,oneof" json:"cluster_uid,omitempty"`
 	// With `open`: the session needs no lease, so none is opened, and the welcome has none. The welcome and each pong then
 	// show that the node reaches a leader.
-	WithoutLease  *bool `protobuf:"varint,5,opt,name=without_lease,json=withoutLease,proto3,oneof" json:"without_lease,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	WithoutLease *bool `protobuf:"varint,5,opt,name=without_lease,json=withoutLease,proto3,oneof" json:"without_lease,omitempty"`
+	// The events of the lease leave out a release that this stream has requested, once it has its response.
+	WithoutOwnReleases *bool `protobuf:"varint,6,opt,name=without_own_releases,json=withoutOwnReleases,proto3,oneof" json:"without_own_releases,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +4292,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4305,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Hello) GetLeaseId() uint64 {
@@ -3911,6 +4343,13 @@ func (x *Hello) GetWithoutLease() bool {
 	return false
 }
 
+func (x *Hello) GetWithoutOwnReleases() bool {
+	if x != nil && x.WithoutOwnReleases != nil {
+		return *x.WithoutOwnReleases
+	}
+	return false
+}
+
 // What the service sends on a session.
 type SessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3922,7 +4361,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3934,7 +4373,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3947,7 +4386,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SessionResponse) GetMessages() []*ServerMessage {
@@ -3989,6 +4428,8 @@ type ServerMessage struct {
 	//	*ServerMessage_LeaseOpened
 	//	*ServerMessage_LeaseWaiters
 	//	*ServerMessage_LeaseTtlSet
+	//	*ServerMessage_Detached
+	//	*ServerMessage_TicketReleased
 	Message       isServerMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3996,7 +4437,7 @@ type ServerMessage struct {
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4008,7 +4449,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4021,7 +4462,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ServerMessage) GetId() uint64 {
@@ -4245,6 +4686,24 @@ func (x *ServerMessage) GetLeaseTtlSet() *SetLeaseTtlResponse {
 	return nil
 }
 
+func (x *ServerMessage) GetDetached() *DetachResponse {
+	if x != nil {
+		if x, ok := x.Message.(*ServerMessage_Detached); ok {
+			return x.Detached
+		}
+	}
+	return nil
+}
+
+func (x *ServerMessage) GetTicketReleased() *ReleaseTicketResponse {
+	if x != nil {
+		if x, ok := x.Message.(*ServerMessage_TicketReleased); ok {
+			return x.TicketReleased
+		}
+	}
+	return nil
+}
+
 type isServerMessage_Message interface {
 	isServerMessage_Message()
 }
@@ -4364,6 +4823,16 @@ type ServerMessage_LeaseTtlSet struct {
 	LeaseTtlSet *SetLeaseTtlResponse `protobuf:"bytes,24,opt,name=lease_ttl_set,json=leaseTtlSet,proto3,oneof"`
 }
 
+type ServerMessage_Detached struct {
+	// The grant has been detached.
+	Detached *DetachResponse `protobuf:"bytes,25,opt,name=detached,proto3,oneof"`
+}
+
+type ServerMessage_TicketReleased struct {
+	// The locks of the ticket have been released.
+	TicketReleased *ReleaseTicketResponse `protobuf:"bytes,26,opt,name=ticket_released,json=ticketReleased,proto3,oneof"`
+}
+
 func (*ServerMessage_Welcome) isServerMessage_Message() {}
 
 func (*ServerMessage_Renewed) isServerMessage_Message() {}
@@ -4410,6 +4879,10 @@ func (*ServerMessage_LeaseWaiters) isServerMessage_Message() {}
 
 func (*ServerMessage_LeaseTtlSet) isServerMessage_Message() {}
 
+func (*ServerMessage_Detached) isServerMessage_Message() {}
+
+func (*ServerMessage_TicketReleased) isServerMessage_Message() {}
+
 // A session has begun.
 type Welcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4434,7 +4907,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +4919,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +4932,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Welcome) GetLease() *OpenLeaseResponse {
@@ -4524,7 +4997,7 @@ type Queued struct {
 
 func (x *Queued) Reset() {
 	*x = Queued{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +5009,7 @@ func (x *Queued) String() string {
 func (*Queued) ProtoMessage() {}
 
 func (x *Queued) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +5022,7 @@ func (x *Queued) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queued.ProtoReflect.Descriptor instead.
 func (*Queued) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Queued) GetPosition() uint32 {
@@ -4581,7 +5054,7 @@ type CallError struct {
 
 func (x *CallError) Reset() {
 	*x = CallError{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4593,7 +5066,7 @@ func (x *CallError) String() string {
 func (*CallError) ProtoMessage() {}
 
 func (x *CallError) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4606,7 +5079,7 @@ func (x *CallError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallError.ProtoReflect.Descriptor instead.
 func (*CallError) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CallError) GetCode() uint32 {
@@ -4639,7 +5112,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +5124,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +5137,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{55}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{60}
 }
 
 // The response to a Ping.
@@ -4676,7 +5149,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +5161,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,7 +5174,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{56}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{61}
 }
 
 var File_lockmgr_v1_lock_proto protoreflect.FileDescriptor
@@ -4812,7 +5285,35 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x0fReleaseResponse\x12$\n" +
 	"\x03how\x18\x01 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\x12.\n" +
 	"\x10already_released\x18\x02 \x01(\bH\x00R\x0falreadyReleased\x88\x01\x01B\x13\n" +
-	"\x11_already_released\"\xbb\x01\n" +
+	"\x11_already_released\"\x8a\x01\n" +
+	"\rDetachRequest\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x12\n" +
+	"\x04lock\x18\x04 \x01(\tR\x04lock\x12\x15\n" +
+	"\x06ttl_ms\x18\x05 \x01(\x03R\x05ttlMs\"(\n" +
+	"\x0eDetachResponse\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"\xce\x02\n" +
+	"\x0fTakeOverRequest\x12,\n" +
+	"\ademands\x18\x01 \x03(\v2\x12.lockmgr.v1.DemandR\ademands\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1b\n" +
+	"\blease_id\x18\x03 \x01(\x04H\x00R\aleaseId\x12\x17\n" +
+	"\x06ttl_ms\x18\x04 \x01(\x03H\x00R\x05ttlMs\x12\"\n" +
+	"\rlock_delay_ms\x18\a \x01(\x03R\vlockDelayMs\x12\x1a\n" +
+	"\bmetadata\x18\b \x01(\tR\bmetadata\x12\x18\n" +
+	"\acontext\x18\t \x01(\tR\acontext\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\n" +
+	" \x01(\tR\trequestId\x12'\n" +
+	"\x10hold_at_least_ms\x18\v \x01(\x03R\rholdAtLeastMs\x12\x16\n" +
+	"\x06ticket\x18\x14 \x01(\tR\x06ticketB\a\n" +
+	"\x05under\"M\n" +
+	"\x14ReleaseTicketRequest\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"\x17\n" +
+	"\x15ReleaseTicketResponse\"\xbb\x01\n" +
 	"\rCancelRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x1b\n" +
@@ -4934,7 +5435,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x0eBackUpResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\"G\n" +
 	"\x0eSessionRequest\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xaa\v\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ClientMessageR\bmessages\"\xe6\f\n" +
 	"\rClientMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x05hello\x18\x02 \x01(\v2\x11.lockmgr.v1.HelloH\x00R\x05hello\x125\n" +
@@ -4963,22 +5464,26 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"open_lease\x18\x15 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestH\x00R\topenLease\x12S\n" +
 	"\x12list_lease_waiters\x18\x16 \x01(\v2#.lockmgr.v1.ListLeaseWaitersRequestH\x00R\x10listLeaseWaiters\x12D\n" +
 	"\rset_lease_ttl\x18\x17 \x01(\v2\x1e.lockmgr.v1.SetLeaseTtlRequestH\x00R\vsetLeaseTtl\x12P\n" +
-	"\x13revoke_unused_lease\x18\x18 \x01(\v2\x1e.lockmgr.v1.RevokeLeaseRequestH\x00R\x11revokeUnusedLease\x12%\n" +
+	"\x13revoke_unused_lease\x18\x18 \x01(\v2\x1e.lockmgr.v1.RevokeLeaseRequestH\x00R\x11revokeUnusedLease\x123\n" +
+	"\x06detach\x18\x19 \x01(\v2\x19.lockmgr.v1.DetachRequestH\x00R\x06detach\x12:\n" +
+	"\ttake_over\x18\x1a \x01(\v2\x1b.lockmgr.v1.TakeOverRequestH\x00R\btakeOver\x12I\n" +
+	"\x0erelease_ticket\x18\x1b \x01(\v2 .lockmgr.v1.ReleaseTicketRequestH\x00R\rreleaseTicket\x12%\n" +
 	"\vtraceparent\x18( \x01(\tH\x01R\vtraceparent\x88\x01\x01B\t\n" +
 	"\amessageB\x0e\n" +
-	"\f_traceparent\"\xed\x01\n" +
+	"\f_traceparent\"\xbd\x02\n" +
 	"\x05Hello\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x120\n" +
 	"\x04open\x18\x02 \x01(\v2\x1c.lockmgr.v1.OpenLeaseRequestR\x04open\x12%\n" +
 	"\x0eafter_revision\x18\x03 \x01(\x04R\rafterRevision\x12$\n" +
 	"\vcluster_uid\x18\x04 \x01(\tH\x00R\n" +
 	"clusterUid\x88\x01\x01\x12(\n" +
-	"\rwithout_lease\x18\x05 \x01(\bH\x01R\fwithoutLease\x88\x01\x01B\x0e\n" +
+	"\rwithout_lease\x18\x05 \x01(\bH\x01R\fwithoutLease\x88\x01\x01\x125\n" +
+	"\x14without_own_releases\x18\x06 \x01(\bH\x02R\x12withoutOwnReleases\x88\x01\x01B\x0e\n" +
 	"\f_cluster_uidB\x10\n" +
-	"\x0e_without_lease\"H\n" +
+	"\x0e_without_leaseB\x17\n" +
+	"\x15_without_own_releases\"H\n" +
 	"\x0fSessionResponse\x125\n" +
-	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ServerMessageR\bmessages\"\xdf\n" +
-	"\n" +
+	"\bmessages\x18\x01 \x03(\v2\x19.lockmgr.v1.ServerMessageR\bmessages\"\xe7\v\n" +
 	"\rServerMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12/\n" +
 	"\awelcome\x18\x02 \x01(\v2\x13.lockmgr.v1.WelcomeH\x00R\awelcome\x12:\n" +
@@ -5008,7 +5513,9 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x05error\x18\x15 \x01(\v2\x15.lockmgr.v1.CallErrorH\x00R\x05error\x12B\n" +
 	"\flease_opened\x18\x16 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseH\x00R\vleaseOpened\x12K\n" +
 	"\rlease_waiters\x18\x17 \x01(\v2$.lockmgr.v1.ListLeaseWaitersResponseH\x00R\fleaseWaiters\x12E\n" +
-	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSetB\t\n" +
+	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSet\x128\n" +
+	"\bdetached\x18\x19 \x01(\v2\x1a.lockmgr.v1.DetachResponseH\x00R\bdetached\x12L\n" +
+	"\x0fticket_released\x18\x1a \x01(\v2!.lockmgr.v1.ReleaseTicketResponseH\x00R\x0eticketReleasedB\t\n" +
 	"\amessage\"\xc2\x02\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
@@ -5091,7 +5598,7 @@ func file_lockmgr_v1_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lockmgr_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(LeaseOrder)(0),                  // 0: lockmgr.v1.LeaseOrder
 	(WaitEnd)(0),                     // 1: lockmgr.v1.WaitEnd
@@ -5115,178 +5622,189 @@ var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(*GrantEnded)(nil),               // 19: lockmgr.v1.GrantEnded
 	(*ReleaseRequest)(nil),           // 20: lockmgr.v1.ReleaseRequest
 	(*ReleaseResponse)(nil),          // 21: lockmgr.v1.ReleaseResponse
-	(*CancelRequest)(nil),            // 22: lockmgr.v1.CancelRequest
-	(*CancelResponse)(nil),           // 23: lockmgr.v1.CancelResponse
-	(*VerifyRequest)(nil),            // 24: lockmgr.v1.VerifyRequest
-	(*VerifyResponse)(nil),           // 25: lockmgr.v1.VerifyResponse
-	(*CheckRequest)(nil),             // 26: lockmgr.v1.CheckRequest
-	(*CheckResponse)(nil),            // 27: lockmgr.v1.CheckResponse
-	(*ListLocksRequest)(nil),         // 28: lockmgr.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),        // 29: lockmgr.v1.ListLocksResponse
-	(*ListWaitersRequest)(nil),       // 30: lockmgr.v1.ListWaitersRequest
-	(*ListWaitersResponse)(nil),      // 31: lockmgr.v1.ListWaitersResponse
-	(*WatchRequest)(nil),             // 32: lockmgr.v1.WatchRequest
-	(*WatchResponse)(nil),            // 33: lockmgr.v1.WatchResponse
-	(*ProclaimRequest)(nil),          // 34: lockmgr.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),         // 35: lockmgr.v1.ProclaimResponse
-	(*AskYieldRequest)(nil),          // 36: lockmgr.v1.AskYieldRequest
-	(*AskYieldResponse)(nil),         // 37: lockmgr.v1.AskYieldResponse
-	(*ForceReleaseRequest)(nil),      // 38: lockmgr.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),     // 39: lockmgr.v1.ForceReleaseResponse
-	(*GetWaitGraphRequest)(nil),      // 40: lockmgr.v1.GetWaitGraphRequest
-	(*GetWaitGraphResponse)(nil),     // 41: lockmgr.v1.GetWaitGraphResponse
-	(*ListQueuesRequest)(nil),        // 42: lockmgr.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),       // 43: lockmgr.v1.ListQueuesResponse
-	(*ListLeaseWaitersRequest)(nil),  // 44: lockmgr.v1.ListLeaseWaitersRequest
-	(*ListLeaseWaitersResponse)(nil), // 45: lockmgr.v1.ListLeaseWaitersResponse
-	(*ListDeadlocksRequest)(nil),     // 46: lockmgr.v1.ListDeadlocksRequest
-	(*ListDeadlocksResponse)(nil),    // 47: lockmgr.v1.ListDeadlocksResponse
-	(*BackUpRequest)(nil),            // 48: lockmgr.v1.BackUpRequest
-	(*BackUpResponse)(nil),           // 49: lockmgr.v1.BackUpResponse
-	(*SessionRequest)(nil),           // 50: lockmgr.v1.SessionRequest
-	(*ClientMessage)(nil),            // 51: lockmgr.v1.ClientMessage
-	(*Hello)(nil),                    // 52: lockmgr.v1.Hello
-	(*SessionResponse)(nil),          // 53: lockmgr.v1.SessionResponse
-	(*ServerMessage)(nil),            // 54: lockmgr.v1.ServerMessage
-	(*Welcome)(nil),                  // 55: lockmgr.v1.Welcome
-	(*Queued)(nil),                   // 56: lockmgr.v1.Queued
-	(*CallError)(nil),                // 57: lockmgr.v1.CallError
-	(*Ping)(nil),                     // 58: lockmgr.v1.Ping
-	(*Pong)(nil),                     // 59: lockmgr.v1.Pong
-	(*Lease)(nil),                    // 60: lockmgr.v1.Lease
-	(*Demand)(nil),                   // 61: lockmgr.v1.Demand
-	(*Grant)(nil),                    // 62: lockmgr.v1.Grant
-	(*Obstacle)(nil),                 // 63: lockmgr.v1.Obstacle
-	(*Wait)(nil),                     // 64: lockmgr.v1.Wait
-	(Ending)(0),                      // 65: lockmgr.v1.Ending
-	(*Holder)(nil),                   // 66: lockmgr.v1.Holder
-	(*Lock)(nil),                     // 67: lockmgr.v1.Lock
-	(*Waiter)(nil),                   // 68: lockmgr.v1.Waiter
-	(*Event)(nil),                    // 69: lockmgr.v1.Event
-	(*Queue)(nil),                    // 70: lockmgr.v1.Queue
+	(*DetachRequest)(nil),            // 22: lockmgr.v1.DetachRequest
+	(*DetachResponse)(nil),           // 23: lockmgr.v1.DetachResponse
+	(*TakeOverRequest)(nil),          // 24: lockmgr.v1.TakeOverRequest
+	(*ReleaseTicketRequest)(nil),     // 25: lockmgr.v1.ReleaseTicketRequest
+	(*ReleaseTicketResponse)(nil),    // 26: lockmgr.v1.ReleaseTicketResponse
+	(*CancelRequest)(nil),            // 27: lockmgr.v1.CancelRequest
+	(*CancelResponse)(nil),           // 28: lockmgr.v1.CancelResponse
+	(*VerifyRequest)(nil),            // 29: lockmgr.v1.VerifyRequest
+	(*VerifyResponse)(nil),           // 30: lockmgr.v1.VerifyResponse
+	(*CheckRequest)(nil),             // 31: lockmgr.v1.CheckRequest
+	(*CheckResponse)(nil),            // 32: lockmgr.v1.CheckResponse
+	(*ListLocksRequest)(nil),         // 33: lockmgr.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),        // 34: lockmgr.v1.ListLocksResponse
+	(*ListWaitersRequest)(nil),       // 35: lockmgr.v1.ListWaitersRequest
+	(*ListWaitersResponse)(nil),      // 36: lockmgr.v1.ListWaitersResponse
+	(*WatchRequest)(nil),             // 37: lockmgr.v1.WatchRequest
+	(*WatchResponse)(nil),            // 38: lockmgr.v1.WatchResponse
+	(*ProclaimRequest)(nil),          // 39: lockmgr.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),         // 40: lockmgr.v1.ProclaimResponse
+	(*AskYieldRequest)(nil),          // 41: lockmgr.v1.AskYieldRequest
+	(*AskYieldResponse)(nil),         // 42: lockmgr.v1.AskYieldResponse
+	(*ForceReleaseRequest)(nil),      // 43: lockmgr.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),     // 44: lockmgr.v1.ForceReleaseResponse
+	(*GetWaitGraphRequest)(nil),      // 45: lockmgr.v1.GetWaitGraphRequest
+	(*GetWaitGraphResponse)(nil),     // 46: lockmgr.v1.GetWaitGraphResponse
+	(*ListQueuesRequest)(nil),        // 47: lockmgr.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),       // 48: lockmgr.v1.ListQueuesResponse
+	(*ListLeaseWaitersRequest)(nil),  // 49: lockmgr.v1.ListLeaseWaitersRequest
+	(*ListLeaseWaitersResponse)(nil), // 50: lockmgr.v1.ListLeaseWaitersResponse
+	(*ListDeadlocksRequest)(nil),     // 51: lockmgr.v1.ListDeadlocksRequest
+	(*ListDeadlocksResponse)(nil),    // 52: lockmgr.v1.ListDeadlocksResponse
+	(*BackUpRequest)(nil),            // 53: lockmgr.v1.BackUpRequest
+	(*BackUpResponse)(nil),           // 54: lockmgr.v1.BackUpResponse
+	(*SessionRequest)(nil),           // 55: lockmgr.v1.SessionRequest
+	(*ClientMessage)(nil),            // 56: lockmgr.v1.ClientMessage
+	(*Hello)(nil),                    // 57: lockmgr.v1.Hello
+	(*SessionResponse)(nil),          // 58: lockmgr.v1.SessionResponse
+	(*ServerMessage)(nil),            // 59: lockmgr.v1.ServerMessage
+	(*Welcome)(nil),                  // 60: lockmgr.v1.Welcome
+	(*Queued)(nil),                   // 61: lockmgr.v1.Queued
+	(*CallError)(nil),                // 62: lockmgr.v1.CallError
+	(*Ping)(nil),                     // 63: lockmgr.v1.Ping
+	(*Pong)(nil),                     // 64: lockmgr.v1.Pong
+	(*Lease)(nil),                    // 65: lockmgr.v1.Lease
+	(*Demand)(nil),                   // 66: lockmgr.v1.Demand
+	(*Grant)(nil),                    // 67: lockmgr.v1.Grant
+	(*Obstacle)(nil),                 // 68: lockmgr.v1.Obstacle
+	(*Wait)(nil),                     // 69: lockmgr.v1.Wait
+	(Ending)(0),                      // 70: lockmgr.v1.Ending
+	(*Holder)(nil),                   // 71: lockmgr.v1.Holder
+	(*Lock)(nil),                     // 72: lockmgr.v1.Lock
+	(*Waiter)(nil),                   // 73: lockmgr.v1.Waiter
+	(*Event)(nil),                    // 74: lockmgr.v1.Event
+	(*Queue)(nil),                    // 75: lockmgr.v1.Queue
 }
 var file_lockmgr_v1_lock_proto_depIdxs = []int32{
-	0,  // 0: lockmgr.v1.ListLeasesRequest.order:type_name -> lockmgr.v1.LeaseOrder
-	60, // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
-	61, // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
-	14, // 3: lockmgr.v1.AcquireRequest.within:type_name -> lockmgr.v1.Enclosing
-	15, // 4: lockmgr.v1.Enclosing.parties:type_name -> lockmgr.v1.PartyId
-	62, // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
-	63, // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
-	17, // 7: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
-	18, // 8: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
-	19, // 9: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
-	1,  // 10: lockmgr.v1.WaitEnded.reason:type_name -> lockmgr.v1.WaitEnd
-	64, // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
-	65, // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
-	65, // 13: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
-	66, // 14: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
-	67, // 15: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
-	67, // 16: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
-	68, // 17: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	69, // 18: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
-	64, // 19: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
-	2,  // 20: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
-	70, // 21: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
-	68, // 22: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	69, // 23: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
-	51, // 24: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
-	52, // 25: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
-	5,  // 26: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
-	13, // 27: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
-	20, // 28: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
-	22, // 29: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
-	24, // 30: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
-	26, // 31: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
-	28, // 32: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
-	30, // 33: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
-	11, // 34: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
-	32, // 35: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
-	34, // 36: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
-	36, // 37: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
-	38, // 38: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
-	40, // 39: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
-	9,  // 40: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	58, // 41: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
-	59, // 42: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
-	3,  // 43: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
-	44, // 44: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
-	7,  // 45: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
-	9,  // 46: lockmgr.v1.ClientMessage.revoke_unused_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	3,  // 47: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
-	54, // 48: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
-	55, // 49: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
-	6,  // 50: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
-	56, // 51: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
-	16, // 52: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
-	21, // 53: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
-	23, // 54: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
-	25, // 55: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
-	27, // 56: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
-	29, // 57: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
-	31, // 58: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
-	12, // 59: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
-	33, // 60: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
-	35, // 61: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
-	37, // 62: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
-	39, // 63: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
-	41, // 64: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
-	10, // 65: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
-	58, // 66: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
-	59, // 67: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
-	57, // 68: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
-	4,  // 69: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
-	45, // 70: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
-	8,  // 71: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
-	4,  // 72: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
-	63, // 73: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
-	3,  // 74: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
-	5,  // 75: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	9,  // 76: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	11, // 77: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	13, // 78: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	20, // 79: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	22, // 80: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	24, // 81: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	26, // 82: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	28, // 83: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	30, // 84: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	32, // 85: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	34, // 86: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	36, // 87: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	38, // 88: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	40, // 89: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	42, // 90: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
-	44, // 91: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
-	46, // 92: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
-	48, // 93: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	50, // 94: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	4,  // 95: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	6,  // 96: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	10, // 97: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	12, // 98: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	16, // 99: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	21, // 100: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	23, // 101: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	25, // 102: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	27, // 103: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	29, // 104: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	31, // 105: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	33, // 106: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	35, // 107: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	37, // 108: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	39, // 109: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	41, // 110: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	43, // 111: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
-	45, // 112: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
-	47, // 113: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
-	49, // 114: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	53, // 115: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	95, // [95:116] is the sub-list for method output_type
-	74, // [74:95] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	0,   // 0: lockmgr.v1.ListLeasesRequest.order:type_name -> lockmgr.v1.LeaseOrder
+	65,  // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
+	66,  // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
+	14,  // 3: lockmgr.v1.AcquireRequest.within:type_name -> lockmgr.v1.Enclosing
+	15,  // 4: lockmgr.v1.Enclosing.parties:type_name -> lockmgr.v1.PartyId
+	67,  // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
+	68,  // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
+	17,  // 7: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
+	18,  // 8: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
+	19,  // 9: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
+	1,   // 10: lockmgr.v1.WaitEnded.reason:type_name -> lockmgr.v1.WaitEnd
+	69,  // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
+	70,  // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
+	70,  // 13: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
+	66,  // 14: lockmgr.v1.TakeOverRequest.demands:type_name -> lockmgr.v1.Demand
+	71,  // 15: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
+	72,  // 16: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
+	72,  // 17: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
+	73,  // 18: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	74,  // 19: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
+	69,  // 20: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
+	2,   // 21: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
+	75,  // 22: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
+	73,  // 23: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	74,  // 24: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
+	56,  // 25: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
+	57,  // 26: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
+	5,   // 27: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
+	13,  // 28: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
+	20,  // 29: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
+	27,  // 30: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
+	29,  // 31: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
+	31,  // 32: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
+	33,  // 33: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
+	35,  // 34: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
+	11,  // 35: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
+	37,  // 36: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
+	39,  // 37: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
+	41,  // 38: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
+	43,  // 39: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
+	45,  // 40: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
+	9,   // 41: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	63,  // 42: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
+	64,  // 43: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
+	3,   // 44: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
+	49,  // 45: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
+	7,   // 46: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
+	9,   // 47: lockmgr.v1.ClientMessage.revoke_unused_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	22,  // 48: lockmgr.v1.ClientMessage.detach:type_name -> lockmgr.v1.DetachRequest
+	24,  // 49: lockmgr.v1.ClientMessage.take_over:type_name -> lockmgr.v1.TakeOverRequest
+	25,  // 50: lockmgr.v1.ClientMessage.release_ticket:type_name -> lockmgr.v1.ReleaseTicketRequest
+	3,   // 51: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
+	59,  // 52: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
+	60,  // 53: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
+	6,   // 54: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
+	61,  // 55: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
+	16,  // 56: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
+	21,  // 57: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
+	28,  // 58: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
+	30,  // 59: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
+	32,  // 60: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
+	34,  // 61: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
+	36,  // 62: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
+	12,  // 63: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
+	38,  // 64: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
+	40,  // 65: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
+	42,  // 66: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
+	44,  // 67: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
+	46,  // 68: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
+	10,  // 69: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
+	63,  // 70: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
+	64,  // 71: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
+	62,  // 72: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
+	4,   // 73: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
+	50,  // 74: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
+	8,   // 75: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
+	23,  // 76: lockmgr.v1.ServerMessage.detached:type_name -> lockmgr.v1.DetachResponse
+	26,  // 77: lockmgr.v1.ServerMessage.ticket_released:type_name -> lockmgr.v1.ReleaseTicketResponse
+	4,   // 78: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
+	68,  // 79: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
+	3,   // 80: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
+	5,   // 81: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
+	9,   // 82: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	11,  // 83: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	13,  // 84: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	20,  // 85: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	27,  // 86: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	29,  // 87: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	31,  // 88: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	33,  // 89: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	35,  // 90: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	37,  // 91: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	39,  // 92: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	41,  // 93: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	43,  // 94: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	45,  // 95: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	47,  // 96: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	49,  // 97: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	51,  // 98: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	53,  // 99: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	55,  // 100: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	4,   // 101: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	6,   // 102: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	10,  // 103: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	12,  // 104: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	16,  // 105: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	21,  // 106: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	28,  // 107: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	30,  // 108: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	32,  // 109: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	34,  // 110: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	36,  // 111: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	38,  // 112: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	40,  // 113: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	42,  // 114: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	44,  // 115: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	46,  // 116: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	48,  // 117: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	50,  // 118: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	52,  // 119: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	54,  // 120: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	58,  // 121: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	101, // [101:122] is the sub-list for method output_type
+	80,  // [80:101] is the sub-list for method input_type
+	80,  // [80:80] is the sub-list for extension type_name
+	80,  // [80:80] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_lock_proto_init() }
@@ -5310,21 +5828,25 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*AcquireResponse_GrantEnded)(nil),
 	}
 	file_lockmgr_v1_lock_proto_msgTypes[18].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[19].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[21].OneofWrappers = []any{
+		(*TakeOverRequest_LeaseId)(nil),
+		(*TakeOverRequest_TtlMs)(nil),
+	}
+	file_lockmgr_v1_lock_proto_msgTypes[24].OneofWrappers = []any{
 		(*CancelRequest_LeaseId)(nil),
 		(*CancelRequest_Owner)(nil),
 		(*CancelRequest_Listed)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[22].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[25].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[29].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[27].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[30].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[34].OneofWrappers = []any{
 		(*WatchRequest_Prefix)(nil),
 		(*WatchRequest_Lock)(nil),
 		(*WatchRequest_LeaseId)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[37].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[38].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[48].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[42].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[43].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[53].OneofWrappers = []any{
 		(*ClientMessage_Hello)(nil),
 		(*ClientMessage_Renew)(nil),
 		(*ClientMessage_Acquire)(nil),
@@ -5348,9 +5870,12 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_ListLeaseWaiters)(nil),
 		(*ClientMessage_SetLeaseTtl)(nil),
 		(*ClientMessage_RevokeUnusedLease)(nil),
+		(*ClientMessage_Detach)(nil),
+		(*ClientMessage_TakeOver)(nil),
+		(*ClientMessage_ReleaseTicket)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[49].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[51].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[54].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[56].OneofWrappers = []any{
 		(*ServerMessage_Welcome)(nil),
 		(*ServerMessage_Renewed)(nil),
 		(*ServerMessage_Queued)(nil),
@@ -5374,15 +5899,17 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ServerMessage_LeaseOpened)(nil),
 		(*ServerMessage_LeaseWaiters)(nil),
 		(*ServerMessage_LeaseTtlSet)(nil),
+		(*ServerMessage_Detached)(nil),
+		(*ServerMessage_TicketReleased)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[52].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockmgr_v1_lock_proto_rawDesc), len(file_lockmgr_v1_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   57,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -113,7 +113,7 @@ export function addHold(
   hold.index = end.index;
   hold.how = end.how;
   hold.forcedBy = end.forcedBy;
-  hold.reason = end.how === "forced" ? end.reason : commandEndIn(record.terms?.metadata ?? "");
+  hold.reason = end.how === "forced" || end.reason !== "" ? end.reason : commandEndIn(record.terms?.metadata ?? "");
   const isLong = hold.endedAt - hold.beganAt >= longHoldMs || hold.waitedMs >= longWaitMs;
   addRecord(recorder, hold, isLong || end.how !== "released" || record.terms?.hold !== undefined);
 }

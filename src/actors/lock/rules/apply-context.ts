@@ -192,6 +192,8 @@ interface FinishOptions {
   readonly mayRetry?: boolean;
   /** Whether its minimum hold ends with it. */
   readonly endsHold?: boolean;
+  /** For the event and the history: where its locks have gone. */
+  readonly note?: string;
 }
 
 /** Ends a grant on all its locks. */
@@ -199,7 +201,7 @@ export function finishGrant(
   context: ApplyContext,
   grant: LockRecord,
   how: Ending,
-  { force, revokedBy = "", mayRetry = true, endsHold = false }: FinishOptions = {},
+  { force, revokedBy = "", mayRetry = true, endsHold = false, note = "" }: FinishOptions = {},
 ): void {
   const { table, index, changes, changed, recorder } = context;
   if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
@@ -208,9 +210,9 @@ export function finishGrant(
     const { hold = millis(0), yielding } = termsOf(record);
     if (yielding?.force === true) changes.push({ type: "alarmCancelled", alarm: yieldAlarm(lock, token) });
     if (table.queues.has(lock)) changed.push(lock);
-    addEvent(context, how, { lock, owner, lease, token, ...(force && eventOf(force)) });
+    addEvent(context, how, { lock, owner, lease, token, text: note, ...(force && eventOf(force)) });
     if (recorder !== null && context.loggedAt !== null) {
-      addHold(recorder, table, record, { index, how, forcedBy: force?.by ?? revokedBy, reason: force?.reason ?? "" });
+      addHold(recorder, table, record, { index, how, forcedBy: force?.by ?? revokedBy, reason: force?.reason ?? note });
     }
     if (endsHold && hold > 0) changes.push({ type: "alarmCancelled", alarm: holdAlarm(lock, token) });
     startDelay(context, record, how, endsHold ? millis(0) : hold);

@@ -43,6 +43,7 @@ import {
   type WriteOf,
 } from "./commands.ts";
 import { countDown } from "./delays.ts";
+import { detach, releaseTicket, takeOver } from "./hand-over.ts";
 import { acquire, release } from "./legacy.ts";
 import { runNextStep } from "./tasks.ts";
 import { claimLease, roomRefusal } from "./tenancy.ts";
@@ -229,7 +230,13 @@ function applyNew(context: ApplyContext, write: Write, requestId: RequestId): Ou
     case "acquire":
       return acquire(context, write, requestId);
     case "acquireAll":
-      return acquireAll(context, write, requestId);
+      return write.ticket === undefined
+        ? acquireAll(context, write, requestId)
+        : takeOver(context, write, write.ticket, requestId);
+    case "detach":
+      return detach(context, write, requestId);
+    case "releaseTicket":
+      return releaseTicket(context, write);
     case "release":
       return release(context, write);
     case "releaseAll":

@@ -162,7 +162,7 @@ export function acquireAll(context: ApplyContext, request: WriteOf<"acquireAll">
   return enqueue(context, waiter, blocker.lock);
 }
 
-const waiterFor = (
+export const waiterFor = (
   { index, loggedAt }: ApplyContext,
   { context, demands, wait, priority, delay, metadata, requestedAt, isElection }: AcquireAll,
   { requestId, owner, lease }: Pick<WaiterRecord, "requestId" | "owner" | "lease">,
@@ -264,11 +264,11 @@ function limitOfQueue({ queues }: Table, lock: string): number | null {
   return queue === undefined || queue.semaphores === 0 ? null : queue.limit;
 }
 
-const overtakes = (table: Table, waiter: WaiterRecord): boolean =>
+export const overtakes = (table: Table, waiter: WaiterRecord): boolean =>
   table.waitersBy.has(partyKey(waiter)) && waiter.demands.some(({ lock }) => table.queues.has(lock));
 
 /** Checks the wait-for graph as if the request were waiting. */
-function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleOf> {
+export function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleOf> {
   putWaiter(table, waiter);
   const cycle = cycleOf(table, waiter);
   removeWaiter(table, waiter);
@@ -276,7 +276,11 @@ function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleO
 }
 
 /** Rejects a request. Its event belongs to the first lock of the cycle that the request names. */
-function deadlock(context: ApplyContext, { demands, owner, lease }: WaiterRecord, cycle: readonly WaitEdge[]): Outcome {
+export function deadlock(
+  context: ApplyContext,
+  { demands, owner, lease }: WaiterRecord,
+  cycle: readonly WaitEdge[],
+): Outcome {
   const named = cycle.find((edge) => demands.some(({ lock }) => lock === edge.lock)) ?? demands[0];
   invariant(named !== undefined, "a request names at least one lock");
   context.events.push({
@@ -365,7 +369,7 @@ export function grantOf(table: Table, request: RequestId): LockRecord | null {
 }
 
 /** The response if the given grant does not hold the lock. */
-function notGrantedBy(table: Table, lock: string): Outcome {
+export function notGrantedBy(table: Table, lock: string): Outcome {
   const first = table.locks.get(lock);
   return first === undefined ? { type: "notHeld" } : { type: "staleToken", holder: holder(table, first) };
 }

@@ -9,6 +9,7 @@ import { grantOn, grantUnder, leaseOf, locksOfGrant, type Table } from "../table
 import { asStored } from "./aliases.ts";
 import { grantOf, isInUse, leaseRefusal } from "./commands.ts";
 import { lastingHolds } from "./delays.ts";
+import { grantOfTicket } from "./hand-over.ts";
 import { mayUseLease } from "./tenancy.ts";
 
 /** A name for what the write would free, which is the same for all writes that would free it. Null: nothing. */
@@ -33,6 +34,8 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
         ? grantName(grant.token)
         : null;
     }
+    case "releaseTicket":
+      return "type" in grantOfTicket(table, write.ticket, write.by) ? null : grantName(write.ticket.token);
     case "release":
       return released(table, write);
     case "cancel":

@@ -141,7 +141,11 @@ function isUnsafeToRepeat({ type }: Outcome, write: Write | null): boolean {
       return type === "leaseTtlSet";
     case "acquire":
     case "acquireAll":
+    case "detach":
       return type === "granted";
+    // It would do no harm, but its client would think that a worker has the job.
+    case "releaseTicket":
+      return type === "released";
     // A release that names a fencing token cannot end another grant.
     case "release":
       return type === "released" && write.grant.token === undefined;

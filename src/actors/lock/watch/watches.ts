@@ -66,6 +66,8 @@ interface Watcher {
   sent: LogIndex;
   /** Whether it has read everything, so that it is sent the next event at once. */
   isReady: boolean;
+  /** With `isStreamed`: the size of the pages since the last `continueWatch`. */
+  streamed: number | null;
 }
 
 export type WatchMessage = Extract<Inbox<"lock">, { type: "watch" | "continueWatch" }>;
@@ -149,6 +151,7 @@ export function watch(watching: Watching, table: Table, call: CallId, options: W
     sentThrough: after ?? logIndex(0),
     sent: logIndex(0),
     isReady: false,
+    streamed: options.isStreamed ? 0 : null,
   };
   watching.watchers.set(call, watcher);
   return [sendPage(watcher, pageOf(watching, table, watcher))];
@@ -222,6 +225,7 @@ export function continueWatch(watching: Watching, table: Table, call: CallId): E
     return [tooOld(watching, call)];
   }
   watcher.hasGap = false;
+  watcher.streamed &&= 0;
   watcher.next = Math.max(watcher.next, watching.first);
   const events = pageOf(watching, table, watcher);
   // It has received only a part of the events of an entry, which is completely applied by now.
@@ -298,13 +302,14 @@ const isShown = ({ visible, hasDeadlocks }: Filter, { kind, lock }: LockEvent): 
 const isNewsToHolder = ({ kind }: LockEvent): boolean =>
   kind === "released" || kind === "expired" || kind === "revoked" || kind === "forced" || kind === "yieldAsked";
 
-/** Sends a page. The watcher receives nothing else until it has read this page. */
+/** Sends a page. Unless it is still ready, the watcher receives nothing else until it has read this page. */
 function sendPage(watcher: Watcher, events: readonly LockEvent[]): Effects[number] {
   const { call, sentThrough, present } = watcher;
   const last = events.at(-1);
   if (last !== undefined) watcher.sent = last.revision;
   // Until all initial grants are sent the revision is 0, so that an interrupted watch starts from the beginning.
-  return send("gateway", { type: "watched", call, revision: present === null ? sentThrough : logIndex(0), events });
+  const page = { type: "watched", call, revision: present === null ? sentThrough : logIndex(0), events } as const;
+  return send("gateway", watcher.isReady ? { ...page, isStreamed: true } : page);
 }
 
 /**
@@ -352,12 +357,19 @@ export function notifyWatchers(watching: Watching, events: readonly LockEvent[],
   const effects: Effects = [];
   for (const [watcher, page] of pages) {
     if (watcher.isReady) {
-      markBusy(watching, watcher, endOf(watching));
+      if (!(isEntryComplete && streams(watcher, page))) markBusy(watching, watcher, endOf(watching));
       watcher.sentThrough = laterOf(watcher.sentThrough, table.index);
     }
     effects.push(sendPage(watcher, page.events));
   }
   return effects;
+}
+
+/** Counts a page, and returns whether the watcher stays ready after it. */
+function streams(watcher: Watcher, { events }: Page): boolean {
+  if (watcher.streamed === null || events.length === 0 || watcher.sent > watcher.sentThrough) return false;
+  for (const event of events) watcher.streamed += Math.max(sizeOf(event), pageCharactersMax / pageEventsMax);
+  return watcher.streamed <= pageCharactersMax;
 }
 
 /** Much faster than `watchersOf`. Usually there are only the watches that sessions have on their own leases. */

@@ -19,7 +19,7 @@ import { type Failure, isFailure } from "../status-codes.ts";
 import { Stream, type Wire } from "../stream.ts";
 import { beginNative } from "../v1/invoke.ts";
 import { toQueued } from "../v1/messages.ts";
-import { lockOf, type NativeMethod } from "../v1/methods.ts";
+import { lockOf, type NativeMethod } from "../v1/native-methods.ts";
 import { type Message, writeMessage } from "./message-json.ts";
 import { respond, respondAcquired, respondFailure, respondQueued } from "./response.ts";
 import type { NativeRoute } from "./routes.ts";

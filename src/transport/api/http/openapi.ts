@@ -26,12 +26,11 @@ export function addOpenApi(app: FastifyInstance, settings: Settings): void {
 export function openApi(settings: Settings): object {
   const document = JSON.parse(readFileSync(protoFile("openapi.json"), "utf8"));
   document.info.version = settings.version;
-  const { OpenLeaseRequest, SetLeaseTtlRequest, AcquireRequest, AcquireOneRequest } = document.components.schemas;
+  const { schemas } = document.components;
   const createLease = document.paths["/v1/lease"].post.requestBody.content["application/json"].schema;
-  setLimit(OpenLeaseRequest.properties.ttl_ms, leaseTtl(settings));
-  setLimit(SetLeaseTtlRequest.properties.ttl_ms, leaseTtl(settings));
-  setLimit(AcquireRequest.properties.ttl_ms, lockTtl(settings));
-  setLimit(AcquireOneRequest.properties.ttl_ms, lockTtl(settings));
+  const ttlOf = (name: string) => schemas[`${name}Request`].properties.ttl_ms;
+  for (const name of ["OpenLease", "SetLeaseTtl", "Detach"]) setLimit(ttlOf(name), leaseTtl(settings));
+  for (const name of ["Acquire", "AcquireOne", "TakeOver", "TakeOverOne"]) setLimit(ttlOf(name), lockTtl(settings));
   setLimit(createLease.properties.ttl_seconds, number(1, ttlSecondsMax(settings)));
   return document;
 }

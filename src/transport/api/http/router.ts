@@ -8,7 +8,7 @@ import type { Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
 import { withClusterState } from "../v1/cluster-state.ts";
 import { setLogLevelMethod } from "../v1/log-level.ts";
-import { type NativeMethod, newNativeMethods } from "../v1/methods.ts";
+import { type NativeMethod, newNativeMethods } from "../v1/native-methods.ts";
 import { type Serve, serveCall } from "./call.ts";
 import { type DecodeError, isDecodeError, type Message } from "./message-json.ts";
 import { percentDecoded, requestReader } from "./request.ts";

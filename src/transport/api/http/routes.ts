@@ -18,6 +18,6 @@ export interface NativeRoute {
 export const nativeRoutes: readonly NativeRoute[] = [...surfaceOf].flatMap(([call, { routes, style = "response" }]) =>
   routes.map((route) => {
     const [verb, path] = route.split(" ") as [NativeRoute["verb"], string];
-    return { verb, path, call, style, single: path === "/v1/locks/{name}:acquire" };
+    return { verb, path, call, style, single: style === "acquired" && path.startsWith("/v1/locks/{name}") };
   }),
 );

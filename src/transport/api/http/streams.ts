@@ -4,7 +4,7 @@ import type { WatchOptions } from "../../../actors/formats/operations.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import { methodNamed } from "../descriptors.ts";
 import { serveBackup } from "../v1/backup.ts";
-import { type RejectedRequest, revisionAfter } from "../v1/methods.ts";
+import { type RejectedRequest, revisionAfter } from "../v1/conversions.ts";
 import { leaders, locks, serveWatch, type WatchKind } from "../v1/watch.ts";
 import { type HttpCall, openStream, type RouteContext, type Serve } from "./call.ts";
 import { type Message, writeMessage } from "./message-json.ts";

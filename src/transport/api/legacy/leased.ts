@@ -12,8 +12,8 @@ import type { WatchResult } from "../calls.ts";
 import { errorMessage } from "../error-messages.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
+import { addMember, invalidField, openLease, renewLease } from "../v1/conversions.ts";
 import { leaseNamed, textProblem } from "../v1/limits.ts";
-import { addMember, invalidField, openLease, renewLease } from "../v1/methods.ts";
 import { type Procedure, type Translator, translate } from "./translator.ts";
 
 const service = lock.LockServiceService;

@@ -10,9 +10,10 @@ import { isWrite, type Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import type { Failure } from "../status-codes.ts";
+import { invalidField } from "../v1/conversions.ts";
 import { beginNative, type Conversions, type NativeCall } from "../v1/invoke.ts";
 import { type FieldLimits, idempotencyKeyBytesMax, limitProblem, name, number, ttlSecondsMax } from "../v1/limits.ts";
-import { invalidField, type NativeMethod } from "../v1/methods.ts";
+import type { NativeMethod } from "../v1/native-methods.ts";
 
 export interface LegacyCall<Request> extends Omit<NativeCall<Request>, "size"> {
   /** The request encoded in protobuf, even if it arrived as JSON. */

@@ -23,7 +23,7 @@ import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
 import { beginNative, type NativeCall } from "./invoke.ts";
 import { wholeMs } from "./messages.ts";
-import type { NativeMethod, NativeMethods } from "./methods.ts";
+import type { NativeMethod, NativeMethods } from "./native-methods.ts";
 import { getUsageMethod } from "./usage.ts";
 
 /** How long the call waits for the leader. */

@@ -26,7 +26,7 @@ import { type Arrival, budgetWithin, type RequestContext, requestBytesExtra, sto
 import { type Failure, isFailure } from "../status-codes.ts";
 import { withNamedLease } from "./limits.ts";
 import { toEvent } from "./messages.ts";
-import type { NativeMethod } from "./methods.ts";
+import type { NativeMethod } from "./native-methods.ts";
 
 export interface NativeCall<Request> extends Arrival {
   readonly request: Request;
@@ -211,6 +211,8 @@ export interface WatchPage {
   readonly response: WatchResponse;
   /** Requests the next page. No page arrives before that. */
   readonly next: () => void;
+  /** The next page comes by itself. */
+  readonly isStreamed: boolean;
 }
 
 /**
@@ -251,7 +253,7 @@ export function beginWatch(
           toEvent(identity === null ? event : redactEvent(identity, event), time),
         );
         const response = { events, revision: BigInt(result.revision) };
-        onPage({ response, next: () => post({ type: "continueWatch", call }) });
+        onPage({ response, next: () => post({ type: "continueWatch", call }), isStreamed: result.isStreamed === true });
       };
       if (isOwn) deliver();
       else pages.run(connection, () => calls.isWatched(call) && deliver());

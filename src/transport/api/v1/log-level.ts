@@ -4,7 +4,7 @@ import type { Settings } from "../../../config/settings.ts";
 import { LogLevel, SetLogLevelRequest, type SetLogLevelResponse } from "../../generated/lockmgr/v1/cluster.ts";
 import { nodeCallRefusal } from "../authorization.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
-import type { NativeMethod, NativeMethods } from "./methods.ts";
+import type { NativeMethod, NativeMethods } from "./native-methods.ts";
 
 type Level = Settings["logLevel"];
 

@@ -9,6 +9,7 @@ import { ElectionServiceService, ObserveRequest } from "../../generated/lockmgr/
 import { HistoryServiceService } from "../../generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../generated/lockmgr/v1/lease.ts";
 import { BackUpRequest, LockServiceService, SessionRequest, WatchRequest } from "../../generated/lockmgr/v1/lock.ts";
+import { TicketServiceService } from "../../generated/lockmgr/v1/ticket.ts";
 import { nativeError, type Services } from "../grpc/call.ts";
 import { addUnary, bidiStream, serverStream, strictly } from "../grpc/services.ts";
 import { keepaliveMs as defaultKeepaliveMs } from "../keepalive.ts";
@@ -18,7 +19,7 @@ import { serveBackup } from "./backup.ts";
 import { withClusterState } from "./cluster-state.ts";
 import { unaryCall } from "./invoke.ts";
 import { setLogLevelMethod } from "./log-level.ts";
-import { type NativeMethod, newNativeMethods } from "./methods.ts";
+import { type NativeMethod, newNativeMethods } from "./native-methods.ts";
 import { newSessionCalls } from "./session/calls.ts";
 import { newClusterUid } from "./session/cluster-uid.ts";
 import { newLeaderCheck } from "./session/leader-check.ts";
@@ -28,6 +29,7 @@ import { leaders, locks, serveWatch, type WatchKind } from "./watch.ts";
 export const nativeService = "lockmgr.v1.LockService";
 export const electionService = "lockmgr.v1.ElectionService";
 export const leaseService = "lockmgr.v1.LeaseService";
+export const ticketService = "lockmgr.v1.TicketService";
 export const clusterService = "lockmgr.v1.ClusterService";
 export const historyService = "lockmgr.v1.HistoryService";
 
@@ -100,6 +102,7 @@ export function addNativeServices(services: Services, options: Context): void {
   const methods: Readonly<Record<string, unknown>> = {
     ...LockServiceService,
     ...LeaseServiceService,
+    ...TicketServiceService,
     ...ElectionServiceService,
     ...ClusterServiceService,
     ...HistoryServiceService,

@@ -7,7 +7,7 @@ import { GetUsageRequest, type GetUsageResponse, type PrincipalUsage } from "../
 import type { Identity } from "../../security/access-file.ts";
 import type { RequestContext } from "../request-context.ts";
 import { beginNative, type Conversions, type NativeCall } from "./invoke.ts";
-import type { NativeMethod, NativeMethods } from "./methods.ts";
+import type { NativeMethod, NativeMethods } from "./native-methods.ts";
 
 export function getUsageMethod(
   context: RequestContext,

@@ -10,8 +10,8 @@ import { newKeepalive } from "../keepalive.ts";
 import type { RequestContext } from "../request-context.ts";
 import { isFailure } from "../status-codes.ts";
 import type { Stream } from "../stream.ts";
+import { observe, type RejectedRequest, watch } from "./conversions.ts";
 import { beginWatch } from "./invoke.ts";
-import { observe, type RejectedRequest, watch } from "./methods.ts";
 
 interface Watch {
   readonly options: WatchOptions;

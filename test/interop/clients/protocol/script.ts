@@ -33,6 +33,8 @@ export interface Context {
   readonly request: (name: string, fields?: Partial<LockFields>) => Claim;
   /** Requests a lock, and waits for the grant. */
   readonly hold: (name: string, fields?: Partial<LockFields>) => Promise<Claim>;
+  /** Acquires a lock detached, for an hour. */
+  readonly detach: (name: string, fields?: Partial<LockFields>) => ReturnType<Driver["send"]>;
   /** How many the client has reported since it has connected. */
   readonly disconnections: () => Promise<number>;
   readonly stderr: () => string;
@@ -158,6 +160,7 @@ function newContext(node: ScriptedNode, driver: Driver, startedAt: number): Cont
       await claim.token();
       return claim;
     },
+    detach: (name, fields) => driver.send({ op: "detach", names: [name], forMs: 3_600_000, ...fields }),
     watch: () => startReader(driver, { op: "watch", prefix: "a" }),
     renewal: async () => {
       const before = node.all("renew").length;

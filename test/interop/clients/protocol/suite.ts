@@ -10,9 +10,11 @@ import { closingScripts } from "./scripts/closing.ts";
 import { comparisonScripts } from "./scripts/comparisons.ts";
 import { connectionScripts } from "./scripts/connections.ts";
 import { credentialScripts } from "./scripts/credentials.ts";
+import { handOverScripts } from "./scripts/hand-over.ts";
 import { leaseScripts } from "./scripts/leases.ts";
 import { lockScripts } from "./scripts/locks.ts";
 import { moveScripts } from "./scripts/moves.ts";
+import { reentranceScripts } from "./scripts/reentrance.ts";
 import { requestScripts } from "./scripts/requests.ts";
 import { watchScripts } from "./scripts/watches.ts";
 
@@ -27,6 +29,8 @@ export const scripts: readonly Script[] = [
   ...watchScripts,
   ...comparisonScripts,
   ...lockScripts,
+  ...handOverScripts,
+  ...reentranceScripts,
 ];
 
 /** Scripts mostly wait. */

@@ -106,6 +106,9 @@ function done(turn: Turn, asked: Write): Outcome {
   switch (asked.type) {
     case "openLease":
       return openLease(turn, asked);
+    case "detach":
+    case "releaseTicket":
+      throw new Error("the model has no tickets");
     case "setLeaseTtl":
       return withoutLease(turn.model, asked.lease) ?? setLeaseTtl(turn, asked);
     case "endUnusedLease": {

@@ -12,7 +12,7 @@ import { newCalls } from "../../../../src/transport/api/calls.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
 import { type Failure, grpcStatus, reasonWord } from "../../../../src/transport/api/status-codes.ts";
 import { OpenStreams, Stream } from "../../../../src/transport/api/stream.ts";
-import { newNativeMethods } from "../../../../src/transport/api/v1/methods.ts";
+import { newNativeMethods } from "../../../../src/transport/api/v1/native-methods.ts";
 import { newSessionCalls } from "../../../../src/transport/api/v1/session/calls.ts";
 import { Session as NodeSession } from "../../../../src/transport/api/v1/session/session.ts";
 import { type SessionRequest, SessionResponse } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";

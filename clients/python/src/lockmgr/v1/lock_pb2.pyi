@@ -234,6 +234,62 @@ class ReleaseResponse(_message.Message):
     already_released: bool
     def __init__(self, how: _Optional[_Union[_types_pb2.Ending, str]] = ..., already_released: bool = ...) -> None: ...
 
+class DetachRequest(_message.Message):
+    __slots__ = ("lease_id", "token", "request_id", "lock", "ttl_ms")
+    LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    LOCK_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    lease_id: int
+    token: int
+    request_id: str
+    lock: str
+    ttl_ms: int
+    def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+
+class DetachResponse(_message.Message):
+    __slots__ = ("ticket",)
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    ticket: str
+    def __init__(self, ticket: _Optional[str] = ...) -> None: ...
+
+class TakeOverRequest(_message.Message):
+    __slots__ = ("demands", "owner", "lease_id", "ttl_ms", "lock_delay_ms", "metadata", "context", "request_id", "hold_at_least_ms", "ticket")
+    DEMANDS_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    LEASE_ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    LOCK_DELAY_MS_FIELD_NUMBER: _ClassVar[int]
+    METADATA_FIELD_NUMBER: _ClassVar[int]
+    CONTEXT_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    HOLD_AT_LEAST_MS_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    demands: _containers.RepeatedCompositeFieldContainer[_types_pb2.Demand]
+    owner: str
+    lease_id: int
+    ttl_ms: int
+    lock_delay_ms: int
+    metadata: str
+    context: str
+    request_id: str
+    hold_at_least_ms: int
+    ticket: str
+    def __init__(self, demands: _Optional[_Iterable[_Union[_types_pb2.Demand, _Mapping]]] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., lock_delay_ms: _Optional[int] = ..., metadata: _Optional[str] = ..., context: _Optional[str] = ..., request_id: _Optional[str] = ..., hold_at_least_ms: _Optional[int] = ..., ticket: _Optional[str] = ...) -> None: ...
+
+class ReleaseTicketRequest(_message.Message):
+    __slots__ = ("ticket", "request_id")
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    ticket: str
+    request_id: str
+    def __init__(self, ticket: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class ReleaseTicketResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class CancelRequest(_message.Message):
     __slots__ = ("request_id", "lease_id", "owner", "listed", "lock", "lease_owner")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
@@ -499,7 +555,7 @@ class SessionRequest(_message.Message):
     def __init__(self, messages: _Optional[_Iterable[_Union[ClientMessage, _Mapping]]] = ...) -> None: ...
 
 class ClientMessage(_message.Message):
-    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "list_lease_waiters", "set_lease_ttl", "revoke_unused_lease", "traceparent")
+    __slots__ = ("id", "hello", "renew", "acquire", "release", "cancel", "verify", "check", "list_locks", "list_waiters", "list_leases", "watch", "forget", "proclaim", "ask_yield", "force_release", "get_wait_graph", "revoke_lease", "ping", "pong", "open_lease", "list_lease_waiters", "set_lease_ttl", "revoke_unused_lease", "detach", "take_over", "release_ticket", "traceparent")
     ID_FIELD_NUMBER: _ClassVar[int]
     HELLO_FIELD_NUMBER: _ClassVar[int]
     RENEW_FIELD_NUMBER: _ClassVar[int]
@@ -524,6 +580,9 @@ class ClientMessage(_message.Message):
     LIST_LEASE_WAITERS_FIELD_NUMBER: _ClassVar[int]
     SET_LEASE_TTL_FIELD_NUMBER: _ClassVar[int]
     REVOKE_UNUSED_LEASE_FIELD_NUMBER: _ClassVar[int]
+    DETACH_FIELD_NUMBER: _ClassVar[int]
+    TAKE_OVER_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_TICKET_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     id: int
     hello: Hello
@@ -549,22 +608,27 @@ class ClientMessage(_message.Message):
     list_lease_waiters: ListLeaseWaitersRequest
     set_lease_ttl: SetLeaseTtlRequest
     revoke_unused_lease: RevokeLeaseRequest
+    detach: DetachRequest
+    take_over: TakeOverRequest
+    release_ticket: ReleaseTicketRequest
     traceparent: str
-    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., list_lease_waiters: _Optional[_Union[ListLeaseWaitersRequest, _Mapping]] = ..., set_lease_ttl: _Optional[_Union[SetLeaseTtlRequest, _Mapping]] = ..., revoke_unused_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., renew: _Optional[_Union[RenewLeaseRequest, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRequest, _Mapping]] = ..., release: _Optional[_Union[ReleaseRequest, _Mapping]] = ..., cancel: _Optional[_Union[CancelRequest, _Mapping]] = ..., verify: _Optional[_Union[VerifyRequest, _Mapping]] = ..., check: _Optional[_Union[CheckRequest, _Mapping]] = ..., list_locks: _Optional[_Union[ListLocksRequest, _Mapping]] = ..., list_waiters: _Optional[_Union[ListWaitersRequest, _Mapping]] = ..., list_leases: _Optional[_Union[ListLeasesRequest, _Mapping]] = ..., watch: _Optional[_Union[WatchRequest, _Mapping]] = ..., forget: _Optional[int] = ..., proclaim: _Optional[_Union[ProclaimRequest, _Mapping]] = ..., ask_yield: _Optional[_Union[AskYieldRequest, _Mapping]] = ..., force_release: _Optional[_Union[ForceReleaseRequest, _Mapping]] = ..., get_wait_graph: _Optional[_Union[GetWaitGraphRequest, _Mapping]] = ..., revoke_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., open_lease: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., list_lease_waiters: _Optional[_Union[ListLeaseWaitersRequest, _Mapping]] = ..., set_lease_ttl: _Optional[_Union[SetLeaseTtlRequest, _Mapping]] = ..., revoke_unused_lease: _Optional[_Union[RevokeLeaseRequest, _Mapping]] = ..., detach: _Optional[_Union[DetachRequest, _Mapping]] = ..., take_over: _Optional[_Union[TakeOverRequest, _Mapping]] = ..., release_ticket: _Optional[_Union[ReleaseTicketRequest, _Mapping]] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("lease_id", "open", "after_revision", "cluster_uid", "without_lease")
+    __slots__ = ("lease_id", "open", "after_revision", "cluster_uid", "without_lease", "without_own_releases")
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     AFTER_REVISION_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_UID_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_LEASE_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_OWN_RELEASES_FIELD_NUMBER: _ClassVar[int]
     lease_id: int
     open: OpenLeaseRequest
     after_revision: int
     cluster_uid: str
     without_lease: bool
-    def __init__(self, lease_id: _Optional[int] = ..., open: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., after_revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., without_lease: bool = ...) -> None: ...
+    without_own_releases: bool
+    def __init__(self, lease_id: _Optional[int] = ..., open: _Optional[_Union[OpenLeaseRequest, _Mapping]] = ..., after_revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., without_lease: bool = ..., without_own_releases: bool = ...) -> None: ...
 
 class SessionResponse(_message.Message):
     __slots__ = ("messages",)
@@ -573,7 +637,7 @@ class SessionResponse(_message.Message):
     def __init__(self, messages: _Optional[_Iterable[_Union[ServerMessage, _Mapping]]] = ...) -> None: ...
 
 class ServerMessage(_message.Message):
-    __slots__ = ("id", "welcome", "renewed", "queued", "acquired", "released", "cancelled", "verified", "checked", "locks", "waiters", "leases", "events", "proclaimed", "yield_asked", "forced", "wait_graph", "revoked", "ping", "pong", "error", "lease_opened", "lease_waiters", "lease_ttl_set")
+    __slots__ = ("id", "welcome", "renewed", "queued", "acquired", "released", "cancelled", "verified", "checked", "locks", "waiters", "leases", "events", "proclaimed", "yield_asked", "forced", "wait_graph", "revoked", "ping", "pong", "error", "lease_opened", "lease_waiters", "lease_ttl_set", "detached", "ticket_released")
     ID_FIELD_NUMBER: _ClassVar[int]
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     RENEWED_FIELD_NUMBER: _ClassVar[int]
@@ -598,6 +662,8 @@ class ServerMessage(_message.Message):
     LEASE_OPENED_FIELD_NUMBER: _ClassVar[int]
     LEASE_WAITERS_FIELD_NUMBER: _ClassVar[int]
     LEASE_TTL_SET_FIELD_NUMBER: _ClassVar[int]
+    DETACHED_FIELD_NUMBER: _ClassVar[int]
+    TICKET_RELEASED_FIELD_NUMBER: _ClassVar[int]
     id: int
     welcome: Welcome
     renewed: RenewLeaseResponse
@@ -622,7 +688,9 @@ class ServerMessage(_message.Message):
     lease_opened: OpenLeaseResponse
     lease_waiters: ListLeaseWaitersResponse
     lease_ttl_set: SetLeaseTtlResponse
-    def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., lease_waiters: _Optional[_Union[ListLeaseWaitersResponse, _Mapping]] = ..., lease_ttl_set: _Optional[_Union[SetLeaseTtlResponse, _Mapping]] = ...) -> None: ...
+    detached: DetachResponse
+    ticket_released: ReleaseTicketResponse
+    def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., lease_waiters: _Optional[_Union[ListLeaseWaitersResponse, _Mapping]] = ..., lease_ttl_set: _Optional[_Union[SetLeaseTtlResponse, _Mapping]] = ..., detached: _Optional[_Union[DetachResponse, _Mapping]] = ..., ticket_released: _Optional[_Union[ReleaseTicketResponse, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term", "leader_id", "request_bytes_max")

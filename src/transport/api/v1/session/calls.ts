@@ -3,7 +3,7 @@
 
 import type { ClientMessage, ServerMessage } from "../../../generated/lockmgr/v1/lock.ts";
 import { messageNamed, methodNamed } from "../../descriptors.ts";
-import type { NativeMethod, NativeMethods } from "../methods.ts";
+import type { NativeMethod, NativeMethods } from "../native-methods.ts";
 
 export type ClientPayload = NonNullable<ClientMessage["message"]>;
 export type ServerPayload = NonNullable<ServerMessage["message"]>;

@@ -23,14 +23,15 @@ import type { Meter } from "../../metrics.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
 import type { Stream } from "../../stream.ts";
+import { revisionAfter, watch } from "../conversions.ts";
 import { beginNative, beginWatch, type WatchPage } from "../invoke.ts";
 import { leaseNamed, limitProblem, optionalId } from "../limits.ts";
 import { toQueued } from "../messages.ts";
-import { revisionAfter, watch } from "../methods.ts";
 import type { CallCase, ClientPayload, ServerPayload, SessionCall } from "./calls.ts";
 import type { ReadClusterUid } from "./cluster-uid.ts";
 import type { LeaderCheck } from "./leader-check.ts";
 import { Outbox } from "./outbox.ts";
+import { OwnReleases } from "./own-releases.ts";
 
 /** The most open calls of a session, including watches. */
 export const openMax = 10_000;
@@ -101,6 +102,8 @@ export class Session {
   #openWatches = 0;
   /** The messages that wait, their number, and the bytes that admission control has counted for them. */
   readonly #inbox = { batches: [] as Batch[], size: 0, countedBytes: 0, isComplete: false };
+  /** Only if the hello has asked for it. */
+  #ownReleases: OwnReleases | null = null;
   #awaitsTurn = false;
   #awaitsLeader = false;
   #isPaused = false;
@@ -230,6 +233,7 @@ export class Session {
     if (problem !== null) return this.#stream.fail(invalid(problem));
     if (leaseId === 0n && open === undefined) return this.#stream.fail(invalid("hello requires lease_id or open"));
     this.#state = { type: "opening" };
+    if (hello.withoutOwnReleases) this.#ownReleases = new OwnReleases();
     if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, size, undefined);
     cluster((uid) => {
       if (this.#state.type === "ended") return;
@@ -273,9 +277,10 @@ export class Session {
 
   /** The first page of this watch completes the welcome. */
   #watchLease(id: bigint, lease: Lease, after: LogIndex | null, clusterUid: string | undefined): void {
-    this.#openWatch(id, { what: { holder: leaseNamed(lease.leaseId) }, after }, (page) => {
+    const what = { holder: leaseNamed(lease.leaseId) };
+    this.#openWatch(id, { what, after, ...(this.#ownReleases && { isStreamed: true }) }, (page) => {
       if (isFailure(page)) return this.#stream.fail(page);
-      if (this.#state.type !== "opening") return this.#sendEvents(id, page);
+      if (this.#state.type !== "opening") return this.#sendNews(id, page);
       const revision = BigInt(after ?? page.response.revision);
       this.#sendWelcome(id, { lease, clusterUid, revision, ...this.#leadership() });
       // A page without events has the current revision, which the client needs to resume its lease later.
@@ -311,6 +316,8 @@ export class Session {
       const took = millis((queuedAt ?? context.now()) - receivedAt);
       const reason = hasFailed ? result.reason : undefined;
       meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
+      if ($case === "release" && !hasFailed && !("alreadyReleased" in result))
+        this.#ownReleases?.answered(value.token, context.clusterStatus()?.term);
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   }
@@ -377,6 +384,13 @@ export class Session {
 
   #sendEvents(id: bigint, { response, next }: WatchPage): void {
     this.#send(id, { $case: "events", value: response }, next);
+  }
+
+  /** Sends a page with events of the lease. */
+  #sendNews(id: bigint, { response, next, isStreamed }: WatchPage): void {
+    const value = this.#ownReleases?.removeFrom(response, this.#shared.context.clusterStatus()?.term) ?? response;
+    if (!isStreamed) this.#send(id, { $case: "events", value }, next);
+    else if (value.events.length > 0) this.#send(id, { $case: "events", value });
   }
 
   #sendFailure(id: bigint, { reason, message }: Failure): void {

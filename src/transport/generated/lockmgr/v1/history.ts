@@ -207,7 +207,7 @@ export interface HistoryHold {
   how: Ending;
   /** The principal that has forced or revoked it; empty if there was none. */
   forcedBy: string;
-  /** The reason that was given for that. */
+  /** The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". */
   reason: string;
   /** The exit code of `lockmgr run`; absent if none was recorded. */
   exitCode?: number | undefined;

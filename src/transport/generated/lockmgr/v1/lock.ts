@@ -326,6 +326,65 @@ export interface ReleaseResponse {
   alreadyReleased?: boolean | undefined;
 }
 
+/** Detaches a grant, with all its locks, from its lease. The grant ends as released, and a new one takes its place. */
+export interface DetachRequest {
+  /** The lease that holds the grant. */
+  leaseId: bigint;
+  /** The fencing token of the grant. */
+  token: bigint;
+  /** See LockService. Without it, the ticket is lost if the response is. */
+  requestId: string;
+  /** One of the locks of the grant. */
+  lock: string;
+  /** How long the locks stay held if the ticket is not used, in milliseconds. The limits are those of a lease. */
+  ttlMs: bigint;
+}
+
+/** A grant has been detached. */
+export interface DetachResponse {
+  /** Letters, digits, `-` and `_`; at most 64. It contains no credential. */
+  ticket: string;
+}
+
+/** Takes over the locks of a ticket. It never waits. Except for the ticket, the fields are those of AcquireRequest. */
+export interface TakeOverRequest {
+  /** All locks of the ticket, in their modes. */
+  demands: Demand[];
+  /** The new owner. */
+  owner: string;
+  /** The lease that will hold the locks. Exactly one of the two is required. */
+  under:
+    | //
+    /** A lease that the client has opened and renews. */
+    { $case: "leaseId"; value: bigint } //
+    /** The ttl of an implicit lease, in milliseconds. */
+    | { $case: "ttlMs"; value: bigint }
+    | undefined;
+  /** The lock-delay of the new grant, in milliseconds. */
+  lockDelayMs: bigint;
+  /** The metadata of the new grant. */
+  metadata: string;
+  /** The task of the new grant. */
+  context: string;
+  /** See LockService. Without it, a retry finds the ticket spent. */
+  requestId: string;
+  /** The minimum hold of the new grant, in milliseconds. */
+  holdAtLeastMs: bigint;
+  /** From DetachResponse. */
+  ticket: string;
+}
+
+/** Releases the locks of a ticket. */
+export interface ReleaseTicketRequest {
+  /** From DetachResponse. */
+  ticket: string;
+  /** See LockService. It must be unique for this ticket. */
+  requestId: string;
+}
+
+/** The locks of the ticket have been released. */
+export interface ReleaseTicketResponse {}
+
 /** Cancels a request. */
 export interface CancelRequest {
   /** The request id that the client has chosen; with `listed`, the one that ListWaiters returns. */
@@ -678,7 +737,13 @@ export interface ClientMessage {
     /** Changes the ttl of a lease. */
     | { $case: "setLeaseTtl"; value: SetLeaseTtlRequest } //
     /** `revoke_lease` with `only_unused`. Nodes up to 0.3.0, which would ignore that field, reject this message. */
-    | { $case: "revokeUnusedLease"; value: RevokeLeaseRequest }
+    | { $case: "revokeUnusedLease"; value: RevokeLeaseRequest } //
+    /** Detaches a grant from its lease. */
+    | { $case: "detach"; value: DetachRequest } //
+    /** Takes over the locks of a ticket. The response is `acquired`. */
+    | { $case: "takeOver"; value: TakeOverRequest } //
+    /** Releases the locks of a ticket. */
+    | { $case: "releaseTicket"; value: ReleaseTicketRequest }
     | undefined;
   /** The W3C `traceparent` of the caller's span. A node that exports spans continues this trace. */
   traceparent?: string | undefined;
@@ -705,6 +770,8 @@ export interface Hello {
    * show that the node reaches a leader.
    */
   withoutLease?: boolean | undefined;
+  /** The events of the lease leave out a release that this stream has requested, once it has its response. */
+  withoutOwnReleases?: boolean | undefined;
 }
 
 /** What the service sends on a session. */
@@ -765,7 +832,11 @@ export interface ServerMessage {
     /** A page of the waiting requests of a lease. */
     | { $case: "leaseWaiters"; value: ListLeaseWaitersResponse } //
     /** The ttl of the lease has been changed. */
-    | { $case: "leaseTtlSet"; value: SetLeaseTtlResponse }
+    | { $case: "leaseTtlSet"; value: SetLeaseTtlResponse } //
+    /** The grant has been detached. */
+    | { $case: "detached"; value: DetachResponse } //
+    /** The locks of the ticket have been released. */
+    | { $case: "ticketReleased"; value: ReleaseTicketResponse }
     | undefined;
 }
 
@@ -2209,6 +2280,412 @@ export const ReleaseResponse: MessageFns<ReleaseResponse> = {
             message.alreadyReleased = reader.bool();
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDetachRequest(): DetachRequest {
+  return { leaseId: 0n, token: 0n, requestId: "", lock: "", ttlMs: 0n };
+}
+
+export const DetachRequest: MessageFns<DetachRequest> = {
+  encode(message: DetachRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leaseId !== 0n) {
+      if (BigInt.asUintN(64, message.leaseId) !== message.leaseId) {
+        throw new globalThis.Error("value provided for field message.leaseId of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.leaseId);
+    }
+    if (message.token !== 0n) {
+      if (BigInt.asUintN(64, message.token) !== message.token) {
+        throw new globalThis.Error("value provided for field message.token of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.token);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(26).string(message.requestId);
+    }
+    if (message.lock !== "") {
+      writer.uint32(34).string(message.lock);
+    }
+    if (message.ttlMs !== 0n) {
+      if (BigInt.asIntN(64, message.ttlMs) !== message.ttlMs) {
+        throw new globalThis.Error("value provided for field message.ttlMs of type int64 too large");
+      }
+      writer.uint32(40).int64(message.ttlMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DetachRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDetachRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leaseId = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.token = reader.uint64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.lock = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.ttlMs = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDetachResponse(): DetachResponse {
+  return { ticket: "" };
+}
+
+export const DetachResponse: MessageFns<DetachResponse> = {
+  encode(message: DetachResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ticket !== "") {
+      writer.uint32(10).string(message.ticket);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DetachResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDetachResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ticket = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTakeOverRequest(): TakeOverRequest {
+  return {
+    demands: [],
+    owner: "",
+    under: undefined,
+    lockDelayMs: 0n,
+    metadata: "",
+    context: "",
+    requestId: "",
+    holdAtLeastMs: 0n,
+    ticket: "",
+  };
+}
+
+export const TakeOverRequest: MessageFns<TakeOverRequest> = {
+  encode(message: TakeOverRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.demands) {
+      Demand.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.owner !== "") {
+      writer.uint32(18).string(message.owner);
+    }
+    switch (message.under?.$case) {
+      case "leaseId":
+        if (BigInt.asUintN(64, message.under.value) !== message.under.value) {
+          throw new globalThis.Error("value provided for field message.under.value of type uint64 too large");
+        }
+        writer.uint32(24).uint64(message.under.value);
+        break;
+      case "ttlMs":
+        if (BigInt.asIntN(64, message.under.value) !== message.under.value) {
+          throw new globalThis.Error("value provided for field message.under.value of type int64 too large");
+        }
+        writer.uint32(32).int64(message.under.value);
+        break;
+    }
+    if (message.lockDelayMs !== 0n) {
+      if (BigInt.asIntN(64, message.lockDelayMs) !== message.lockDelayMs) {
+        throw new globalThis.Error("value provided for field message.lockDelayMs of type int64 too large");
+      }
+      writer.uint32(56).int64(message.lockDelayMs);
+    }
+    if (message.metadata !== "") {
+      writer.uint32(66).string(message.metadata);
+    }
+    if (message.context !== "") {
+      writer.uint32(74).string(message.context);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(82).string(message.requestId);
+    }
+    if (message.holdAtLeastMs !== 0n) {
+      if (BigInt.asIntN(64, message.holdAtLeastMs) !== message.holdAtLeastMs) {
+        throw new globalThis.Error("value provided for field message.holdAtLeastMs of type int64 too large");
+      }
+      writer.uint32(88).int64(message.holdAtLeastMs);
+    }
+    if (message.ticket !== "") {
+      writer.uint32(162).string(message.ticket);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeOverRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTakeOverRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.demands.push(Demand.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.owner = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.under = { $case: "leaseId", value: reader.uint64() as bigint };
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.under = { $case: "ttlMs", value: reader.int64() as bigint };
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.lockDelayMs = reader.int64() as bigint;
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.metadata = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.context = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.holdAtLeastMs = reader.int64() as bigint;
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.ticket = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReleaseTicketRequest(): ReleaseTicketRequest {
+  return { ticket: "", requestId: "" };
+}
+
+export const ReleaseTicketRequest: MessageFns<ReleaseTicketRequest> = {
+  encode(message: ReleaseTicketRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ticket !== "") {
+      writer.uint32(10).string(message.ticket);
+    }
+    if (message.requestId !== "") {
+      writer.uint32(18).string(message.requestId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReleaseTicketRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReleaseTicketRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ticket = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.requestId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReleaseTicketResponse(): ReleaseTicketResponse {
+  return {};
+}
+
+export const ReleaseTicketResponse: MessageFns<ReleaseTicketResponse> = {
+  encode(_: ReleaseTicketResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReleaseTicketResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReleaseTicketResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4224,6 +4701,15 @@ export const ClientMessage: MessageFns<ClientMessage> = {
       case "revokeUnusedLease":
         RevokeLeaseRequest.encode(message.message.value, writer.uint32(194).fork()).join();
         break;
+      case "detach":
+        DetachRequest.encode(message.message.value, writer.uint32(202).fork()).join();
+        break;
+      case "takeOver":
+        TakeOverRequest.encode(message.message.value, writer.uint32(210).fork()).join();
+        break;
+      case "releaseTicket":
+        ReleaseTicketRequest.encode(message.message.value, writer.uint32(218).fork()).join();
+        break;
     }
     if (message.traceparent !== undefined) {
       writer.uint32(322).string(message.traceparent);
@@ -4439,6 +4925,30 @@ export const ClientMessage: MessageFns<ClientMessage> = {
             message.message = { $case: "revokeUnusedLease", value: RevokeLeaseRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.message = { $case: "detach", value: DetachRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.message = { $case: "takeOver", value: TakeOverRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 27: {
+            if (tag !== 218) {
+              break;
+            }
+
+            message.message = { $case: "releaseTicket", value: ReleaseTicketRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 40: {
             if (tag !== 322) {
               break;
@@ -4461,7 +4971,14 @@ export const ClientMessage: MessageFns<ClientMessage> = {
 };
 
 function createBaseHello(): Hello {
-  return { leaseId: 0n, open: undefined, afterRevision: 0n, clusterUid: undefined, withoutLease: undefined };
+  return {
+    leaseId: 0n,
+    open: undefined,
+    afterRevision: 0n,
+    clusterUid: undefined,
+    withoutLease: undefined,
+    withoutOwnReleases: undefined,
+  };
 }
 
 export const Hello: MessageFns<Hello> = {
@@ -4486,6 +5003,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.withoutLease !== undefined) {
       writer.uint32(40).bool(message.withoutLease);
+    }
+    if (message.withoutOwnReleases !== undefined) {
+      writer.uint32(48).bool(message.withoutOwnReleases);
     }
     return writer;
   },
@@ -4541,6 +5061,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.withoutLease = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.withoutOwnReleases = reader.bool();
             continue;
           }
         }
@@ -4683,6 +5211,12 @@ export const ServerMessage: MessageFns<ServerMessage> = {
         break;
       case "leaseTtlSet":
         SetLeaseTtlResponse.encode(message.message.value, writer.uint32(194).fork()).join();
+        break;
+      case "detached":
+        DetachResponse.encode(message.message.value, writer.uint32(202).fork()).join();
+        break;
+      case "ticketReleased":
+        ReleaseTicketResponse.encode(message.message.value, writer.uint32(210).fork()).join();
         break;
     }
     return writer;
@@ -4894,6 +5428,22 @@ export const ServerMessage: MessageFns<ServerMessage> = {
             }
 
             message.message = { $case: "leaseTtlSet", value: SetLeaseTtlResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.message = { $case: "detached", value: DetachResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.message = { $case: "ticketReleased", value: ReleaseTicketResponse.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -17,6 +17,14 @@ const noticeMs = 500;
 const hourMs = 3_600_000;
 
 export const lockScripts: readonly Script[] = [
+  {
+    rule: "G6 the hellos that open and that resume ask to leave out the client's own releases",
+    run: async ({ node, session }) => {
+      (await session()).end();
+      await session();
+      assert.deepEqual(new Set(node.values("hello").map((hello) => hello.withoutOwnReleases)), new Set([true]));
+    },
+  },
   ...(["FORCED", "RELEASED"] as const).map(
     (kind): Script => ({
       rule: `G1 an event ${kind} ends its lock for good, and no other`,

@@ -3,7 +3,7 @@
 import * as assert from "uvu/assert";
 import { leaseId, millis } from "../../../../../src/actors/core/scalars.ts";
 import type { Operation } from "../../../../../src/actors/formats/operations.ts";
-import { nativeRequestId } from "../../../../../src/transport/api/v1/methods.ts";
+import { nativeRequestId } from "../../../../../src/transport/api/v1/conversions.ts";
 import { fc } from "../../../../support/fast-check.ts";
 import { suite } from "../../../../support/suite.ts";
 import { holder, startServer, type TestServer } from "../scripted-gateway.ts";

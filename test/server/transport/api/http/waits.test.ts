@@ -4,7 +4,7 @@
 import * as assert from "uvu/assert";
 import { leaseId, millis } from "../../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
-import { nativeRequestId } from "../../../../../src/transport/api/v1/methods.ts";
+import { nativeRequestId } from "../../../../../src/transport/api/v1/conversions.ts";
 import { suite } from "../../../../support/suite.ts";
 import { type Request, startServer, type TestServer } from "../scripted-gateway.ts";
 import { type AcquireAll, blocker, granted, open, requestJson } from "./builders.ts";

@@ -15,7 +15,7 @@ import { newAdmission } from "../../../../../src/transport/api/admission/admissi
 import { newCalls } from "../../../../../src/transport/api/calls.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import { OpenStreams } from "../../../../../src/transport/api/stream.ts";
-import type { NativeMethod } from "../../../../../src/transport/api/v1/methods.ts";
+import type { NativeMethod } from "../../../../../src/transport/api/v1/native-methods.ts";
 import type { AcquireRequest } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest as acquireLocks, under } from "../../../../cluster/clients/native-calls.ts";
 import { access, audit } from "../../security/callers.ts";

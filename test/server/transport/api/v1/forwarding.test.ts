@@ -7,7 +7,7 @@ import { logIndex, millis, requestId } from "../../../../../src/actors/core/scal
 import { forwardedRequest } from "../../../../../src/host/codec/channels.ts";
 import { decode, encode } from "../../../../../src/host/codec/schema.ts";
 import { methodNamed } from "../../../../../src/transport/api/descriptors.ts";
-import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/methods.ts";
+import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { fc } from "../../../../support/fast-check.ts";
 import { arrivedAt, openContext } from "./context.ts";
 

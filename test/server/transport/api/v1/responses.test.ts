@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { fencingToken, leaseId, millis, requestId, wallTime } from "../../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { isFailure, reasonWord } from "../../../../../src/transport/api/status-codes.ts";
-import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/methods.ts";
+import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { Ending, Mode } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { holder } from "../scripted-gateway.ts";
 import { acquireRequest, blocker, edge, grantView, lockView, openContext, requestOf } from "./context.ts";

@@ -7,7 +7,7 @@ import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import type { Failure } from "../../../../../src/transport/api/status-codes.ts";
 import { Stream } from "../../../../../src/transport/api/stream.ts";
-import { newNativeMethods } from "../../../../../src/transport/api/v1/methods.ts";
+import { newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { newSessionCalls } from "../../../../../src/transport/api/v1/session/calls.ts";
 import { newClusterUid } from "../../../../../src/transport/api/v1/session/cluster-uid.ts";
 import { Session } from "../../../../../src/transport/api/v1/session/session.ts";

@@ -7,9 +7,10 @@ import { leaseId, logIndex, millis } from "../../../../../src/actors/core/scalar
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { missingRight } from "../../../../../src/transport/api/error-messages.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
+import { invalidField } from "../../../../../src/transport/api/v1/conversions.ts";
 import { beginNative, beginWatch } from "../../../../../src/transport/api/v1/invoke.ts";
 import { toWait } from "../../../../../src/transport/api/v1/messages.ts";
-import { invalidField, type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/methods.ts";
+import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { getUsageMethod } from "../../../../../src/transport/api/v1/usage.ts";
 import { type GetWaitGraphRequest, LeaseOrder } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { type Identity, identityOf } from "../../../../../src/transport/security/access-file.ts";
