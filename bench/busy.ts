@@ -4,6 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { at, startCluster } from "../test/support/nodes/cluster.ts";
 import { childrenOf, memoryBytes } from "./machine.ts";
+import { executable, prepareRuntime } from "./runtime.ts";
 import { acquireMessage, openSession, releaseMessage, tokenOf } from "./session.ts";
 
 const tasks = 128;
@@ -15,11 +16,12 @@ if (heapsMiB.some((size) => !Number.isInteger(size) || size < 64)) {
   console.log("npm run bench -- busy [HEAP…]    sizes of the heap in MiB, at least 64 (default: 128 256)");
   process.exit(64);
 }
+await prepareRuntime();
 for (const heapMiB of heapsMiB.length > 0 ? heapsMiB : [128, 256]) await measure(heapMiB);
 
 async function measure(heapMiB: number): Promise<void> {
   const env = { LOG_LEVEL: "warn", NODE_OPTIONS: `--max-old-space-size=${heapMiB}` };
-  const cluster = await startCluster({ size: 1, env });
+  const cluster = await startCluster({ size: 1, executable, env });
   try {
     const { pid } = at(cluster.nodes, 0);
     const session = await openSession("worker", at(cluster.sites, 0).grpc);
@@ -33,7 +35,7 @@ async function measure(heapMiB: number): Promise<void> {
         await session.request(releaseMessage(session.lease, await acquire(), randomUUID()), "released");
       }
     });
-    console.log(`Node.js ${process.versions.node}, heap ${heapMiB} MiB: ${busyMiB} MiB during ${pairs} pairs`);
+    console.log(`Heap ${heapMiB} MiB: ${busyMiB} MiB during ${pairs} pairs`);
     const fullMiB = await peakMiB(pid, async () => {
       try {
         for (; ; held += 1) await acquire();

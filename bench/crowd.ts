@@ -11,6 +11,7 @@ import { temporaryDirectory } from "../test/support/nodes/node-process.ts";
 import { isInstalled, root } from "../test/support/run.ts";
 import { limitOf, watchUsage } from "./machine.ts";
 import { parsed, wholeNumber } from "./options.ts";
+import { prepareRuntime } from "./runtime.ts";
 import type { Running } from "./system.ts";
 import { defaultNodes, lockmgr } from "./systems/lockmgr.ts";
 import { grouped, span } from "./table.ts";
@@ -45,6 +46,7 @@ const options = parsed((args) => {
   };
 }, help);
 
+await prepareRuntime();
 const program = join(temporaryDirectory(), "crowd");
 execFileSync("go", ["build", "-buildvcs=false", "-o", program, "./internal/crowd"], {
   cwd: join(root, "clients", "go"),

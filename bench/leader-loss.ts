@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connectClients, runPair } from "./load.ts";
 import type { System } from "./system.ts";
 
-interface LeaderLoss {
+export interface LeaderLoss {
   /** The longest time in which no client acquired and released its lock. */
   readonly outageMs: number;
   /** The slowest pair of acquire and release. */
@@ -14,8 +14,8 @@ interface LeaderLoss {
 
 const nodes = 3;
 export const intervalMs = 50;
-const beforeMs = 3_000;
-const afterMs = 7_000;
+const beforeMs = 2_000;
+const afterMs = 5_000;
 
 export async function loseLeader(system: System): Promise<LeaderLoss> {
   const running = await system.start(nodes);

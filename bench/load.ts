@@ -36,7 +36,7 @@ export const connectClients = (
   count: number,
 ): Promise<Client[]> => {
   const addressOf = (number: number) => addresses[number % addresses.length] ?? "";
-  const clients = Array.from({ length: count }, (_, number) => connect(addressOf(number), number, addresses));
+  const clients = Array.from({ length: count }, (_, number) => connect(addressOf(number), number));
   return withinLimit(Promise.all(clients));
 };
 

@@ -6,7 +6,6 @@ import { availableParallelism, cpus, loadavg } from "node:os";
 export const machine = () => ({
   cores: availableParallelism(),
   cpu: cpus()[0]?.model ?? "unknown",
-  node: process.version,
   /** The load average of the last minute. */
   load: loadavg()[0] ?? 0,
 });
@@ -64,20 +63,9 @@ export function limitOf({ generator, servers, busy, total }: Usage, spanMs: numb
   return busy > 0.95 * total ? "machine" : null;
 }
 
-/** The CPU time of the current threads of a process, exact enough for an idle one. NaN if the system has no /proc. */
-export function threadsCpuMs(pid: number): number {
-  const tasks = `/proc/${pid}/task`;
-  if (!existsSync(tasks)) return Number.NaN;
-  const nanoseconds = readdirSync(tasks).map(
-    (task) => numbersIn(`${tasks}/${task}/schedstat`, /(.*)/)[0] ?? Number.NaN,
-  );
-  return nanoseconds.reduce((sum, time) => sum + time, 0) / 1e6;
-}
-
-/** The resident memory of a process: without mapped files, or with them (`VmRSS`). NaN if the system has no /proc. */
-export function memoryBytes(pid: number, field: "RssAnon" | "VmRSS" = "RssAnon"): number {
-  const path = `/proc/${pid}/status`;
-  const [kibibytes] = numbersIn(path, new RegExp(`^${field}:\\s+(\\d+) kB$`, "m"));
+/** The resident memory of a process, without mapped files. NaN if the system has no /proc. */
+export function memoryBytes(pid: number): number {
+  const [kibibytes] = numbersIn(`/proc/${pid}/status`, /^RssAnon:\s+(\d+) kB$/m);
   return (kibibytes || Number.NaN) * 1024;
 }
 

@@ -1,16 +1,20 @@
 // `npm run bench`: starts lockmgr and the systems to compare with, measures them, and prints tables.
 
 import { existsSync } from "node:fs";
-import { intervalMs, loseLeader } from "./leader-loss.ts";
+import { intervalMs, type LeaderLoss, loseLeader } from "./leader-loss.ts";
 import { machine } from "./machine.ts";
 import { help, parsed, readOptions } from "./options.ts";
 import { comparisonsOf, measureRounds, mediansOf, type Row } from "./rounds.ts";
+import { prepareRuntime } from "./runtime.ts";
+import { median, ratioOf } from "./statistics.ts";
+import { isComparable } from "./system.ts";
 import { lockmgr } from "./systems/lockmgr.ts";
 import { findPeers } from "./systems/peers.ts";
-import { comparisonTable, grouped, nodesText, rowTable, span, textOf } from "./table.ts";
+import { comparisonTable, grouped, nodesText, ratioText, rowTable, span, textOf } from "./table.ts";
 
 const options = parsed(readOptions, help);
 const before = machine();
+await prepareRuntime();
 const kinds = lockmgr(options);
 const own = options.loads.map((load) => kinds[load]);
 const { found, missing } = findPeers(options.against, own);
@@ -19,7 +23,6 @@ const warnings = [...missing];
 if (before.load > 0.3 * before.cores) warnings.push("The machine is busy, so the figures are too low and vary.");
 const rows: Row[] = [];
 
-console.log(`${before.cores} cores (${before.cpu}), load average ${before.load.toFixed(1)}`);
 for (const warning of warnings) console.log(`WARNING: ${warning}`);
 for (const nodes of options.nodes) rows.push(...(await measureNodes(nodes)));
 if (options.nodes.includes(3) && !options.keepsLeader) await loseLeaders();
@@ -48,9 +51,26 @@ async function measureNodes(nodes: number): Promise<Row[]> {
 
 async function loseLeaders(): Promise<void> {
   console.log(`\nThe leader of three nodes is killed, and every ${intervalMs} ms a client uses one of the other two`);
-  for (const system of systems.filter(({ nodesMax }) => nodesMax === 3)) {
-    const loss = await loseLeader(system);
-    console.log(`${system.name}: no grant for ${span(loss.outageMs)}, slowest pair ${span(loss.slowestMs)}`);
+  const subjects = systems
+    .filter(({ nodesMax, disconnectsAll }) => nodesMax === 3 && !disconnectsAll)
+    .map((system) => ({ system, losses: [] as LeaderLoss[] }));
+  for (let round = 0; round < options.rounds; round += 1) {
+    for (const { system, losses } of subjects) losses.push(await loseLeader(system));
+  }
+  for (const { system, losses } of subjects) {
+    const of = (figure: keyof LeaderLoss): string => {
+      const times = losses.map((loss) => loss[figure]);
+      return `${span(median(times))} (${span(Math.min(...times))} – ${span(Math.max(...times))})`;
+    };
+    console.log(`${system.name}: no grant for ${of("outageMs")}, slowest pair ${of("slowestMs")}`);
+  }
+  const outagesOf = (losses: readonly LeaderLoss[]) => losses.map(({ outageMs }) => outageMs);
+  for (const ours of subjects.filter(({ system }) => own.includes(system))) {
+    for (const { system, losses } of subjects) {
+      if (own.includes(system) || !isComparable(ours.system.name, system.name)) continue;
+      const ratio = ratioText(ratioOf(outagesOf(ours.losses), outagesOf(losses)));
+      console.log(`${ours.system.name} ÷ ${system.name}, time without a grant: ${ratio}`);
+    }
   }
 }
 

@@ -46,7 +46,8 @@ export const help = `npm run bench [-- OPTIONS]
   --quick            one round with a second for each measurement
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
-Other benchmarks: npm run bench -- libraries | small | crowd | waiting | busy | snapshots`;
+On Linux, nodes run on the Node.js of the archive. BENCH_NODE names another program.
+Other benchmarks: npm run bench -- libraries | crowd | waiting | busy`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {

@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connectClients, type Measured, runLoad } from "./load.ts";
-import { type Limit, limitOf, watchUsage } from "./machine.ts";
+import { type Limit, limitOf } from "./machine.ts";
 import { median, percentile, type Ratio, ratioOf } from "./statistics.ts";
 import { type Client, isComparable, type RunningNode, type System } from "./system.ts";
 
@@ -19,8 +19,6 @@ export interface Row {
   /** NaN if the system has no /proc. */
   readonly serverCpu: number;
   readonly generatorCpu: number;
-  /** The share of the machine's CPU time that the nodes of the other systems took meanwhile. */
-  readonly restingShare: number;
   readonly limit: Limit | null;
   readonly errors: readonly string[];
 }
@@ -62,21 +60,22 @@ export async function measureRounds(
   const loads = wanted.flatMap(({ system, clients: count }) =>
     subjects.filter((subject) => subject.system === system).map((subject) => ({ ...subject, count })),
   );
-  const allPids = [...new Set(subjects.flatMap(({ running }) => running.nodes.map(({ pid }) => pid)))];
   const run = async (load: (typeof loads)[number], warmUpMs: number, measureMs: number) => {
     const { connect, opened, running, count } = load;
     const leader = await running.leader();
     const clients = opened.get(leader) ?? (await connect(leader));
     opened.set(leader, clients);
     const pids = running.nodes.map(({ pid }) => pid);
-    const restingSince = watchUsage(allPids.filter((pid) => !pids.includes(pid)));
     const measured = await runLoad(clients.slice(0, count), { warmUpMs, measureMs, rate, pids });
-    const resting = restingSince();
     // The servers finish their work before the next system is measured.
     await pause(100);
-    return { ...rowOf(measured), restingShare: resting.servers / resting.total };
+    return rowOf(measured);
   };
   // Servers that have just started are slower, and more so if a runtime compiles their code while it runs.
+  for (const { system } of subjects) {
+    const last = loads.filter((load) => load.system === system).at(-1);
+    if (last && system.warmUpSeconds) await run(last, 0, system.warmUpSeconds * 1_000);
+  }
   for (const load of loads) await run(load, 0, warmUpSeconds * 1_000);
   const rows: Row[] = [];
   for (let round = 0; round < rounds; round += 1) {
@@ -87,13 +86,12 @@ export async function measureRounds(
       onRow(row);
     }
   }
-  await Promise.all(subjects.flatMap(({ opened }) => [...opened.values()].flat()).map((client) => client.close?.()));
   await Promise.all(subjects.map(({ running }) => running.stop()));
   return rows;
 }
 
 /** The figures of a measurement. */
-export function rowOf({ latencies, spanMs, usage, errors }: Measured) {
+function rowOf({ latencies, spanMs, usage, errors }: Measured) {
   const sorted = Float64Array.from(latencies).sort();
   const pairs = sorted.length;
   return {
@@ -121,7 +119,6 @@ export const mediansOf = (rows: readonly Row[]): Row[] =>
       max: of((row) => row.max),
       serverCpu: of((row) => row.serverCpu),
       generatorCpu: of((row) => row.generatorCpu),
-      restingShare: of((row) => row.restingShare),
       limit: group.find(({ limit }) => limit !== null)?.limit ?? null,
       errors: group.flatMap(({ errors }) => errors),
     };

@@ -9,10 +9,14 @@ export interface System {
   readonly clientsMax?: number;
   /** Whether the leader serves all clients. Default: they are spread over the nodes. */
   readonly followsLeader?: boolean;
+  /** Whether the loss of the leader ends all connections. The clients of the load generator never reconnect. */
+  readonly disconnectsAll?: boolean;
+  /** A warm-up of its own, before that of each load. */
+  readonly warmUpSeconds?: number;
   /** Starts nodes on this machine, and resolves when they accept requests. */
   readonly start: (nodes: number) => Promise<Running>;
-  /** Opens a client of the node at `address`, one of `all`. Its lock is its own, except in a system of "one lock". */
-  readonly connect: (address: string, number: number, all: readonly string[]) => Promise<Client>;
+  /** Opens a client of the node at `address`. Its lock is its own, except in a system of "one lock". */
+  readonly connect: (address: string, number: number) => Promise<Client>;
 }
 
 export interface Running {
@@ -32,9 +36,9 @@ export interface RunningNode {
 export interface Client {
   readonly acquire: () => Promise<void>;
   readonly release: () => Promise<void>;
-  /** For a client that does not end with its connection. */
-  readonly close?: () => Promise<void>;
 }
+
+export const jvmWarmUpSeconds = 15;
 
 export const lockOf = (client: number): string => `own-${client}`;
 

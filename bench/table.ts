@@ -1,7 +1,7 @@
 // The results as tables for the terminal.
 
 import type { Comparison, Row } from "./rounds.ts";
-import { median, type Ratio, ratioOf } from "./statistics.ts";
+import type { Ratio } from "./statistics.ts";
 
 /** The first row is the heading. */
 export type Table = readonly (readonly string[])[];
@@ -31,29 +31,7 @@ export const comparisonTable = (comparisons: readonly Comparison[]): Table => [
   ]),
 ];
 
-/** The figure of one side in one round. */
-export interface Sample {
-  readonly question: string;
-  /** "lockmgr", or what it is compared with. */
-  readonly side: string;
-  readonly unit: string;
-  readonly value: number;
-}
-
-export function sampleTable(samples: readonly Sample[]): Table {
-  const rows = [...new Set(samples.map(({ question }) => question))].flatMap((question) => {
-    const all = samples.filter((sample) => sample.question === question);
-    const peers = [...new Set(all.map(({ side }) => side))].filter((side) => side !== "lockmgr");
-    const valuesOf = (name: string) => all.filter(({ side }) => side === name).map(({ value }) => value);
-    const figureOf = (name: string) => figure(median(valuesOf(name)), all[0]?.unit ?? "");
-    const own = [question, figureOf("lockmgr")];
-    if (peers.length === 0) return [own];
-    return peers.map((peer) => [...own, peer, figureOf(peer), ratioText(ratioOf(valuesOf("lockmgr"), valuesOf(peer)))]);
-  });
-  return [["question", "lockmgr", "against", "", "ratio"], ...rows];
-}
-
-const ratioText = ({ ofMedians, lowest, highest }: Ratio): string =>
+export const ratioText = ({ ofMedians, lowest, highest }: Ratio): string =>
   `${short(ofMedians)} (${short(lowest)} – ${short(highest)})`;
 
 const short = (ratio: number): string => (ratio < 100 ? ratio.toFixed(ratio < 10 ? 2 : 1) : grouped(ratio));
@@ -70,9 +48,7 @@ export function textOf(table: Table): string {
 export const grouped = (value: number): string =>
   Number.isFinite(value) ? Math.round(value).toLocaleString("en").replaceAll(",", " ") : "–";
 
-export const figure = (value: number, unit: string): string => `${short(value)} ${unit}`;
-
 export const nodesText = (nodes: number): string => (nodes === 1 ? "One node" : `${nodes} nodes`);
 
 /** A time span in milliseconds. */
-export const span = (ms: number): string => figure(ms, "ms");
+export const span = (ms: number): string => `${short(ms)} ms`;

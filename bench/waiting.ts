@@ -4,6 +4,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { at, startCluster } from "../test/support/nodes/cluster.ts";
 import { memoryBytes } from "./machine.ts";
+import { executable, prepareRuntime } from "./runtime.ts";
 import { acquireMessage, openSession, releaseMessage, type ServerPayload, type Session, tokenOf } from "./session.ts";
 import { percentile } from "./statistics.ts";
 import { grouped, span } from "./table.ts";
@@ -23,6 +24,7 @@ if (counts.some((count) => !(Number(count) >= handovers))) {
   );
   process.exit(64);
 }
+await prepareRuntime();
 const columns = ["idle", "held", "waited for", "per lock", "per waiter", "acquiring", "queueing", "next p50", "p99"];
 const line = (cells: readonly string[]) => console.log(cells.map((cell) => cell.padStart(11)).join(""));
 line(["locks", ...columns]);
@@ -31,7 +33,7 @@ for (const count of counts.length > 0 ? counts.map(Number) : [1_000, 10_000, 100
 }
 
 async function measure(locks: number): Promise<string[]> {
-  const cluster = await startCluster({ size: 1, env: { LOG_LEVEL: "warn" } });
+  const cluster = await startCluster({ size: 1, executable, env: { LOG_LEVEL: "warn" } });
   try {
     const [address, pid] = [at(cluster.sites, 0).grpc, at(cluster.nodes, 0).pid];
     const [holder, waiter] = [await openSession("holder", address), await openSession("waiter", address)];

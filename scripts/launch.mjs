@@ -12,8 +12,6 @@ const benchmarks = new Map([
   ["busy", "bench/busy.js"],
   ["crowd", "bench/crowd.js"],
   ["libraries", "bench/libraries/main.js"],
-  ["small", "bench/small/main.js"],
-  ["snapshots", "bench/snapshots.js"],
   ["waiting", "bench/waiting.js"],
 ]);
 

@@ -9,10 +9,13 @@ import { fetchStep } from "../../test/support/fetching.ts";
 import { type RunResult, root, run } from "../../test/support/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../test/support/toolchains.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
+import { executable } from "../runtime.ts";
+import { jvmWarmUpSeconds } from "../system.ts";
 
 export interface Language {
   readonly tools: readonly string[];
-  readonly peer: { readonly library: string; readonly server: "etcd" | "redis" };
+  /** The other libraries, by their servers. */
+  readonly peers: Readonly<Record<string, string>>;
   /** Until runtime and node have compiled their code. */
   readonly warmUpSeconds: number;
   /** Returns the command of the program, with the library of a release. Default: that of the checkout. */
@@ -30,7 +33,7 @@ function check(problem: string | null): void {
 
 export const go: Language = {
   tools: ["go"],
-  peer: { library: "etcd's concurrency", server: "etcd" },
+  peers: { etcd: "etcd's concurrency" },
   warmUpSeconds: 10,
   build: async (release) => {
     const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
@@ -49,7 +52,7 @@ export const go: Language = {
 
 export const python: Language = {
   tools: ["python3"],
-  peer: { library: "aetcd", server: "etcd" },
+  peers: { etcd: "aetcd" },
   warmUpSeconds: 10,
   build: async (release) => {
     const found = await pythonEnvironment("bench-python", requirementsIn(join(folder, "python", "requirements.txt")));
@@ -77,20 +80,20 @@ async function compileJavaClient(sources: string): Promise<string> {
 /** The class path for Pairs.java, with the compiled client in `modules`. */
 export async function pairsClasspath(modules: string): Promise<string> {
   const cwd = join(folder, "java");
-  const redisson = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
+  const peers = cachedFolder("bench-java", readFileSync(join(cwd, "pom.xml"), "utf8"));
   const fetch = async (target: string) => {
     const output = `-Dmdep.outputFile=${join(target, "target", "classpath")}`;
     return problemOf(await maven(["--quiet", "dependency:build-classpath", output], { cwd }));
   };
-  check(await installOnce(redisson, fetch));
-  const dependencies = [join(modules, "client"), redisson].map(dependenciesOf);
+  check(await installOnce(peers, fetch));
+  const dependencies = [join(modules, "client"), peers].map(dependenciesOf);
   return [join(modules, "client", "target", "classes"), ...dependencies].join(delimiter);
 }
 
 export const java: Language = {
   tools: ["mvn", "java", "javac"],
-  peer: { library: "Redisson", server: "redis" },
-  warmUpSeconds: 20,
+  peers: { zookeeper: "Curator", redis: "Redisson" },
+  warmUpSeconds: jvmWarmUpSeconds,
   build: async (release) => {
     const modules = await compileJavaClient(await sourcesOf(release));
     const classes = emptyBuildFolder(`bench-java-${release ?? "checkout"}`);
@@ -102,7 +105,7 @@ export const java: Language = {
 
 export const typescript: Language = {
   tools: ["npm"],
-  peer: { library: "redis-semaphore", server: "redis" },
+  peers: { redis: "redis-semaphore" },
   warmUpSeconds: 10,
   build: async (release) => {
     const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0"];
@@ -113,6 +116,6 @@ export const typescript: Language = {
       ),
     );
     const program = fileURLToPath(new URL("pairs.js", import.meta.url));
-    return ["env", `NODE_PATH=${join(peer, "node_modules")}`, process.execPath, program, await sourcesOf(release)];
+    return ["env", `NODE_PATH=${join(peer, "node_modules")}`, executable, program, await sourcesOf(release)];
   },
 };

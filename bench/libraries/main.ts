@@ -1,19 +1,19 @@
-// `npm run bench -- libraries`: pairs per second through the client libraries, against those of etcd and Redis. Each row
-// has new servers and programs, which take turns. It knows no targets.
+// `npm run bench -- libraries`: pairs per second through the client libraries, against those of other services. Servers
+// and programs are started and warmed up once for all rows of a language, and take turns. It knows no targets.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../test/support/nodes/cluster.ts";
 import { isInstalled } from "../../test/support/run.ts";
 import { compatibleReleases } from "../../tools/releases.ts";
-import { machine } from "../machine.ts";
 import { parsed } from "../options.ts";
+import { prepareRuntime } from "../runtime.ts";
 import type { System } from "../system.ts";
 import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
 import { findPeers } from "../systems/peers.ts";
-import { grouped, textOf } from "../table.ts";
+import { grouped, nodesText, textOf } from "../table.ts";
 import type { Language } from "./languages.ts";
-import { help, type Row, readOptions } from "./options.ts";
-import { type Figures, type Program, startPairs } from "./program.ts";
+import { help, ownLocks, type Row, readOptions } from "./options.ts";
+import { type Figures, type Load, type Program, startPairs } from "./program.ts";
 import { type Result, resultTable } from "./results.ts";
 
 /** A library and its server. */
@@ -25,79 +25,93 @@ interface Side {
 
 const options = parsed(readOptions, help);
 const languages = [...new Set(options.rows.map(({ language }) => language))];
-const peersOf = ({ peer }: Language) => options.against.filter(({ name }) => [peer.server, "release"].includes(name));
+/** The Node.js of a release is downloaded later, unless its path is given. */
+const neededBy = ({ peers }: Language) =>
+  options.against.filter(({ name, program }) => name in peers || (name === "release" && program !== null));
 
 const missing = languages.flatMap((language) => [
   ...language.tools
     .filter((tool) => !isInstalled(tool))
     .map((tool) => `${tool} is not in PATH. Install it, or choose other --rows.`),
-  ...findPeers(peersOf(language), []).missing,
+  ...findPeers(neededBy(language), []).missing,
 ]);
 if (missing.length > 0) {
   console.error([...new Set(missing)].join("\n"));
   process.exit(69);
 }
 
-const { cores, cpu, node, load } = machine();
-console.log(`${cores} cores (${cpu}), Node.js ${node}, load average ${load.toFixed(1)}`);
-const results = new Map<string, Result[]>();
-for (const language of languages) {
-  const sides = await buildSides(language);
-  for (const row of options.rows) if (row.language === language) results.set(row.name, await measureRow(row, sides));
+await prepareRuntime();
+for (const nodes of options.nodes) {
+  const results: [string, Result[]][] = [];
+  for (const language of languages) results.push(...(await measureLanguage(language, nodes)));
+  console.log(`\n${nodesText(nodes)}. Medians, and in parentheses the lowest and the highest ratio. CPU is per pair.`);
+  console.log(textOf(resultTable(new Map(results))));
 }
-console.log("\nMedians of the rounds, and in parentheses the lowest and the highest ratio. CPU times are per pair.");
-console.log(textOf(resultTable(results)));
 
 async function buildSides(language: Language): Promise<Side[]> {
   const command = await language.build();
-  const sides = [{ name: "lockmgr", system: lockmgr(defaultNodes).session, command: [...command, "lockmgr"] }];
-  for (const wanted of peersOf(language)) {
-    const system = at(findPeers([wanted], []).found, 0);
-    sides.push(
-      wanted.name === "release"
-        ? { name: system.name, system, command: [...(await language.build(compatibleReleases.at(-1))), "lockmgr"] }
-        : { name: language.peer.library, system, command: [...command, "peer"] },
-    );
+  const own = { name: "lockmgr", system: lockmgr(defaultNodes).session, command: [...command, "lockmgr"] };
+  const sides = [own];
+  for (const wanted of options.against) {
+    const library = language.peers[wanted.name];
+    if (wanted.name === "shared") {
+      sides.push({ ...own, name: "THREADS=shared", system: lockmgr({ ...defaultNodes, threads: "shared" }).session });
+    } else if (wanted.name === "release") {
+      const system = at(findPeers([wanted], []).found, 0);
+      const released = await language.build(compatibleReleases.at(-1));
+      sides.push({ name: system.name, system, command: [...released, "lockmgr"] });
+    } else if (library !== undefined) {
+      sides.push({ name: library, system: at(findPeers([wanted], []).found, 0), command: [...command, wanted.name] });
+    }
   }
   return sides;
 }
 
 /** If this fails, servers and programs end with this process. */
-async function measureRow({ name: row, language, tasks }: Row, sides: readonly Side[]): Promise<Result[]> {
+async function measureLanguage(language: Language, nodes: number): Promise<Map<string, Result[]>> {
+  const sides = (await buildSides(language)).filter(({ system }) => nodes <= system.nodesMax);
+  const started = await Promise.all(sides.map(async (side) => ({ ...side, server: await side.system.start(nodes) })));
   const subjects = await Promise.all(
-    sides.map(async ({ name, system, command }) => {
-      const server = await system.start(1);
-      const { address, pid } = at(server.nodes, 0);
-      const start = (count: number) => startPairs(`${row}, ${name}`, [...command, address, `${count}`], pid);
-      const program = await start(tasks);
-      return { name, server, program, start, rounds: [] as Figures[] };
+    started.map(async ({ name, server, command }) => {
+      // With all addresses, chance would decide for some libraries whether their requests are forwarded.
+      const leader = await server.leader();
+      const pids = server.nodes.map(({ pid }) => pid);
+      return { name, server, leader, program: await startPairs(name, [...command, leader.address], pids) };
     }),
   );
-  const warmUpSeconds = options.warmUpSeconds ?? language.warmUpSeconds;
-  // V8 optimizes a function after many calls, for which a single task needs minutes.
-  if (tasks === 1) {
-    const crowds = await Promise.all(subjects.map(({ start }) => start(64)));
-    await warmUp(crowds, warmUpSeconds);
-    await Promise.all(crowds.map(({ stop }) => stop()));
-  }
   const programs = subjects.map(({ program }) => program);
-  await warmUp(programs, warmUpSeconds);
-  for (let round = 0; round < options.rounds; round += 1) {
-    for (const { program, rounds } of subjects) {
-      // The previous server finishes its work.
-      await pause(100);
-      rounds.push(await program.measure(options.seconds));
-    }
-    const speeds = subjects.map(({ name, rounds }) => `${name} ${grouped(at(rounds, round).pairsPerSecond)}`);
-    console.log(`${row}, round ${round + 1}, pairs/s: ${speeds.join(", ")}`);
+  const warmUpSeconds = options.warmUpSeconds ?? language.warmUpSeconds;
+  // A runtime optimizes a function after many calls, for which a single task needs minutes.
+  await warmUp(programs, ownLocks, warmUpSeconds);
+  const results = new Map<string, Result[]>();
+  for (const row of options.rows.filter((each) => each.language === language)) {
+    if (row.load !== ownLocks) await warmUp(programs, row.load, warmUpSeconds / 3);
+    results.set(row.name, await measureRow(row, subjects));
+  }
+  for (const { name, server, leader } of subjects) {
+    if ((await server.leader()) !== leader) console.log(`WARNING: ${name} has used a node that no longer leads.`);
   }
   await Promise.all(subjects.map(({ program, server }) => program.stop().then(server.stop)));
-  return subjects;
+  return results;
+}
+
+async function measureRow(row: Row, subjects: readonly { name: string; program: Program }[]): Promise<Result[]> {
+  const results = subjects.map((subject) => ({ ...subject, rounds: [] as Figures[] }));
+  for (let round = 0; round < options.rounds; round += 1) {
+    for (const { program, rounds } of results) {
+      // The previous server finishes its work.
+      await pause(100);
+      rounds.push(await program.measure(row.load, options.seconds));
+    }
+    const speeds = results.map(({ name, rounds }) => `${name} ${grouped(at(rounds, round).pairsPerSecond)}`);
+    console.log(`${row.name}, round ${round + 1}, pairs/s: ${speeds.join(", ")}`);
+  }
+  return results;
 }
 
 /** In short turns: a server that waited for the whole warm-up of the others would shrink its heaps, and be cold again. */
-async function warmUp(programs: readonly Program[], seconds: number): Promise<void> {
+async function warmUp(programs: readonly Program[], load: Load, seconds: number): Promise<void> {
   for (let left = seconds; left > 0; left -= 1) {
-    for (const { measure } of programs) await measure(Math.min(left, 1));
+    for (const { measure } of programs) await measure(load, Math.min(left, 1));
   }
 }

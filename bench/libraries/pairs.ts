@@ -15,7 +15,7 @@ interface Packages {
   };
 }
 
-const [folder = "", library, address = "", tasks] = process.argv.slice(2);
+const [folder = "", library, address = ""] = process.argv.slice(2);
 const load: <Name extends keyof Packages>(name: Name) => Packages[Name] = createRequire(join(folder, "package.json"));
 
 if (library === "lockmgr") {
@@ -34,7 +34,8 @@ if (library === "lockmgr") {
 }
 
 async function serve(pair: (name: string) => Promise<void>): Promise<void> {
-  for await (const ms of createInterface(process.stdin)) {
+  for await (const line of createInterface(process.stdin)) {
+    const [ms, tasks, locks] = line.split(" ");
     const deadline = performance.now() + Number(ms);
     let pairs = 0;
     const repeat = async (name: string) => {
@@ -43,7 +44,7 @@ async function serve(pair: (name: string) => Promise<void>): Promise<void> {
         pairs += 1;
       } while (performance.now() < deadline);
     };
-    await Promise.all(Array.from({ length: Number(tasks) }, (_, task) => repeat(lockOf(task))));
+    await Promise.all(Array.from({ length: Number(tasks) }, (_, task) => repeat(lockOf(task % Number(locks)))));
     console.log(`${pairs}`);
   }
 }

@@ -1,7 +1,7 @@
 // Runs a program that uses a library, and measures it. The programs of all languages behave alike. Their arguments are
-// "lockmgr" or "peer", the address of the server, and the number of tasks. For each line of input with a number of
-// milliseconds, all tasks repeat pairs for that time, at least one each, and the program prints the number of pairs. It
-// ends with its input, or with an error if a pair fails.
+// the name of the server, such as "lockmgr", and its address. Each line of input has three numbers: milliseconds, tasks
+// and locks. The tasks are spread over the locks, and repeat pairs for that time, at least one each. Then the program
+// prints the number of pairs. It ends with its input, or with an error if a pair fails.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
@@ -16,13 +16,22 @@ export interface Figures {
   readonly serverCpu: number;
 }
 
+export interface Load {
+  readonly tasks: number;
+  readonly locks: number;
+}
+
 export interface Program {
-  readonly measure: (seconds: number) => Promise<Figures>;
+  readonly measure: (load: Load, seconds: number) => Promise<Figures>;
   readonly stop: () => Promise<void>;
 }
 
-/** Resolves after the first pair of each task. */
-export async function startPairs(name: string, command: readonly string[], serverPid: number): Promise<Program> {
+/** Resolves after the first pair. */
+export async function startPairs(
+  name: string,
+  command: readonly string[],
+  serverPids: readonly number[],
+): Promise<Program> {
   const [executable = "", ...args] = command;
   const child = spawn(executable, args);
   children.add(child);
@@ -48,22 +57,22 @@ export async function startPairs(name: string, command: readonly string[], serve
     child.stdin.end();
     if ((await within(patienceMs, ended)) !== 0) throw new Error(`the program for ${name} failed\n${errors}`);
   };
-  const count = async (ms: number): Promise<number> => {
-    child.stdin.write(`${ms}\n`);
+  const count = async ({ tasks, locks }: Load, ms: number): Promise<number> => {
+    child.stdin.write(`${ms} ${tasks} ${locks}\n`);
     const { value = "" } = await within(ms + patienceMs, lines.next());
     if (Number(value) > 0) return Number(value);
     await stop();
     throw new Error(`the program for ${name} printed "${value}" instead of a number of pairs\n${errors}`);
   };
 
-  await count(0);
+  await count({ tasks: 1, locks: 1 }, 0);
   const pid = child.pid ?? -1;
   // The keeper of the Python client is a child process.
   const pids = [pid, ...childrenOf(pid)];
-  const measure = async (seconds: number) => {
-    const [client, server] = [watchUsage(pids), watchUsage([serverPid])];
+  const measure = async (load: Load, seconds: number) => {
+    const [client, server] = [watchUsage(pids), watchUsage(serverPids)];
     const startedAt = performance.now();
-    const pairs = await count(Math.ceil(seconds * 1_000));
+    const pairs = await count(load, Math.ceil(seconds * 1_000));
     return {
       pairsPerSecond: (pairs / (performance.now() - startedAt)) * 1_000,
       clientCpu: (client().servers / pairs) * 1_000,

@@ -3,11 +3,11 @@
 // by hand, because they never change.
 
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
-import { at, until } from "../../test/support/nodes/cluster.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
 import { freePort } from "../../test/support/nodes/ports.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { type Connection, connectGrpc } from "./grpc.ts";
-import { ask, startProgram } from "./programs.ts";
+import { ask, clusterOf, startProgram } from "./programs.ts";
 import { shareConnections } from "./socket.ts";
 
 const ttlSeconds = 3_600;
@@ -96,18 +96,7 @@ async function startNodes(program: string, size: number): Promise<Running> {
       }),
     ),
   );
-  const nodes = programs.flatMap((each) => each.nodes);
-  return {
-    nodes,
-    leader: async () => {
-      let leader = -1;
-      await until("etcd has a leader", async () => {
-        const metrics = await Promise.all(ports.map(({ client }) => ask(client, "GET /metrics HTTP/1.0\r\n\r\n")));
-        leader = metrics.findIndex((text) => text.includes("etcd_server_is_leader 1"));
-        return leader >= 0;
-      });
-      return at(nodes, leader);
-    },
-    stop: async () => void (await Promise.all(programs.map(({ stop }) => stop()))),
-  };
+  return clusterOf(programs, async (place) =>
+    (await ask(at(ports, place).client, "GET /metrics HTTP/1.0\r\n\r\n")).includes("etcd_server_is_leader 1"),
+  );
 }

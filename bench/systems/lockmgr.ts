@@ -13,6 +13,7 @@ import { acquireRequest, under } from "../../test/cluster/clients/native-calls.t
 import { at, leaderOf, startCluster } from "../../test/support/nodes/cluster.ts";
 import { startLinked } from "../../test/support/nodes/links.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
+import { executable } from "../runtime.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { connectGrpc } from "./grpc.ts";
@@ -28,7 +29,7 @@ interface NodeOptions {
   readonly latencyMs: number;
   /** The setting THREADS. */
   readonly threads: string;
-  /** Runs a release with this Node.js. Default: the checkout, with the Node.js of this process. */
+  /** Runs a release with this Node.js. Default: the checkout. */
   readonly release?: { readonly name: Release; readonly executable: string };
 }
 
@@ -67,7 +68,7 @@ function sessionOfProgram(address: string, number: number): Promise<Session> {
 }
 
 /** Clients of the same program share a session. */
-export const openSharedSessionClient = async (address: string, number: number): Promise<Client> =>
+const openSharedSessionClient = async (address: string, number: number): Promise<Client> =>
   openSessionClient(await sessionOfProgram(address, number), lockOf(number));
 
 function openSessionClient(session: Session, lock: string): Client {
@@ -107,7 +108,7 @@ async function startNodes(size: number, { profile, latencyMs, threads, release }
     program: join(await buildRelease(release.name), "dist/src/main.js"),
     executable: release.executable,
   };
-  const options = { ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
+  const options = { executable, ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
   const isSpread = latencyMs > 0 && size > 1;
   const cluster = isSpread
     ? (await startLinked({ ...options, size: 1, regions: size, latencyMs })).cluster

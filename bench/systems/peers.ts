@@ -1,6 +1,7 @@
 // The systems that lockmgr can be compared with, and where their programs come from.
 
 import { compatibleReleases } from "../../tools/releases.ts";
+import { executable } from "../runtime.ts";
 import { isComparable, type System } from "../system.ts";
 import { etcd } from "./etcd.ts";
 import { grpcJs } from "./grpc-js.ts";
@@ -16,10 +17,10 @@ interface Peer {
   readonly install: string;
 }
 
-const lastRelease = (executable: string): System[] =>
+const lastRelease = (program: string): System[] =>
   compatibleReleases
     .slice(-1)
-    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, release: { name, executable } })));
+    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, release: { name, executable: program } })));
 
 export const peers: Readonly<Record<string, Peer>> = {
   etcd: { open: etcd, programs: ["etcd"], install: "a release of etcd, or the package etcd of conda-forge" },
@@ -33,8 +34,8 @@ export const peers: Readonly<Record<string, Peer>> = {
     programs: ["zkServer.sh", "zkServer"],
     install: "Java and a release of ZooKeeper; zkServer.sh is in its folder bin",
   },
-  release: { open: lastRelease, programs: [process.execPath], install: "Node.js" },
-  "grpc-js": { open: grpcJs, programs: [process.execPath], install: "Node.js" },
+  release: { open: lastRelease, programs: [executable], install: "Node.js" },
+  "grpc-js": { open: grpcJs, programs: [executable], install: "Node.js" },
 };
 
 /** A system to compare with: a name, optionally with the path of its program. */

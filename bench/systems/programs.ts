@@ -5,6 +5,7 @@ import { accessSync, constants } from "node:fs";
 import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { at, until } from "../../test/support/nodes/cluster.ts";
 import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
 import { patienceMs } from "../../test/support/patience.ts";
 import type { Running } from "../system.ts";
@@ -63,6 +64,23 @@ export async function startProgram(
   };
   const node = { address: `${host}:${port}`, pid: child.pid ?? -1, kill };
   return { nodes: [node], leader: async () => node, stop };
+}
+
+/** The servers of `startProgram` as one cluster. */
+export function clusterOf(programs: readonly Running[], isLeader: (place: number) => Promise<boolean>): Running {
+  const nodes = programs.flatMap((each) => each.nodes);
+  return {
+    nodes,
+    leader: async () => {
+      let leader = -1;
+      await until("the cluster has a leader", async () => {
+        leader = (await Promise.all(nodes.map((_, place) => isLeader(place)))).indexOf(true);
+        return leader >= 0;
+      });
+      return at(nodes, leader);
+    },
+    stop: async () => void (await Promise.all(programs.map(({ stop }) => stop()))),
+  };
 }
 
 /** Sends a text to a port, and resolves with everything that arrives until the server ends the connection. */

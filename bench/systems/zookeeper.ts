@@ -2,9 +2,10 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { at } from "../../test/support/nodes/cluster.ts";
 import { freePort } from "../../test/support/nodes/ports.ts";
-import { lockOf, type System } from "../system.ts";
-import { startProgram } from "./programs.ts";
+import { jvmWarmUpSeconds, lockOf, type Running, type System } from "../system.ts";
+import { ask, clusterOf, startProgram } from "./programs.ts";
 import { openSocket, shareConnections, splitPackets } from "./socket.ts";
 
 const sessionMs = 3_600_000;
@@ -51,27 +52,40 @@ function connectZookeeper(address: string): (operation: number, content: Buffer)
     });
 }
 
+async function startNodes(program: string, size: number): Promise<Running> {
+  const ports: number[] = [];
+  const settings = ["clientPortAddress=127.0.0.1", "tickTime=2000", "initLimit=10", "syncLimit=5"];
+  settings.push(`maxSessionTimeout=${sessionMs}`, "maxClientCnxns=0", "admin.enableServer=false");
+  for (let id = 1; id <= size; id += 1) {
+    ports.push(await freePort());
+    if (size > 1) settings.push(`server.${id}=127.0.0.1:${await freePort()}:${await freePort()}`);
+  }
+  const programs = await Promise.all(
+    ports.map((port, place) =>
+      startProgram(program, {
+        port,
+        prepare: (directory) => {
+          const file = join(directory, "zoo.cfg");
+          writeFileSync(file, [...settings, `clientPort=${port}`, `dataDir=${directory}`, ""].join("\n"));
+          writeFileSync(join(directory, "myid"), `${place + 1}`);
+          return ["start-foreground", file];
+        },
+        request: "srvr",
+        expected: "Mode: ",
+      }),
+    ),
+  );
+  return clusterOf(programs, async (place) => /Mode: (leader|standalone)/.test(await ask(at(ports, place), "srvr")));
+}
+
 export const zookeeper = (program: string): System => {
   const connection = shareConnections(connectZookeeper);
   return {
     name: "ZooKeeper",
-    nodesMax: 1,
-    start: async () => {
-      const port = await freePort();
-      return startProgram(program, {
-        port,
-        prepare: (directory) => {
-          const file = join(directory, "zoo.cfg");
-          const settings = { clientPort: port, clientPortAddress: "127.0.0.1", dataDir: directory, tickTime: 2_000 };
-          const limits = { maxSessionTimeout: sessionMs, maxClientCnxns: 0, "admin.enableServer": false };
-          const lines = Object.entries({ ...settings, ...limits }).map(([name, value]) => `${name}=${value}`);
-          writeFileSync(file, `${lines.join("\n")}\n`);
-          return ["start-foreground", file];
-        },
-        request: "srvr",
-        expected: "Mode: standalone",
-      });
-    },
+    nodesMax: 3,
+    disconnectsAll: true,
+    warmUpSeconds: jvmWarmUpSeconds,
+    start: (nodes) => startNodes(program, nodes),
     connect: async (address, number) => {
       const run = connection(address, number);
       const path = `/${lockOf(number)}`;

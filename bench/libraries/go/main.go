@@ -7,7 +7,6 @@ import (
 	"io"
 	"log"
 	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,34 +20,40 @@ import (
 func main() {
 	ctx := context.Background()
 	library, address := os.Args[1], os.Args[2]
-	tasks, err := strconv.Atoi(os.Args[3])
-	check(err)
 	if library == "lockmgr" {
 		client, err := lockmgr.Connect(ctx, address, lockmgr.Config{})
 		check(err)
 		defer client.Close()
-		serve(tasks, func(name string) {
-			check(client.WithLock(ctx, name, func(context.Context) error { return nil }))
+		serve(func(name string, _ int) func() {
+			return func() { check(client.WithLock(ctx, name, func(context.Context) error { return nil })) }
 		})
 		return
 	}
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{address}})
 	check(err)
 	defer client.Close()
-	session, err := concurrency.NewSession(client)
-	check(err)
-	defer session.Close()
-	serve(tasks, func(name string) {
-		mutex := concurrency.NewMutex(session, name)
-		check(mutex.Lock(ctx))
-		check(mutex.Unlock(ctx))
+	// Mutexes of one session do not exclude each other, so each task of a lock needs another session.
+	var sessions []*concurrency.Session
+	serve(func(name string, rival int) func() {
+		if rival == len(sessions) {
+			session, err := concurrency.NewSession(client)
+			check(err)
+			sessions = append(sessions, session)
+		}
+		session := sessions[rival]
+		return func() {
+			mutex := concurrency.NewMutex(session, name)
+			check(mutex.Lock(ctx))
+			check(mutex.Unlock(ctx))
+		}
 	})
 }
 
-func serve(tasks int, pair func(name string)) {
+// serve calls pairOf for one task after the other, with its lock and its number among the tasks of that lock.
+func serve(pairOf func(name string, rival int) func()) {
 	for {
-		var ms int
-		_, err := fmt.Scanln(&ms)
+		var ms, tasks, locks int
+		_, err := fmt.Scanln(&ms, &tasks, &locks)
 		if err == io.EOF {
 			return
 		}
@@ -57,10 +62,10 @@ func serve(tasks int, pair func(name string)) {
 		var pairs atomic.Int64
 		var running sync.WaitGroup
 		for task := range tasks {
-			name := fmt.Sprint("own-", task)
+			pair := pairOf(fmt.Sprint("own-", task%locks), task/locks)
 			running.Go(func() {
 				for more := true; more; more = time.Now().Before(deadline) {
-					pair(name)
+					pair()
 					pairs.Add(1)
 				}
 			})

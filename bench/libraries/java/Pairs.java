@@ -3,6 +3,9 @@ import java.util.Scanner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import lockmgr.LockClient;
+import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.retry.RetryOneTime;
 import org.redisson.Redisson;
 import org.redisson.config.Config;
 
@@ -14,24 +17,42 @@ final class Pairs {
   private Pairs() {}
 
   private interface Pair {
-    void run(String name) throws InterruptedException;
+    void run(String name) throws Exception;
   }
 
   public static void main(String[] args) throws Exception {
-    String address = args[1];
-    int tasks = Integer.parseInt(args[2]);
-    if (args[0].equals("lockmgr")) {
-      try (var client = LockClient.connect(address)) {
-        serve(tasks, name -> client.acquire(name).close());
-      }
-      return;
+    switch (args[0]) {
+      case "lockmgr" -> useLockmgr(args[1]);
+      case "zookeeper" -> useCurator(args[1]);
+      case "redis" -> useRedisson(args[1]);
+      default -> throw new IllegalArgumentException("unknown server: " + args[0]);
     }
+  }
+
+  private static void useLockmgr(String address) throws Exception {
+    try (var client = LockClient.connect(address)) {
+      serve(name -> client.acquire(name).close());
+    }
+  }
+
+  private static void useCurator(String address) throws Exception {
+    try (var client = CuratorFrameworkFactory.newClient(address, new RetryOneTime(1_000))) {
+      client.start();
+      serve(
+          name -> {
+            var mutex = new InterProcessMutex(client, "/" + name);
+            mutex.acquire();
+            mutex.release();
+          });
+    }
+  }
+
+  private static void useRedisson(String address) throws Exception {
     var config = new Config();
     config.useSingleServer().setAddress("redis://" + address);
     var client = Redisson.create(config);
     try {
       serve(
-          tasks,
           name -> {
             var lock = client.getLock(name);
             lock.lock();
@@ -42,14 +63,16 @@ final class Pairs {
     }
   }
 
-  private static void serve(int tasks, Pair pair) throws Exception {
-    var threads = Executors.newFixedThreadPool(tasks);
+  private static void serve(Pair pair) throws Exception {
+    var threads = Executors.newCachedThreadPool();
     try (var input = new Scanner(System.in)) {
       while (input.hasNext()) {
         long deadline = input.nextLong() * 1_000_000 + System.nanoTime();
+        int tasks = input.nextInt();
+        int locks = input.nextInt();
         var loops = new ArrayList<Callable<Long>>();
         for (int task = 0; task < tasks; task++) {
-          String name = "own-" + task;
+          String name = "own-" + task % locks;
           loops.add(() -> repeat(pair, name, deadline));
         }
         long pairs = 0;
@@ -63,7 +86,7 @@ final class Pairs {
     }
   }
 
-  private static long repeat(Pair pair, String name, long deadline) throws InterruptedException {
+  private static long repeat(Pair pair, String name, long deadline) throws Exception {
     long pairs = 0;
     do {
       pair.run(name);

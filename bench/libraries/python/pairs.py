@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 
 
-async def serve(tasks: int, pair: Callable[[str], Awaitable[None]]) -> None:
+async def serve(pair: Callable[[str], Awaitable[None]]) -> None:
     async def repeat(name: str, deadline: float) -> int:
         pairs = 0
         while pairs == 0 or time.monotonic() < deadline:
@@ -14,12 +14,14 @@ async def serve(tasks: int, pair: Callable[[str], Awaitable[None]]) -> None:
             pairs += 1
         return pairs
 
-    while ms := await asyncio.to_thread(sys.stdin.readline):
-        deadline = time.monotonic() + int(ms) / 1000
-        print(sum(await asyncio.gather(*(repeat(f"own-{task}", deadline) for task in range(tasks)))), flush=True)
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        ms, tasks, locks = map(int, line.split())
+        deadline = time.monotonic() + ms / 1000
+        loops = (repeat(f"own-{task % locks}", deadline) for task in range(tasks))
+        print(sum(await asyncio.gather(*loops)), flush=True)
 
 
-async def use_lockmgr(address: str, tasks: int) -> None:
+async def use_lockmgr(address: str) -> None:
     import lockmgr
 
     async def pair(name: str) -> None:
@@ -27,10 +29,10 @@ async def use_lockmgr(address: str, tasks: int) -> None:
             pass
 
     async with lockmgr.connect_async(address) as client:
-        await serve(tasks, pair)
+        await serve(pair)
 
 
-async def use_aetcd(address: str, tasks: int) -> None:
+async def use_aetcd(address: str) -> None:
     import aetcd  # type: ignore[import-not-found]
 
     async def pair(name: str) -> None:
@@ -41,8 +43,8 @@ async def use_aetcd(address: str, tasks: int) -> None:
 
     host, port = address.split(":")
     async with aetcd.Client(host, int(port)) as client:
-        await serve(tasks, pair)
+        await serve(pair)
 
 
 use = use_lockmgr if sys.argv[1] == "lockmgr" else use_aetcd
-asyncio.run(use(sys.argv[2], int(sys.argv[3])))
+asyncio.run(use(sys.argv[2]))

@@ -1,10 +1,12 @@
 // How the benchmark selects its rows and sums up its measurements. Nothing is measured here.
 
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { comparisonsOf, type Row } from "../../../bench/rounds.ts";
-import { readOptions } from "../../../bench/small/options.ts";
+import { archiveVersion } from "../../../bench/runtime.ts";
 import { isComparable } from "../../../bench/system.ts";
-import { sampleTable } from "../../../bench/table.ts";
+import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench figures");
@@ -18,7 +20,6 @@ test("clients of one lock are compared only with clients of one lock", () => {
     max: 1,
     serverCpu: 1,
     generatorCpu: 1,
-    restingShare: 0,
     limit: null,
     errors: [],
   };
@@ -43,28 +44,9 @@ test("a release and grpc-js are compared only with the same kind of clients", ()
   );
 });
 
-test("a question has the medians of both sides and their ratio, whichever side was read first", () => {
-  const samples = (question: string, side: string, values: readonly number[]) =>
-    values.map((value) => ({ question, side, unit: "MiB", value }));
-  const all = [
-    ...samples("compared", "etcd", [50, 40, 100]),
-    ...samples("alone", "lockmgr", [1.5]),
-    ...samples("compared", "lockmgr", [150, 160, 100]),
-    ...samples("compared", "release", [300, 160, 200]),
-  ];
-  assert.equal(sampleTable(all).slice(1), [
-    ["compared", "150 MiB", "etcd", "50.0 MiB", "3.00 (1.00 – 4.00)"],
-    ["compared", "150 MiB", "release", "200 MiB", "0.75 (0.50 – 1.00)"],
-    ["alone", "1.50 MiB"],
-  ]);
+test("nodes are measured on the major version of Node.js that a release packs", () => {
+  const workflow = readFileSync(join(root, ".github/workflows/release.yml"), "utf8");
+  assert.match(workflow, `node-version: ${archiveVersion.split(".")[0]}\n`);
 });
-
-for (const [args, error] of [
-  [["--rows", "start,disk"], /unknown name disk; use start, run, /],
-  [["--against", "redis"], /unknown name redis; use etcd, release, grpc-js$/],
-  [["--later", "0"], /--later must be a positive number up to 3600, not 0/],
-] as const) {
-  test(`small rejects ${args.join(" ")}`, () => assert.throws(() => readOptions(["small", ...args]), error));
-}
 
 test.run();

@@ -10,17 +10,18 @@ import { suite } from "../../support/suite.ts";
 
 const test = suite("bench libraries");
 
-test("the default is six rows in five rounds against etcd and Redis", () => {
+test("the default is nine rows in five rounds against etcd and Redis", () => {
   const options = readOptions(["libraries"]);
   assert.ok(options !== "help");
   const { rows, rounds, against } = options;
-  assert.deepEqual([rows.length, rounds, against.map(({ name }) => name)], [6, 5, ["etcd", "redis"]]);
+  assert.deepEqual([rows.length, rounds, against.map(({ name }) => name)], [9, 5, ["etcd", "redis"]]);
 });
 
 test("an invalid option is refused with its value and the valid ones", () => {
   const cases = {
     "--rows=go-1,go": /unknown name go; use go-64, /,
-    "--against=zookeeper": /unknown name zookeeper; use etcd, redis, release/,
+    "--against=consul": /unknown name consul; use etcd, zookeeper, redis, release, shared/,
+    "--nodes=2": /--nodes must be 1 or 3, not 2/,
     "--rounds=0": /--rounds .* from 1 to 1000, not 0/,
     "--seconds=x": /--seconds .* up to 3600, not x/,
     "--warm-up=-1": /--warm-up .* up to 3600, not -1/,
@@ -40,9 +41,10 @@ test("the ratio is the median of the ratios of the rounds, and not the ratio of 
 });
 
 test("a program that fails in a round fails the measurement with its error", async () => {
-  const script = 'process.stdin.on("data", (ms) => { if (ms > 0) throw Error("lost"); console.log("1"); })';
-  const program = await startPairs("go-1", [process.execPath, "-e", script], process.pid);
-  await assert.rejects(program.measure(1), /the program for go-1 failed\n.*Error: lost/s);
+  const script =
+    'process.stdin.on("data", (line) => { if (line == "1000 3 2\\n") throw Error("lost"); console.log("1"); })';
+  const program = await startPairs("go-1", [process.execPath, "-e", script], [process.pid]);
+  await assert.rejects(program.measure({ tasks: 3, locks: 2 }, 1), /the program for go-1 failed\n.*Error: lost/s);
 });
 
 test("a run names the missing tools of its rows, and no others", async () => {

@@ -39,22 +39,11 @@ test("a run with three nodes measures the outage after the leader was killed", a
   );
 });
 
-test("small prints a figure for every row, and a ratio if the peer is installed", async () => {
-  const small = fileURLToPath(new URL("../../../bench/small/main.js", import.meta.url));
-  const durations = ["--seconds", "--warm-up", "--idle", "--later"].flatMap((option) => [option, "0.2"]);
-  const args = [small, "--against", "etcd", "--rounds", "1", ...durations];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  const table = stdout.slice(stdout.indexOf("\nquestion ")).split("\n");
-  const count = (pattern: RegExp) => table.filter((line) => !line.includes("resting") && pattern.test(line)).length;
-  assert.is(count(/ {2}\d[\d. ]* (ms|ms\/s|µs|MiB|pairs\/s|grants\/s)( {2}|$)/), 18, stdout);
-  assert.is(count(/ \(\d.* – \d.*\)$/), stdout.includes("etcd is not compared") ? 5 : 18, stdout);
-});
-
-test("libraries compares every row with the last release, and with its peer if that is installed", async () => {
+test("libraries compares every row with the last release, shared threads, and the installed peers", async () => {
   const libraries = fileURLToPath(new URL("../../../bench/libraries/main.js", import.meta.url));
-  const against = ["release"];
-  let ratios = 6;
-  for (const [name, rows] of Object.entries({ etcd: 4, redis: 2 })) {
+  const against = ["release", "shared"];
+  let ratios = 18;
+  for (const [name, rows] of Object.entries({ etcd: 5, zookeeper: 3, redis: 4 })) {
     const [missing] = findPeers([{ name, program: null }], []).missing;
     if (missing === undefined) {
       against.push(name);
