@@ -81,7 +81,8 @@ export async function openSession(owner: string, address: string): Promise<Sessi
       });
     }) as Promise<ValueOf<Case>>;
   const open = { owner, ttlMs, metadata: "", requestId: "" };
-  const { lease } = await request({ $case: "hello", value: { leaseId: 0n, open, afterRevision: 0n } }, "welcome");
+  const hello = { leaseId: 0n, open, afterRevision: 0n, withoutOwnReleases: true };
+  const { lease } = await request({ $case: "hello", value: hello }, "welcome");
   if (lease === undefined) throw new Error("a session without a lease");
   return { owner, lease: lease.leaseId, send, request };
 }

@@ -41,6 +41,8 @@ async function measure(locks: number): Promise<string[]> {
     while (sessions.length * perSession < locks + perSession) sessions.push(await openSession("sender", address));
     const tokens: bigint[] = [];
     const turns: Promise<bigint>[] = [];
+    // V8 frees the garbage of the start only after some seconds.
+    await pause(2 * settleMs);
     const idle = await memoryOf(pid);
     const acquiringMs = await overAll(sessions, locks, async (session, number) => {
       const value = await session.request(acquireMessage(`resource/${number}`, holder, 0), "acquired");
