@@ -116,6 +116,7 @@ test("joining the queue of a lock and getting it from its holder take only these
   await assertHops(...commit, alarm, ...responseWithTime);
   await first.request(releaseMessage(first.lease, token), "released");
   assert.ok(tokenOf(await granted) > token);
+  // The grant takes the direct way. Its copy through the lease actor counts only if it has overtaken its `queued`.
   await assertHops(...commit, response, releaseEvent, alarm, "lock → gateway: handedOver", ...responseWithTime);
 });
 
