@@ -1,6 +1,7 @@
 // The files of the commands that revoke, remove and restore. They run in this process.
 
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
+import { execSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,12 +30,18 @@ async function prepared() {
   const directory = join(temporaryDirectory(), "cluster");
   const path = (name: string) => join(directory, name);
   const read = (name: string) => readFileSync(path(name), "utf8");
+  let printed = "";
   const run = (action: keyof typeof actions, args: readonly string[], options: Call["options"] = {}) =>
     actions[action]({
       args: [directory, ...args],
       options: { days: "730", ...options },
       shared: {} as Call["shared"],
-      output: { ...newOutput({ isJson: false }), line: () => undefined },
+      output: {
+        ...newOutput({ isJson: false }),
+        line: (text) => {
+          printed = text;
+        },
+      },
     });
   const contents = () =>
     readdirSync(directory, { recursive: true, encoding: "utf8" })
@@ -46,6 +53,7 @@ async function prepared() {
     read,
     run,
     contents,
+    printed: () => printed,
     refuses: async (message: RegExp, ...command: Parameters<typeof run>) => {
       const before = contents();
       await rejects(run(...command), { name: "CommandError", message });
@@ -96,6 +104,29 @@ test("a removed principal loses its token and frees its name, but a valid token 
   deepEqual([token, read("web/token")].map(ownerOf), [undefined, "web"]);
   renameSync(path("web"), path("mail"));
   await refuses(/move it away/, "addPrincipal", ["mail"], { see: [""] });
+});
+
+test("the last principal that may manage the cluster stays, and the hints name a profile that works", async () => {
+  const { run, refuses, printed } = await prepared();
+  await run("addPrincipal", ["web"], { manage: ["web/"] });
+  await refuses(/last principal that may manage/, "removePrincipal", ["operator"]);
+  await run("removePrincipal", ["web"]);
+  await run("addPrincipal", ["admin"], { manage: [""] });
+  await run("removePrincipal", ["operator"]);
+  match(printed(), /admin health --strict\nIt only compares the nodes.*exit code 77/);
+  await run("replaceToken", ["admin"]);
+  match(printed(), /admin has the new token, and works again once the nodes have access.json/);
+});
+
+test("a restore onto other nodes says how to undo it", async () => {
+  const { read, run, printed, backupOf } = await prepared();
+  const [description, [endpoints]] = [read("ca/cluster.json"), read("operator/lockmgr.env").split("\n")];
+  await run("restoreCluster", [backupOf()], { nodes: ["n3=c.example"] });
+  match(printed(), /--drill/);
+  const [move = "", line] = printed().split("\n  ").slice(-2);
+  match(move, /^mv .*cluster.before-/);
+  execSync(move);
+  deepEqual([read("ca/cluster.json"), line], [description, endpoints]);
 });
 
 test("files for folders that were moved away block no command, and neither does a folder that returns", async () => {

@@ -73,6 +73,7 @@ test("nodes that cannot form a cluster are rejected", () => {
     ["operator=x", /is taken/],
     ["eu/a=x,us/A=y", /is taken/],
     ["eu/a=x,b=y", /b has no region/],
+    ["a=127.0.0.1:9090,b=127.0.0.2:9090", /loopback addresses count as one host/],
     ["a=x:9090,b=x:9091", /another node on its host has 9091/],
     ["a=x,b=localhost", /a cannot reach b/],
     [Array.from({ length: 30 }, (_, index) => `n${index}=x`).join(), /too many nodes/],

@@ -88,7 +88,10 @@ function portFor(node: GivenNode, neighbours: readonly GivenNode[]): number {
     const needed = Object.values(portsOf(port));
     const shared = needed.find((each) => used.includes(each));
     if (shared === undefined) return port;
+    const note = isThisMachine(node.host) ? "; all loopback addresses count as one host" : "";
     if (node.port !== undefined)
-      throw usageError(`${node.name} needs the ports ${needed.join(", ")}, but another node on its host has ${shared}`);
+      throw usageError(
+        `${node.name} needs the ports ${needed.join(", ")}, but another node on its host has ${shared}${note}`,
+      );
   }
 }

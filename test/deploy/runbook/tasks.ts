@@ -30,7 +30,8 @@ async function until(command: string, exitCode = 0, shown = /^/): Promise<void> 
 async function type(commands: readonly string[]): Promise<void> {
   for (const command of commands) {
     console.log(`$ ${command}`);
-    await (/ (health --strict|status|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
+    if (command.endsWith("# exit code 77")) await until(command, 77);
+    else await (/ (health --strict|status|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
   }
 }
 
@@ -120,13 +121,15 @@ async function setUp(): Promise<void> {
 }
 
 async function revokeTokens(): Promise<void> {
-  await type(["cp cluster/billing/token old.token", "lockmgr add-principal cluster ci --hold ci/"]);
+  await type(["lockmgr add-principal cluster ci --hold ci/"]);
   await follow("Replace a token");
   await untilRejected(bearer("old.token"));
   await checkAll();
 
-  const [remove = "", ...rest] = commandsOf("RUNBOOK", "Remove a principal").flat();
-  await type([remove.replace("billing", "ci"), 'nodes="n1 n2" send access.json']);
+  const [remove = "", ...rest] = commandsOf("RUNBOOK", "Remove a principal")
+    .flat()
+    .map((line) => line.replace("billing", "ci"));
+  await type([remove, 'nodes="n1 n2" send access.json']);
   await until("lockmgr health --strict", 70, /n3: the access file differs/);
   deepEqual(await statuses(bearer("cluster/ci/token")), ["401", "401", "200"]);
   await checkConsole("n2", "overview", "the access file differs");

@@ -95,6 +95,8 @@ const distrustFormer = async (directory: string, cluster: Cluster): Promise<Chan
     "Step 3 of 3: nodes and clients stop trusting the old CA. Its keys work wherever the new file is missing.",
     ...copyInstructions(directory, cluster, ["ca.pem"]),
     copyToClients(directory, "ca.pem"),
+    "lockmgr health warns while the nodes differ, but not if none has the file.",
+    "Replace tokens only when ALL clients have it: until then, a stolen node can receive the new ones.",
     `Then replace your safe copy of ${shellPath(directory, "ca")}.`,
   ],
 });

@@ -20,7 +20,7 @@ import {
   withAccess,
 } from "../cluster.ts";
 import { type Files, isEmpty } from "../files.ts";
-import { checkNewFolders, nodeFolder, nodeUpdates, peerSettings, principalFolder } from "../folders.ts";
+import { checkNewFolders, endpointOf, nodeFolder, nodeUpdates, peerSettings, principalFolder } from "../folders.ts";
 import { type Node, nodeText, parseNode, placeNodes, portsOf } from "../nodes.ts";
 import { endpointsChange } from "../profiles.ts";
 
@@ -77,6 +77,14 @@ const restore: Action = changing(async (call, directory) => {
       "With systemd, first move the folder data out of it, in the place of /var/lib/lockmgr.",
       ...clients.instructions,
       "Clients keep their tokens and their CA. Take a new backup as soon as the cluster serves.",
+      "To only try a backup, use --drill DIRECTORY. To undo this command, delete the new folders before any node starts.",
+      ...(nodes === former.nodes
+        ? []
+        : [
+            "Then also bring back the former description, and this line in the lockmgr.env of each profile:",
+            `  mv ${shellPath(directory, copy)} ${shellPath(directory, "ca", "cluster.json")}`,
+            `  LOCKMGR_ENDPOINTS=${former.nodes.map(endpointOf).join()}`,
+          ]),
     ],
   };
 });

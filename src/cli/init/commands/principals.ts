@@ -98,8 +98,24 @@ export const addPrincipal: Action = editing((subject) => {
 export const removePrincipal: Action = editing((subject) => {
   if (entryOf(subject).certificates?.includes(nodeUri))
     throw usageError(`new nodes join as ${subject.name}; to shut out the key of a node, use replace-ca`);
-  return { entry: undefined, files: {}, instructions: checkInstructions(subject, subject.name) };
+  const { name, directory } = subject;
+  const managers = managersOf(subject);
+  const others = managers.filter((each) => each !== name);
+  if (others.length === 0 && managers.length > 0)
+    throw usageError(
+      `${name} is the last principal that may manage the cluster; use replace-token, or first run: lockmgr add-principal ${shellPath(directory)} NAME --manage ""`,
+    );
+  return { entry: undefined, files: {}, instructions: checkInstructions(subject, name, others) };
 });
+
+/** The principals with all rights and a way to use them, apart from the nodes. */
+function managersOf({ access }: Subject): string[] {
+  const { tokens, certificates, subjects, anonymous } = parseAccessFile(access.text);
+  const certified = [...certificates].flatMap(([name, identity]) => (name === nodeUri ? [] : identity));
+  return [...tokens.values(), ...certified, ...subjects.values(), anonymous].flatMap((identity) =>
+    identity?.may.manage.includes("") ? identity.name : [],
+  );
+}
 
 export const replaceToken: Action = editing((subject) => {
   const entry = entryOf(subject);
@@ -119,6 +135,11 @@ function addToken(subject: Subject, entry: Entry, hashes: readonly string[]): Ed
     replacedTokens: hashes,
     files: isHere ? { [`${name}/token`]: `${token}\n` } : principalFolder(cluster, name, token),
     instructions: [
+      ...(isHere
+        ? [
+            `The profile ${shellPath(directory, name)} has the new token, and works again once the nodes have access.json.`,
+          ]
+        : []),
       `Then copy ${shellPath(directory, name, "token")} into the folder of each client of ${name}.`,
       `The former ${hashes.length === 1 ? "token works" : `${hashes.length} tokens work`} too, until you run:`,
       `  lockmgr replace-token ${shellPath(directory)} ${name} --finish`,
@@ -130,7 +151,11 @@ function revokeReplaced(subject: Subject, entry: Entry, hashes: readonly string[
   const tokens = hashes.filter((hash) => !subject.cluster.replacedTokens.includes(hash));
   if (tokens.length === hashes.length || tokens.length === 0)
     throw usageError(`no token of ${subject.name} is being replaced; first run replace-token without --finish`);
-  return { entry: { ...entry, tokens }, files: {}, instructions: checkInstructions(subject, "the former token") };
+  return {
+    entry: { ...entry, tokens },
+    files: {},
+    instructions: checkInstructions(subject, "the former token", managersOf(subject)),
+  };
 }
 
 function entryOf({ access, name }: Subject): Entry {
@@ -154,7 +179,13 @@ const checkFolder = (subject: Subject): void =>
     subject.access.tokens.has(tokenHashIn(subject)) ? [] : profileFiles,
   );
 
-const checkInstructions = ({ directory }: Subject, revoked: string): string[] => [
+const checkInstructions = (
+  { directory }: Subject,
+  revoked: string,
+  [manager = "operator"]: readonly string[],
+): string[] => [
   `A node without the new file still accepts ${revoked}. This command warns if the files of the nodes differ:`,
-  `  lockmgr --profile ${shellPath(directory, "operator")} health --strict`,
+  `  lockmgr --profile ${shellPath(directory, manager)} health --strict`,
+  "It only compares the nodes, so it is silent if none has the file. Also try the revoked token, and expect exit code 77:",
+  `  lockmgr --profile ${shellPath(directory, manager)} --token-file FILE usage`,
 ];
