@@ -127,13 +127,47 @@ function stateWithin(client: Client, withinMs: number): Promise<"ready" | "faile
   });
 }
 
-/** Whether the endpoint accepts a connection within this time. */
-export function isReachable(shared: GlobalOptions, endpoint: string, withinMs: number): Promise<boolean> {
-  const connected = withNode(shared, endpoint, {}, async ({ client }) => {
-    if ((await stateWithin(client, withinMs)) !== "ready") throw unavailable(noResponse);
-    return true;
-  });
-  return Promise.race([connected.catch(() => false), pause(withinMs, false)]);
+/** Counted in ticks, so a pause of this process does not count against the node. Together they are a second. */
+const silence = { tickMs: 200, ticksMax: 5 };
+
+/** `grpc.health.v1` needs no right, no leader and no disk. Its empty request concerns the whole node. */
+const healthCheck = {
+  path: "/grpc.health.v1.Health/Check",
+  requestSerialize: () => Buffer.alloc(0),
+  responseDeserialize: () => null,
+};
+
+/**
+ * The result of `work`, or null as soon as the node has given no sign of life for a second. A slow node still answers
+ * health checks. An open connection or a ping would prove less, because a proxy provides both for a dead node.
+ */
+export async function whileAlive<Result>(
+  shared: GlobalOptions,
+  endpoint: string,
+  work: Promise<Result>,
+): Promise<Result | null> {
+  let [ticks, isWaiting] = [0, true];
+  // `work` reports the errors of the connection.
+  withNode(shared, endpoint, {}, async (node) => {
+    if ((await stateWithin(node.client, askMsMax)) !== "ready") throw unavailable(noResponse);
+    for (;;) {
+      ticks = 0;
+      await pause(silence.tickMs);
+      if (!isWaiting) return;
+      await callOnce(node, healthCheck, { request: null, timeoutMs: askMsMax }).catch((error: CallFailure) => {
+        if (error.code === status.UNAVAILABLE) throw error;
+      });
+    }
+  }).catch(() => undefined);
+  const untilSilent = async (): Promise<null> => {
+    for (; isWaiting && ticks < silence.ticksMax; ticks++) await pause(silence.tickMs);
+    return null;
+  };
+  try {
+    return await Promise.race([work, untilSilent()]);
+  } finally {
+    isWaiting = false;
+  }
 }
 
 /** A change waits for the leader, which may have to wait for a quorum. */
@@ -203,7 +237,7 @@ async function callPatiently<Request, Response>(
 
 const callOnce = <Request, Response>(
   { client, metadata }: NodeClient,
-  { path, requestSerialize, responseDeserialize }: MethodDefinition<Request, Response>,
+  { path, requestSerialize, responseDeserialize }: Pick<MethodDefinition<Request, Response>, keyof typeof healthCheck>,
   { request, timeoutMs }: NodeCall<Request>,
 ): Promise<Response> =>
   new Promise((resolve, reject) => {

@@ -169,7 +169,7 @@ export const table = {
   BACKUP_AGE_MAX_HOURS: row(
     integer(0, 8_760),
     "0",
-    "the alert LockmgrBackupOld fires if the newest backup of the cluster is older; 0: no alert",
+    "lockmgr health and the alert LockmgrBackupOld warn if the newest backup is older; 0: no alert, and health warns after 7 days",
   ),
   HISTORY_AGE_MAX: row(
     duration(0, 3_650 * 86_400_000),

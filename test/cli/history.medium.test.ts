@@ -11,12 +11,13 @@ import {
   type ListHistoryResponse,
 } from "../../src/transport/generated/lockmgr/v1/history.ts";
 import { Ending, Mode } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { despiteStalls } from "../support/stalls.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 
 const test = suite("cli/history-pages");
-/** null is a page at which the node fails. */
-type Pages = readonly (Partial<ListHistoryResponse> | null)[];
+/** null is a page at which the node fails. A node with a page that `hangs` accepts connections, but answers no call. */
+type Pages = readonly ((Partial<ListHistoryResponse> & { readonly hangs?: true; readonly afterMs?: number }) | null)[];
 
 async function run(line: string, ...nodes: Pages[]) {
   const requests: ListHistoryRequest[] = [];
@@ -26,10 +27,15 @@ async function run(line: string, ...nodes: Pages[]) {
       const index = Number(request.pageToken);
       const nextPageToken = index + 1 < pages.length ? String(index + 1) : "";
       if (pages[index] === null) respond({ code: status.UNAVAILABLE });
-      else respond(null, { records: [], gaps: [], nodeId: `n${node}`, nextPageToken, ...pages[index] });
+      else if (!pages[index]?.hangs) {
+        const page = { records: [], gaps: [], nodeId: `n${node}`, nextPageToken, ...pages[index] };
+        setTimeout(() => respond(null, page), page.afterMs);
+      }
     };
     const server = new Server();
     server.addService(HistoryServiceService, { listHistory });
+    const check = { ...HistoryServiceService.listHistory, path: "/grpc.health.v1.Health/Check" };
+    if (pages.some((page) => page?.hangs)) server.addService({ check }, { check: () => undefined });
     return server;
   });
   try {
@@ -103,7 +109,14 @@ test("another node fills a gap, and a hold that both have appears once", async (
 
 test("an absence is an outage if all members share it, and nothing if one had a leader", async () => {
   const absent = (ms: bigint): Pages => [
-    { presence: { sinceMs: 1n, members: 2, absences: ms ? [{ sinceMs: atMs, untilMs: atMs + ms }] : [] } },
+    {
+      presence: {
+        sinceMs: 1n,
+        members: 2,
+        rejections: [],
+        absences: ms ? [{ sinceMs: atMs, untilMs: atMs + ms }] : [],
+      },
+    },
   ];
   for (const [other, expected] of [
     [absent(9_000n), /lock\noutage from .*03:00:00.* to .*03:00:09.*\n$/],
@@ -113,6 +126,23 @@ test("an absence is an outage if all members share it, and nothing if one had a 
     assert.match((await run("history a", absent(60_000n), other)).stdout, expected);
   }
 });
+
+test("a full disk that several nodes have seen is one outage, and explains the lack of a run", async () => {
+  const full = (ms: bigint): Pages => {
+    const rejections = [{ sinceMs: atMs + ms, untilMs: atMs + ms + 9_000n, reason: "disk-full" }];
+    return [{ presence: { sinceMs: atMs, members: 3, absences: [], rejections } }];
+  };
+  const { stdout } = await run("history a --expect-success 2024-01-01", full(2_000n), full(0n));
+  assert.match(stdout, /^a: no success: outage from .*03:00:00.* to .*03:00:11.*all new locks \(disk-full\)\n$/);
+});
+
+test("a node that hangs is passed over, first or last, and a slow one is not", () =>
+  despiteStalls("hanging nodes", async () => {
+    const startMs = performance.now();
+    const { stdout } = await run("history a", [{ hangs: true }], [{}], [{ afterMs: 2_000 }], [{}, { hangs: true }]);
+    assert.match(stdout, /^history of a on n1, n2, until/);
+    assert.ok(performance.now() - startMs < 15_000, "no call has reached its deadline");
+  }));
 
 test("pages of two nodes behind one address are refused", async () => {
   const { code, stdout, stderr } = await run("history a", [{}, { nodeId: "other" }]);

@@ -709,7 +709,11 @@ export type StorageToLock = KindOf<typeof storageToLock>;
 // Lock → history → gateway.
 
 /** Tells the history when this node cannot serve. */
-const peersToHistory = { contact: { hasLeader: flag, members: integer } };
+const peersToHistory = {
+  contact: { hasLeader: flag, members: integer },
+  /** Why the leader rejects all new locks; empty when it accepts them again. */
+  leaderLimit: { reason: text },
+};
 
 const lockToHistory = {
   /** Gets no response. A batch that cannot be written becomes a gap. */

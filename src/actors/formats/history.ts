@@ -150,8 +150,17 @@ export const historyQueryFields = { lock: text, ...selection };
 export const historyQuery = record(historyQueryFields);
 export type HistoryQuery = ValueOf<typeof historyQuery>;
 
-/** The periods after `since` in which this node had no leader or did not run, by its own clock. */
-const presenceFields = { since: time, absences: list(record({ since: time, until: time })) };
+export const historySpan = record({ since: time, until: time });
+export type HistorySpan = ValueOf<typeof historySpan>;
+
+/** When this node could not serve after `since`, by its own clock. */
+const presenceFields = {
+  since: time,
+  /** It had no leader, or did not run. */
+  absences: list(historySpan),
+  /** Its leader rejected all new locks. */
+  rejections: list(record({ since: time, until: time, reason: text })),
+};
 export const historyPresence = record(presenceFields);
 export type HistoryPresence = ValueOf<typeof historyPresence>;
 

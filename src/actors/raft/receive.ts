@@ -382,6 +382,7 @@ function inspect(state: RaftState): Inspection {
     membersThatNeverFound: withSetting(true),
     membersWithNewDirectory: [...state.withNewDirectory].join(" "),
     membersReplaced: state.membersReplaced,
+    ...(state.limits.size > 0 && { limits: [...state.limits.keys()].join(" ") }),
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };
 }

@@ -45,7 +45,12 @@ async function history(call: Call): Promise<number> {
       ...periodDocument(period),
       records: items.map(recordDocument),
       gaps: gaps.map(gapDocument),
-      outages: outages.map(({ nodes, certain, ...span }) => ({ ...periodDocument(span), nodes, certain })),
+      outages: outages.map(({ nodes, certain, reason, ...span }) => ({
+        ...periodDocument(span),
+        nodes,
+        certain,
+        reason,
+      })),
       truncated: isCut,
     },
     () => {

@@ -1,5 +1,6 @@
 // Completes the history of one node with those of the others. A gap remains where every node has one, and an absence
-// where no node had a leader. It is certain to be an outage only if all members report it.
+// where no node had a leader. It is certain to be an outage only if all members report it. One node is enough to
+// know that the leader rejected all locks.
 
 import {
   GapKind,
@@ -10,16 +11,19 @@ import {
 } from "../../transport/generated/lockmgr/v1/history.ts";
 import { type Call, textOf } from "../command.ts";
 import { endpointsOf } from "../connection.ts";
-import { isReachable } from "../node-client.ts";
+import { CommandError, exitCodes } from "../exit.ts";
+import { whileAlive } from "../node-client.ts";
 import { type Answer, readPages } from "./pages.ts";
 import { formatPeriod, type Period } from "./period.ts";
 
 type Source = Answer<ListHistoryResponse, HistoryRecord>;
 
 export interface Outage extends Period {
-  /** The nodes that had no leader or did not run. */
+  /** The nodes that report it. */
   readonly nodes: readonly string[];
   readonly certain: boolean;
+  /** "no-leader", or the reason with which the leader rejected all new locks. */
+  readonly reason: string;
 }
 
 export interface JoinedHistory {
@@ -30,45 +34,71 @@ export interface JoinedHistory {
   readonly isCut: boolean;
 }
 
-const connectMsMax = 1_000;
 /** An ordinary election is shorter. */
 const outageMsMin = 5_000n;
+const noLeader = "no-leader";
 
 export async function readHistory(
   call: Call,
   query: Period & { readonly lock: string; readonly prefix: string },
 ): Promise<JoinedHistory> {
-  const read = (from: readonly string[]): Promise<Source> =>
+  const read = (endpoint: string): Promise<Source> =>
     readPages(
-      { ...call, shared: { ...call.shared, endpoints: from.join() } },
+      { ...call, shared: { ...call.shared, endpoints: endpoint } },
       HistoryServiceService.listHistory,
       (page) => ({ ...query, ...page }),
       ({ records }) => records,
     );
-  const endpoints = endpointsOf(call.shared);
-  const reached = await Promise.all(
-    endpoints.map((each) => endpoints.length === 1 || isReachable(call.shared, each, connectMsMax)),
-  );
-  const live = endpoints.filter((_, place) => reached[place]);
-  const own = await read([...new Set([...live, ...endpoints])]);
-  const isWhole = own.gaps.length === 0 && own.first.presence?.absences.length === 0;
+  const { own, rest } = await firstSource(call, read);
+  const { presence } = own.first;
+  const isWhole = own.gaps.length === 0 && presence?.absences.length === 0 && presence.sinceMs <= query.sinceMs;
   const sources = new Map([[own.first.nodeId, own]]);
   // A node that fails is not named as a source, and the gaps that it could have filled remain.
-  for (const other of await Promise.allSettled(isWhole ? [] : live.slice(1).map((each) => read([each])))) {
-    if (other.status === "fulfilled") sources.set(other.value.first.nodeId, other.value);
+  for (const other of await Promise.allSettled(
+    isWhole ? [] : rest.map((each) => whileAlive(call.shared, each, read(each))),
+  )) {
+    if (other.status === "fulfilled" && other.value !== null) sources.set(other.value.first.nodeId, other.value);
   }
   return joinSources([...sources.values()], query, Number(textOf(call, "limit")));
+}
+
+/** The answer of the first living node, and the endpoints after it. Without one, the silent nodes get more time. */
+async function firstSource(
+  { shared }: Call,
+  read: (endpoint: string) => Promise<Source>,
+): Promise<{ own: Source; rest: readonly string[] }> {
+  const endpoints = endpointsOf(shared);
+  // Another node would reject the same arguments and credentials.
+  const passOver = (error: unknown): null => {
+    if (error instanceof CommandError && error.exitCode === exitCodes.server) return null;
+    throw error;
+  };
+  const answers: Promise<Source>[] = [];
+  for (const [place, endpoint] of endpoints.entries()) {
+    const answer = read(endpoint);
+    answers.push(answer);
+    const own = endpoints.length === 1 ? null : await whileAlive(shared, endpoint, answer).catch(passOver);
+    if (own !== null) return { own, rest: endpoints.slice(place + 1) };
+  }
+  const own = await Promise.any(answers).catch(({ errors }: AggregateError) => {
+    errors.forEach(passOver);
+    throw new CommandError("FAILED", exitCodes.server, errors.map(({ message }: Error) => message).join("; "));
+  });
+  return { own, rest: [] };
 }
 
 function joinSources(sources: readonly Source[], period: Period, limit: number): JoinedHistory {
   const { items, gaps, isCut } = sources.reduce(completed);
   const isInPeriod = ({ sinceMs, untilMs }: Period): boolean =>
     untilMs >= period.sinceMs && (period.untilMs === 0n || sinceMs <= period.untilMs);
+  const pages = sources.map(({ first }) => first);
   return {
-    sources: sources.map(({ first }) => first.nodeId),
+    sources: pages.map(({ nodeId }) => nodeId),
     records: items.slice(0, limit),
     gaps,
-    outages: outagesOf(sources.map(({ first }) => first)).filter(isInPeriod),
+    outages: [...absencesOf(pages), ...rejectionsOf(pages)]
+      .filter(isInPeriod)
+      .sort((a, b) => Number(b.sinceMs - a.sinceMs)),
     isCut: isCut || items.length > limit,
   };
 }
@@ -129,7 +159,7 @@ function completed(own: Source, other: Source): Source {
   return { first: own.first, items, gaps, isCut: own.isCut || other.isCut };
 }
 
-function outagesOf(pages: readonly ListHistoryResponse[]): Outage[] {
+function absencesOf(pages: readonly ListHistoryResponse[]): Outage[] {
   const known = pages.flatMap(({ nodeId, presence }) => (presence === undefined ? [] : [{ nodeId, ...presence }]));
   if (known.length === 0) return [];
   const members = Math.max(...known.map((each) => each.members));
@@ -138,13 +168,31 @@ function outagesOf(pages: readonly ListHistoryResponse[]): Outage[] {
     .reduce((periods, others) => common(periods, others))
     .map((period) => {
       const nodes = known.filter(({ sinceMs }) => sinceMs <= period.sinceMs).map(({ nodeId }) => nodeId);
-      return { ...period, nodes, certain: members > 0 && nodes.length >= members };
+      return { ...period, nodes, certain: members > 0 && nodes.length >= members, reason: noLeader };
     })
-    .filter(({ sinceMs, untilMs, nodes }) => nodes.length > 0 && untilMs - sinceMs >= outageMsMin)
-    .reverse();
+    .filter(({ sinceMs, untilMs, nodes }) => nodes.length > 0 && untilMs - sinceMs >= outageMsMin);
 }
 
-export const outageText = (outage: Outage): string =>
-  outage.certain
-    ? `outage ${formatPeriod(outage)}: the service was down, and no lock could be had`
-    : `away ${formatPeriod(outage)}: ${outage.nodes.join(", ")} had no leader or did not run; others may have served`;
+/** Joins what several nodes have seen of the same rejection. */
+function rejectionsOf(pages: readonly ListHistoryResponse[]): Outage[] {
+  const seen = pages.flatMap(({ nodeId, presence }) =>
+    (presence?.rejections ?? []).map((each) => ({ ...each, nodeId })),
+  );
+  const outages: Outage[] = [];
+  for (const { nodeId, ...next } of seen.sort((a, b) => Number(a.sinceMs - b.sinceMs))) {
+    const last = outages.at(-1);
+    if (last?.reason === next.reason && overlap(last, next)) {
+      const { untilMs } = last.untilMs > next.untilMs ? last : next;
+      outages.splice(-1, 1, { ...last, untilMs, nodes: [...new Set([...last.nodes, nodeId])] });
+    } else outages.push({ ...next, nodes: [nodeId], certain: true });
+  }
+  return outages;
+}
+
+export function outageText({ reason, certain, nodes, ...period }: Outage): string {
+  const when = formatPeriod(period);
+  if (reason !== noLeader) return `outage ${when}: the leader rejected all new locks (${reason})`;
+  return certain
+    ? `outage ${when}: the service was down, and no lock could be had`
+    : `away ${when}: ${nodes.join(", ")} had no leader or did not run; others may have served`;
+}

@@ -848,7 +848,7 @@ export interface components {
     };
     /** @description A problem of some members. */
     readonly HealthWarning: {
-      /** @description For programs: "unknown", "access-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds. */
+      /** @description For programs: "unknown", "access-differs", "ca-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds. */
       readonly kind: string;
       /** @description The ids of these members, as in Member. */
       readonly node_ids: readonly string[];
@@ -949,6 +949,8 @@ export interface components {
        * @description The current number of members of the cluster; 0 if it is unknown.
        */
       readonly members: number;
+      /** @description The rejections that overlap the requested period, the oldest first. */
+      readonly rejections: readonly components["schemas"]["HistoryRejection"][];
     };
     /** @description A hold, or failed attempts of one owner. */
     readonly HistoryRecord: {
@@ -979,6 +981,34 @@ export interface components {
       readonly hold?: components["schemas"]["HistoryHold"];
       /** @description The lock was not granted. */
       readonly attempts?: components["schemas"]["HistoryAttempts"];
+    };
+    /** @description At least five seconds in which the leader rejected all new locks. It can have begun up to five seconds earlier. */
+    readonly HistoryRejection: {
+      /**
+       * Format: int64
+       * @description Its first moment.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description Its last moment.
+       */
+      readonly until_ms: number;
+      /** @description The reason that clients were given: "disk-full" or "lock-table-full". */
+      readonly reason: string;
+    };
+    /** @description A period, by the clock of the node that has reported it. */
+    readonly HistorySpan: {
+      /**
+       * Format: int64
+       * @description Its first moment.
+       */
+      readonly since_ms: number;
+      /**
+       * Format: int64
+       * @description Its last moment.
+       */
+      readonly until_ms: number;
     };
     /** @description A holder of a lock. */
     readonly Holder: {
@@ -1113,6 +1143,8 @@ export interface components {
       readonly round_trip_ms?: number;
       /** @description Its HTTP API and its console, with the host by which this node reaches it, for instance "http://10.0.0.2:8080". Absent until it has reported this address to this node. */
       readonly http_url?: string;
+      /** @description The last 20 periods in which it had a leader and kept a history, by its last report; empty without a report. */
+      readonly history_spans?: readonly components["schemas"]["HistorySpan"][];
     };
     /** @description The last requests that were rejected because of a deadlock. */
     readonly ListDeadlocksResponse: {

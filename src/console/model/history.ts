@@ -3,7 +3,8 @@
 
 import { groupBy } from "./blockers.ts";
 import { counted, dateAndTime } from "./format.ts";
-import type { HistoryGap, HistoryPage, HistoryRecord } from "./responses.ts";
+import { type Node, nodesOf } from "./nodes.ts";
+import type { Cluster, HistoryGap, HistoryPage, HistoryRecord } from "./responses.ts";
 import { type Period, withQuery } from "./routes.ts";
 import { isLoss, lanesMax } from "./timeline.ts";
 
@@ -52,24 +53,56 @@ export async function readHistory(
   return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread], ...known };
 }
 
-/** Leaves out the empty time before the first record or absence, apart from a margin. */
+/** Leaves out the empty time before the first record or outage, apart from a margin. */
 export function fitted(history: LockHistory): LockHistory {
-  const { records, presence, untilMs } = history;
+  const { records, untilMs } = history;
   if (records.length === 0) return history;
   const firstMs = Math.min(
     ...records.map((record) => record.began_at_ms - (record.hold ? record.waited_ms : 0)),
-    ...(presence?.absences ?? []).map((absence) => absence.since_ms),
+    ...outagesIn(history).map((outage) => outage.since_ms),
     untilMs,
   );
   return { ...history, sinceMs: Math.max(history.sinceMs, firstMs - Math.max(1_000, (untilMs - firstMs) / 10)) };
 }
 
-/** One sentence for each of the latest absences. Only the single member of a cluster knows that it was an outage. */
-export const describeAbsences = ({ presence }: LockHistory): string[] =>
-  (presence?.absences ?? []).slice(-5).map(({ since_ms: sinceMs, until_ms: untilMs }) => {
-    const cause = presence?.members === 1 ? "the service was down" : "this node had no leader or did not run";
-    return `From ${dateAndTime(sinceMs)} to ${dateAndTime(untilMs)}, ${cause}.`;
-  });
+type Span = Pick<Gap, "since_ms" | "until_ms">;
+
+/** The oldest first. Only the single member of a cluster knows that its absence was an outage. */
+function outagesIn({ presence }: LockHistory): (Span & { readonly cause: string })[] {
+  if (presence === undefined) return [];
+  const cause = presence.members === 1 ? "the service was down" : "this node had no leader or did not run";
+  return [
+    ...presence.absences.map((span) => ({ ...span, cause })),
+    ...presence.rejections.map((span) => ({ ...span, cause: `the leader rejected all new locks (${span.reason})` })),
+  ].sort((one, other) => one.since_ms - other.since_ms);
+}
+
+const outagesMax = 5;
+
+/** One sentence for each of the latest outages, and one for all others. */
+export function describeOutages(history: LockHistory): string[] {
+  const all = outagesIn(history).map(
+    ({ since_ms: sinceMs, until_ms: untilMs, cause }) =>
+      `From ${dateAndTime(sinceMs)} to ${dateAndTime(untilMs)}, ${cause}.`,
+  );
+  if (all.length <= outagesMax) return all;
+  return [...all.slice(-outagesMax), `Choose an earlier period to see ${all.length - outagesMax} more.`];
+}
+
+/** Nodes lose and find the same leader at slightly different times. */
+const overlapMsMin = 5_000;
+
+/** The reachable nodes that kept a history in a part of the period that this node has missed. */
+export function nodesThatKnowMore({ gaps, presence, sinceMs, untilMs }: LockHistory, cluster: Cluster): Node[] {
+  const missed = [...gaps.filter(({ kind }) => kind === "away" || kind === "not_kept"), ...(presence?.absences ?? [])];
+  const helps = (kept: Span): boolean =>
+    missed.some((span) => {
+      const [fromMs, toMs] = [Math.max(span.since_ms, sinceMs), Math.min(span.until_ms, untilMs)];
+      return Math.min(kept.until_ms, toMs) - Math.max(kept.since_ms, fromMs) >= Math.min(overlapMsMin, toMs - fromMs);
+    });
+  const ids = cluster.links.filter((link) => link.history_spans?.some(helps)).map((link) => link.node_id);
+  return nodesOf(cluster).filter(({ id, isReachable, consoleUrl }) => ids.includes(id) && isReachable && consoleUrl);
+}
 
 export interface HistoryLane {
   readonly owners: readonly string[];

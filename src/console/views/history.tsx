@@ -4,8 +4,8 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useLockHistory } from "../live.ts";
 import { age, dateAndTime, span, timeOfDay } from "../model/format.ts";
-import { describeAbsences, type LockHistory, outcomeOf } from "../model/history.ts";
-import { nodesOf } from "../model/nodes.ts";
+import { describeOutages, type LockHistory, nodesThatKnowMore, outcomeOf } from "../model/history.ts";
+import type { Node } from "../model/nodes.ts";
 import type { Cluster, HistoryRecord } from "../model/responses.ts";
 import { dayMs, linkTo, type Route } from "../model/routes.ts";
 import { visibleName } from "../model/text.ts";
@@ -39,12 +39,12 @@ export function HistoryView({ route, cluster }: Props): JSX.Element {
           <>
             <HistoryTimeline history={value} fits={route.spanMs === dayMs && route.untilMs === 0} />
             <Gaps gaps={value.gaps} />
-            {describeAbsences(value).map((text) => (
+            {describeOutages(value).map((text) => (
               <p key={text} class="notice warn">
                 {text}
               </p>
             ))}
-            {value.gaps.length + describeAbsences(value).length > 0 && <OtherNodes route={route} cluster={cluster} />}
+            {cluster && <OtherNodes route={route} others={nodesThatKnowMore(value, cluster)} />}
           </>
         )}
       </Panel>
@@ -53,12 +53,11 @@ export function HistoryView({ route, cluster }: Props): JSX.Element {
   );
 }
 
-function OtherNodes({ route, cluster }: Props): JSX.Element | null {
-  const others = (cluster ? nodesOf(cluster) : []).filter(({ isReachable, consoleUrl }) => isReachable && consoleUrl);
+function OtherNodes({ route, others }: { route: Route; others: readonly Node[] }): JSX.Element | null {
   if (others.length === 0) return null;
   return (
     <p class="notice">
-      Other nodes may know more:
+      These nodes kept a history while this one did not:
       {others.map(({ id, consoleUrl }) => (
         <span key={id}>
           {" "}

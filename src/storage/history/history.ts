@@ -2,7 +2,7 @@
 // for it, and it never stops the node. It drops batches that cannot be written, and the file shows them as a gap.
 
 import { dirname, join } from "node:path";
-import type { HistoryBatch } from "../../actors/formats/history.ts";
+import type { HistoryBatch, HistorySpan } from "../../actors/formats/history.ts";
 import type { Result } from "../../actors/formats/operations.ts";
 import { bytesOf } from "../../actors/rules/limits.ts";
 import { mebi } from "../../config/kinds.ts";
@@ -55,6 +55,7 @@ export class HistoryActor implements IoActor<"history"> {
   #presence: Presence | null = null;
   #saving: Promise<void> | null = null;
   #contact = { hasLeader: false, members: 0 };
+  #leaderLimit = "";
   #ticksHeld = 0;
   /** Since the last task began. */
   #ticks = 0;
@@ -78,10 +79,14 @@ export class HistoryActor implements IoActor<"history"> {
     });
   }
 
-  readonly inspect = () => ({ ...this.#counts });
+  readonly inspect = () => {
+    const spans = this.#presence?.spans() ?? [];
+    return { ...this.#counts, ...(spans.length > 0 && { spans: JSON.stringify(spans) }) };
+  };
 
   readonly receive = (message: IoMessage<"history">): void => {
     if (message.type === "record") this.#onBatch(message.batch);
+    else if (message.type === "leaderLimit") this.#leaderLimit = message.reason;
     else if (message.type === "contact") {
       this.#contact = message;
       this.#notePresence();
@@ -118,7 +123,7 @@ export class HistoryActor implements IoActor<"history"> {
 
   #notePresence(): void {
     if (this.#presence === null || !this.#contact.hasLeader || this.#stopping !== null) return;
-    this.#presence.noteLeader(Date.now());
+    this.#presence.noteLeader(Date.now(), this.#leaderLimit);
     // The next tick tries again. The history file is in the same folder, and its failures are warnings.
     this.#saving ??= this.#presence
       .save()
@@ -131,8 +136,9 @@ export class HistoryActor implements IoActor<"history"> {
   #withPresence({ query }: Question, result: Result): Result {
     const known = this.#presence?.at(Date.now());
     if (!known || result.type !== "historyPage" || query.after !== "") return result;
-    const absences = known.absences.filter(({ since, until }) => since <= query.until && until >= query.since);
-    return { ...result, presence: { since: known.since, absences, members: this.#contact.members } };
+    const isAsked = ({ since, until }: HistorySpan): boolean => since <= query.until && until >= query.since;
+    const [absences, rejections] = [known.absences.filter(isAsked), known.rejections.filter(isAsked)];
+    return { ...result, presence: { since: known.since, absences, rejections, members: this.#contact.members } };
   }
 
   #onBatch(batch: HistoryBatch): void {

@@ -1,17 +1,19 @@
-// Remembers when this node had no leader or did not run. The log cannot tell, because an idle cluster logs nothing.
-// The file lists the absences, and its modification time is the last moment with a leader, so that a crash leaves a
-// trace. Without a readable file, the node claims to know nothing about the time before its first leader.
+// Remembers when this node had no leader or did not run, and when its leader rejected all new locks. The log cannot
+// tell, because an idle cluster logs nothing either. The file lists these periods, and its modification time is the last
+// moment with a leader, so that a crash leaves a trace. Without a readable file, the node claims to know nothing about
+// the time before its first leader.
 
 import { mkdir, readFile, rename, stat, utimes, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { wallTime } from "../../actors/core/scalars.ts";
-import { type HistoryPresence, historyPresence } from "../../actors/formats/history.ts";
+import { type HistoryPresence, type HistorySpan, historyPresence } from "../../actors/formats/history.ts";
 import { codecFor, decode, encode } from "../../host/codec/schema.ts";
 import { checkedBody, withChecksum } from "../checksum.ts";
 
 /** An ordinary election is shorter. */
 const absenceMsMin = 5_000;
 const absencesMax = 1_000;
+const spansMax = 20;
 const codec = codecFor(historyPresence);
 
 export class Presence {
@@ -19,6 +21,7 @@ export class Presence {
   #known: HistoryPresence | null = null;
   #saved: HistoryPresence | null = null;
   #ledAtMs = 0;
+  #limit = { reason: "", sinceMs: 0 };
 
   constructor(path: string) {
     this.#path = path;
@@ -29,10 +32,26 @@ export class Presence {
     this.#known = this.#saved = decode(codec, checkedBody(await readFile(this.#path)), "the absences of this node");
   }
 
-  /** Must be called every second while the node has a leader. */
-  noteLeader(nowMs: number): void {
-    this.#known = this.at(nowMs) ?? { since: wallTime(nowMs), absences: [] };
+  /** Must be called every second while the node has a leader. `reason` is empty unless that rejects all new locks. */
+  noteLeader(nowMs: number, reason: string): void {
+    const known = this.at(nowMs) ?? { since: wallTime(nowMs), absences: [], rejections: [] };
+    const wasAbsent = known !== this.#known;
+    if (wasAbsent || reason !== this.#limit.reason) this.#limit = { reason, sinceMs: nowMs };
+    this.#known = known;
     this.#ledAtMs = nowMs;
+    const since = wallTime(this.#limit.sinceMs);
+    if (reason === "" || nowMs - since < absenceMsMin) return;
+    const earlier = known.rejections.filter((each) => each.since !== since).slice(1 - absencesMax);
+    this.#known = { ...known, rejections: [...earlier, { since, until: wallTime(nowMs), reason }] };
+  }
+
+  /** The latest periods between the absences. */
+  spans(): HistorySpan[] {
+    if (this.#known === null) return [];
+    const { since: first, absences } = this.#known;
+    return [first, ...absences.map(({ until }) => until)]
+      .map((since, place) => ({ since, until: absences[place]?.since ?? wallTime(this.#ledAtMs) }))
+      .slice(-spansMax);
   }
 
   /** Includes an absence that still lasts. */

@@ -2,6 +2,7 @@
 // the log. It connects to them when raft has loaded the log. See connections.ts for the streams.
 
 import { X509Certificate } from "node:crypto";
+import type { Inspection } from "../../actors/core/actor.ts";
 import type { AttemptResult, Contact, ForwardedRequest, Stranger } from "../../actors/core/messages.ts";
 import type { NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { addressIn, addressText } from "../../config/kinds.ts";
@@ -361,11 +362,7 @@ export async function startPeers(
   };
 }
 
-function inspect(
-  server: PeerServer,
-  connections: Connections,
-  certificates: Certificates | null,
-): Readonly<Record<string, number>> {
+function inspect(server: PeerServer, connections: Connections, certificates: Certificates | null): Inspection {
   const states = connections.links().map((link) => link.inspect());
   const sum = (count: (state: (typeof states)[number]) => number): number =>
     states.reduce((total, state) => total + count(state), 0);

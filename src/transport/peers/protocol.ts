@@ -11,6 +11,7 @@ import type {
   Stranger,
 } from "../../actors/core/messages.ts";
 import type { Millis, NodeId, RegionId } from "../../actors/core/scalars.ts";
+import { type HistorySpan, historySpan } from "../../actors/formats/history.ts";
 import { Writer } from "../../host/codec/bytes.ts";
 import { attemptResult, forwardedRequest, regionMessage } from "../../host/codec/channels.ts";
 import { raftMessage, since } from "../../host/codec/replication.ts";
@@ -19,6 +20,7 @@ import {
   addedMark,
   type Codec,
   checked,
+  codecFor,
   constant,
   decode,
   flag,
@@ -245,6 +247,8 @@ export const decodeAnswer = (bytes: Uint8Array): Answer => decode(answerCodec, b
 export interface HealthReport {
   /** Of the access file in use; empty without one. Clients never get it, because it could confirm a guessed token. */
   readonly accessDigest: string;
+  /** Of the CAs that it trusts for clients and for nodes; empty without TLS. */
+  readonly trustDigest: string;
   readonly hasAccessFailed: boolean;
   readonly haveKeysFailed: boolean;
   readonly hasCertificateFailed: boolean;
@@ -254,10 +258,15 @@ export interface HealthReport {
   /** See last-backup.ts. */
   readonly lastBackupAt: number;
   readonly backupAgeMaxHours: number;
+  /** The limit at which it rejects all new locks; empty if there is none, or if it does not lead. */
+  readonly leaderLimit: string;
+  /** The latest periods in which it had a leader and kept a history. */
+  readonly historySpans: readonly HistorySpan[];
 }
 
 const healthReport = record<HealthReport>({
   accessDigest: text,
+  trustDigest: text,
   hasAccessFailed: flag,
   haveKeysFailed: flag,
   hasCertificateFailed: flag,
@@ -265,6 +274,8 @@ const healthReport = record<HealthReport>({
   isDiskLow: flag,
   lastBackupAt: integer,
   backupAgeMaxHours: integer,
+  leaderLimit: text,
+  historySpans: list(codecFor(historySpan)),
 });
 
 /** All messages after the handshake contain any number of these, one after the other. */

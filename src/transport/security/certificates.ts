@@ -1,7 +1,7 @@
 // The certificate of this node, its key, and the authorities that it trusts. They can be replaced while the node runs.
 // Open connections continue, except those of clients and nodes whose own certificates are no longer trusted.
 
-import { constants, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
+import { constants, createHash, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
 import type { Logger } from "pino";
@@ -27,7 +27,11 @@ export interface Certificates {
   /** The certificates in the files that are not used, each with its setting. */
   readonly warnings: () => readonly string[];
   /** The seconds are negative after the expiry. `tlsReloadFailed` is 1 while the files are invalid. */
-  readonly inspect: () => { readonly tlsExpiresSeconds: number; readonly tlsReloadFailed: number };
+  readonly inspect: () => {
+    readonly tlsExpiresSeconds: number;
+    readonly tlsReloadFailed: number;
+    readonly tlsTrustDigest: string;
+  };
   /** Reads the files, and ends connections, as it happens regularly. */
   readonly check: () => void;
 }
@@ -59,6 +63,7 @@ interface Content {
   readonly options: SecureContextOptions;
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
+  readonly trustDigest: string;
   readonly expiresAt: number;
   readonly warnings: readonly string[];
 }
@@ -134,6 +139,7 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
     inspect: () => ({
       tlsExpiresSeconds: Math.floor((current.value().expiresAt - Date.now()) / 1_000),
       tlsReloadFailed: Number(current.hasFailed()),
+      tlsTrustDigest: current.value().trustDigest,
     }),
     check: () => {
       current.check();
@@ -177,7 +183,15 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
     ...skipped.map((reason) => `${names.cert}: ${reason}`),
     ...(trusted?.skipped ?? []).map((reason) => `${names.ca}: ${reason}`),
   ];
-  return { own, options, authorities, expiresAt, warnings };
+  return { own, options, authorities, trustDigest: digestOf(authorities ?? []), expiresAt, warnings };
+}
+
+/** Equal for the same keys in any order, so also for a CA whose certificate was renewed. */
+function digestOf(authorities: Chain): string {
+  const keys = new Set(authorities.map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" })));
+  return createHash("sha256")
+    .update([...keys].sort().join())
+    .digest("base64");
 }
 
 function unexpired(content: Content, { cert }: TlsFiles): Content {

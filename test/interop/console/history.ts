@@ -4,8 +4,10 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
-import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
+import { command } from "../../cli/commands.ts";
+import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
 import { accessibilityProblems, button, panel, type Tab, untilRows, untilShown, withTab } from "./browser.ts";
@@ -48,6 +50,42 @@ export async function runHistory(report: Report, browser: Browser): Promise<void
       await panel(page, "Ranking").getByText("HISTORY_AGE_MAX").waitFor();
     });
   });
+}
+
+/** Restarts a follower of three nodes. */
+export async function runFollower(report: Report, browser: Browser, cluster: Cluster): Promise<void> {
+  const leader = await leaderOf(cluster);
+  const own = at(others(cluster, leader), 0);
+  const rule: Rule = (name, check) =>
+    report.rule(`console: ${name}`, () => withTab({ browser, http: at(cluster.sites, own).http }, check));
+  const { grpc, http, nodeId } = at(cluster.sites, leader);
+  await rule(
+    "the overview of a follower says whose rates it shows, and links to the leader",
+    async ({ page, visit }) => {
+      await visit("overview");
+      const link = page.getByText("only the requests to this node").getByRole("link");
+      equal(await link.getAttribute("href"), `${http}/`);
+    },
+  );
+  await rule(
+    "the history opens on the last runs, shows their ends, and links to a node that was not away",
+    async ({ page, visit }) => {
+      await cluster.kill(own);
+      for (const script of ["exit 3", "kill -9 $$"])
+        await command(["run", "cron", "--ttl", "5m", "--endpoints", grpc, "--", "sh", "-c", script]);
+      await pause(5_000);
+      await cluster.restart(own);
+      await leaderOf(cluster);
+      await visit("history?name=cron");
+      for (const text of ["exit code 3", "SIGKILL", "this node had no leader or did not run"])
+        await untilShown(page, text);
+      const link = panel(page, "Timeline").getByRole("link", { name: nodeId });
+      ok((await link.getAttribute("href"))?.startsWith(`${http}/#/history?name=cron`));
+      const style = await page.locator(".track .held").last().getAttribute("style");
+      ok(Number(/left: (\S+)%/.exec(String(style))?.[1]) < 99, String(style));
+      deepEqual(await accessibilityProblems(page), []);
+    },
+  );
 }
 
 const untilOwners = (page: Page, expected: readonly string[]): Promise<void> =>
@@ -93,6 +131,10 @@ async function timeline(rule: Rule, token: number): Promise<void> {
     await untilShown(page, `${day} 11:58:00 +05:30`);
     await button(page, "Now").click();
     await untilShown(page, "still holds");
+  });
+  await rule("the only node calls its absence an outage", async ({ page, visit }) => {
+    await visit(week);
+    await untilShown(page, "the service was down");
   });
   await rule("the history calls a lock free only in a period without gaps", async ({ page, visit }) => {
     await visit(`history?name=unused&untilMs=${Date.now() - 5 * dayMs}`);

@@ -19,7 +19,7 @@ import {
   untilShown,
   withTab,
 } from "./browser.ts";
-import { runHistory } from "./history.ts";
+import { runFollower, runHistory } from "./history.ts";
 import { acquire, type Call, callsTo, culprit, enqueue, entangle, openLease, pathOf } from "./tangle.ts";
 
 interface Setting {
@@ -41,6 +41,7 @@ export async function runConsole(report: Report): Promise<void> {
   };
   try {
     await withCluster({ size: 3 }, async (cluster) => {
+      await runFollower(report, browser, cluster);
       const setting = settingOf(cluster, at(others(cluster, await leaderOf(cluster)), 0));
       const leases = await entangle(setting.call);
       await views(setting, leases);

@@ -2,14 +2,18 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
   describeGaps,
+  describeOutages,
+  fitted,
   type Gap,
+  type LockHistory,
   lanesOf,
+  nodesThatKnowMore,
   outcomeOf,
   pagesMax,
   readHistory,
   recordsMax,
 } from "../../../src/console/model/history.ts";
-import type { HistoryGap, HistoryPage, HistoryRecord } from "../../../src/console/model/responses.ts";
+import type { Cluster, HistoryGap, HistoryPage, HistoryRecord } from "../../../src/console/model/responses.ts";
 import { lanesMax } from "../../../src/console/model/timeline.ts";
 
 const test = suite("console/history");
@@ -62,6 +66,49 @@ test("counted holds are summed, and are a minimum if a gap has no count", () => 
   assert.match(describeGaps([known, known]).join(), /in 2 periods, .*counted\. 10 holds and 2 failed attempts have/);
   assert.match(describeGaps([known, unknown]).join(), /At least 5 holds/);
   assert.match(describeGaps([unknown]).join(), /only counted\.$/);
+});
+
+const seconds = (since: number, until: number) => ({ since_ms: 1_000 * since, until_ms: 1_000 * until });
+const empty: LockHistory = { sinceMs: 0, untilMs: 1_000_000, records: [], gaps: [] };
+const presence = { since_ms: 0, members: 3, absences: [seconds(500, 600)], rejections: [] };
+
+test("the timeline opens just before its first record or outage", () => {
+  const records = [{ ...holdOf("a"), began_at_ms: 900_000, waited_ms: 0 }];
+  const histories = [empty, { ...empty, records }, { ...empty, records, presence }];
+  assert.equal(
+    histories.map((each) => fitted(each).sinceMs),
+    [0, 890_000, 450_000],
+  );
+});
+
+test("outages name their cause, and those that are left out are counted", () => {
+  for (const [change, expected] of [
+    [{}, /this node had no leader or did not run\.$/],
+    [{ members: 1 }, /the service was down\.$/],
+    [{ rejections: [{ ...seconds(700, 800), reason: "disk-full" }] }, /rejected all new locks \(disk-full\)\.$/],
+    [{ absences: Array(7).fill(seconds(1, 9)) }, /to see 2 more\.$/],
+  ] as const)
+    assert.match(describeOutages({ ...empty, presence: { ...presence, ...change } }).join(), expected);
+});
+
+test("a node knows more only if it kept a history while this one was away", () => {
+  const spans = {
+    always: [seconds(0, 999)],
+    awayToo: [seconds(0, 501), seconds(599, 999)],
+    late: [seconds(700, 999)],
+    older: undefined,
+  };
+  const links = Object.entries(spans).map(([node_id, history_spans]) => ({
+    node_id,
+    history_spans,
+    http_url: "http://x",
+  }));
+  const cluster = { node: { node_id: "own" }, members: [], links } as unknown as Cluster;
+  const idsFor = (change: Partial<LockHistory>) =>
+    nodesThatKnowMore({ ...empty, ...change }, cluster).map(({ id }) => id);
+  assert.equal(idsFor({ presence }), ["always"]);
+  assert.equal(idsFor({ gaps: [{ kind: "not_kept", ...seconds(0, 100) }] }), ["always", "awayToo"]);
+  assert.equal(idsFor({ gaps: [{ kind: "counted", ...seconds(0, 100) }] }), []);
 });
 
 test.run();

@@ -45,6 +45,7 @@ export function warningsOf(members: readonly MemberHealth[], { wallNow, isDev }:
   }));
   return [
     ...accessWarnings(members),
+    ...trustWarnings(members),
     ...ofMembers,
     ...versionWarnings(members),
     ...(isDev ? [] : backupWarnings(members, wallNow)),
@@ -120,6 +121,16 @@ function accessWarnings(members: readonly MemberHealth[]): HealthWarning[] {
     nodeIds,
     message: `the access file differs from that of ${most.join(", ")}, so a revoked token may still work`,
     remedy: "copy the current ACCESS_FILE to every node",
+  }));
+}
+
+function trustWarnings(members: readonly MemberHealth[]): HealthWarning[] {
+  const [most = [], ...others] = groupsOf(reportsOf(members), ({ trustDigest }) => trustDigest).map(idsOf);
+  return others.map((nodeIds) => ({
+    kind: "ca-differs",
+    nodeIds,
+    message: `the trusted CAs differ from those of ${most.join(", ")}, so a replaced key may still work`,
+    remedy: "copy the current TLS_CA (ca.pem) and any PEER_TLS_CA to every node",
   }));
 }
 

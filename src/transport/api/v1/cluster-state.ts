@@ -16,11 +16,13 @@ import {
   type Member,
   type NodeState,
 } from "../../generated/lockmgr/v1/cluster.ts";
+import type { Reporter } from "../../peers/reports.ts";
 import { strangersIn } from "../../peers/strangers.ts";
 import { idsIn, memberRisks } from "../monitoring/member-risks.ts";
 import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
+import { toSpan } from "./history.ts";
 import { beginNative, type NativeCall } from "./invoke.ts";
 import { wholeMs } from "./messages.ts";
 import type { NativeMethod, NativeMethods } from "./methods.ts";
@@ -116,8 +118,16 @@ async function clusterState(context: RequestContext, listed: readonly Member[]):
   }));
   const { settings, wallNow } = context;
   const circumstances = { wallNow: wallNow(), isDev: settings.config.node.isDev === true };
-  const health = { warnings: warningsOf(healthOfMembers(node, settings), circumstances) };
-  return { node: nodeState(context, storage), leader, members, links: links.map(toLink), strangers, health };
+  const reporters = healthOfMembers(node, settings);
+  const health = { warnings: warningsOf(reporters, circumstances) };
+  return {
+    node: nodeState(context, storage),
+    leader,
+    members,
+    links: links.map((link) => toLink(link, reporters.find((each) => each.node === link.node)?.report)),
+    strangers,
+    health,
+  };
 }
 
 const nodeState = (
@@ -136,10 +146,14 @@ const nodeState = (
   grpcPort: grpcAddress.port,
 });
 
-const toLink = ({ node, region, isUp, roundTrip, httpUrl }: LinkView): Link => ({
+const toLink = (
+  { node, region, isUp, roundTrip, httpUrl }: LinkView,
+  report: Reporter["report"] | undefined,
+): Link => ({
   nodeId: node,
   regionId: region,
   connected: isUp,
   httpUrl,
+  historySpans: typeof report === "object" ? report.historySpans.map(toSpan) : [],
   roundTripMs: roundTrip === null ? undefined : Math.round(roundTrip * 1_000) / 1_000,
 });

@@ -68,11 +68,17 @@ export function toRankQuery(request: RankLocksRequest): LocalQuery | string {
 
 type Context = Pick<RequestContext, "settings" | "wallNow">;
 
+export const toSpan = ({ since, until }: domain.HistorySpan): { sinceMs: bigint; untilMs: bigint } => ({
+  sinceMs: BigInt(since),
+  untilMs: BigInt(until),
+});
+
 export const toHistoryPage = (page: domain.HistoryPage, context: Context): ListHistoryResponse => ({
   records: page.records.map(toRecord),
   presence: page.presence && {
     sinceMs: BigInt(page.presence.since),
-    absences: page.presence.absences.map(({ since, until }) => ({ sinceMs: BigInt(since), untilMs: BigInt(until) })),
+    absences: page.presence.absences.map(toSpan),
+    rejections: page.presence.rejections.map((each) => ({ ...toSpan(each), reason: each.reason })),
     members: page.presence.members,
   },
   ...toPage(page, context),

@@ -284,6 +284,14 @@ test("the expiry is the earliest between the certificate and its root", () => {
   }
 });
 
+test("the digest of the trusted CAs depends on each of them, but not on order or repeats", () => {
+  const [one, both, again] = [[first], [first, second], [second, first, second]].map((trusted) => {
+    const files = writeCertificates(freshDirectory(), ofServer, ...trusted);
+    return openCertificates(files, clientSettingNames, pino({ level: "silent" })).inspect().tlsTrustDigest;
+  });
+  assert.equal([one === both, both === again], [false, true]);
+});
+
 test("a metric shows while the files cannot be loaded", () => {
   const files = writeCertificates(freshDirectory(), ofServer, first);
   const { inspect, check } = openCertificates(files, clientSettingNames, pino({ level: "silent" }));

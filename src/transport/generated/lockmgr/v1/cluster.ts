@@ -109,7 +109,7 @@ export interface Health {
 /** A problem of some members. */
 export interface HealthWarning {
   /**
-   * For programs: "unknown", "access-differs", "reload-failed", "certificate-expiring", "mixed-versions",
+   * For programs: "unknown", "access-differs", "ca-differs", "reload-failed", "certificate-expiring", "mixed-versions",
    * "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds.
    */
   kind: string;
@@ -173,6 +173,16 @@ export interface Link {
    * Absent until it has reported this address to this node.
    */
   httpUrl?: string | undefined;
+  /** The last 20 periods in which it had a leader and kept a history, by its last report; empty without a report. */
+  historySpans: HistorySpan[];
+}
+
+/** A period, by the clock of the node that has reported it. */
+export interface HistorySpan {
+  /** Its first moment. */
+  sinceMs: bigint;
+  /** Its last moment. */
+  untilMs: bigint;
 }
 
 /** Returns the usage of the lock table. */
@@ -826,7 +836,7 @@ export const NodeState: MessageFns<NodeState> = {
 };
 
 function createBaseLink(): Link {
-  return { nodeId: "", regionId: "", connected: false, roundTripMs: undefined, httpUrl: undefined };
+  return { nodeId: "", regionId: "", connected: false, roundTripMs: undefined, httpUrl: undefined, historySpans: [] };
 }
 
 export const Link: MessageFns<Link> = {
@@ -845,6 +855,9 @@ export const Link: MessageFns<Link> = {
     }
     if (message.httpUrl !== undefined) {
       writer.uint32(42).string(message.httpUrl);
+    }
+    for (const v of message.historySpans) {
+      HistorySpan.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -900,6 +913,77 @@ export const Link: MessageFns<Link> = {
             }
 
             message.httpUrl = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.historySpans.push(HistorySpan.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistorySpan(): HistorySpan {
+  return { sinceMs: 0n, untilMs: 0n };
+}
+
+export const HistorySpan: MessageFns<HistorySpan> = {
+  encode(message: HistorySpan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== 0n) {
+      if (BigInt.asIntN(64, message.sinceMs) !== message.sinceMs) {
+        throw new globalThis.Error("value provided for field message.sinceMs of type int64 too large");
+      }
+      writer.uint32(8).int64(message.sinceMs);
+    }
+    if (message.untilMs !== 0n) {
+      if (BigInt.asIntN(64, message.untilMs) !== message.untilMs) {
+        throw new globalThis.Error("value provided for field message.untilMs of type int64 too large");
+      }
+      writer.uint32(16).int64(message.untilMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistorySpan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistorySpan();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sinceMs = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.untilMs = reader.int64() as bigint;
             continue;
           }
         }

@@ -160,6 +160,18 @@ export interface HistoryPresence {
   absences: HistoryAbsence[];
   /** The current number of members of the cluster; 0 if it is unknown. */
   members: number;
+  /** The rejections that overlap the requested period, the oldest first. */
+  rejections: HistoryRejection[];
+}
+
+/** At least five seconds in which the leader rejected all new locks. It can have begun up to five seconds earlier. */
+export interface HistoryRejection {
+  /** Its first moment. */
+  sinceMs: bigint;
+  /** Its last moment. */
+  untilMs: bigint;
+  /** The reason that clients were given: "disk-full" or "lock-table-full". */
+  reason: string;
 }
 
 /** At least five seconds in which a node had no leader or did not run, by its own clock. */
@@ -485,7 +497,7 @@ export const ListHistoryResponse: MessageFns<ListHistoryResponse> = {
 };
 
 function createBaseHistoryPresence(): HistoryPresence {
-  return { sinceMs: 0n, absences: [], members: 0 };
+  return { sinceMs: 0n, absences: [], members: 0, rejections: [] };
 }
 
 export const HistoryPresence: MessageFns<HistoryPresence> = {
@@ -501,6 +513,9 @@ export const HistoryPresence: MessageFns<HistoryPresence> = {
     }
     if (message.members !== 0) {
       writer.uint32(24).uint32(message.members);
+    }
+    for (const v of message.rejections) {
+      HistoryRejection.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -540,6 +555,88 @@ export const HistoryPresence: MessageFns<HistoryPresence> = {
             }
 
             message.members = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.rejections.push(HistoryRejection.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseHistoryRejection(): HistoryRejection {
+  return { sinceMs: 0n, untilMs: 0n, reason: "" };
+}
+
+export const HistoryRejection: MessageFns<HistoryRejection> = {
+  encode(message: HistoryRejection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sinceMs !== 0n) {
+      if (BigInt.asIntN(64, message.sinceMs) !== message.sinceMs) {
+        throw new globalThis.Error("value provided for field message.sinceMs of type int64 too large");
+      }
+      writer.uint32(8).int64(message.sinceMs);
+    }
+    if (message.untilMs !== 0n) {
+      if (BigInt.asIntN(64, message.untilMs) !== message.untilMs) {
+        throw new globalThis.Error("value provided for field message.untilMs of type int64 too large");
+      }
+      writer.uint32(16).int64(message.untilMs);
+    }
+    if (message.reason !== "") {
+      writer.uint32(26).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HistoryRejection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHistoryRejection();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sinceMs = reader.int64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.untilMs = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.reason = reader.string();
             continue;
           }
         }

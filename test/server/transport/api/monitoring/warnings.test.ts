@@ -15,6 +15,9 @@ const test = suite("transport/api/monitoring/warnings");
 const [wallNow, hourMs, daySeconds] = [1e12, 3_600_000, 86_400];
 const well: HealthReport = {
   accessDigest: "same",
+  trustDigest: "",
+  leaderLimit: "",
+  historySpans: [],
   hasAccessFailed: false,
   haveKeysFailed: false,
   hasCertificateFailed: false,
@@ -52,6 +55,7 @@ const cases: Readonly<Record<string, readonly [changes: Change[], ...expected: s
     "access-differs b",
     "access-differs c",
   ],
+  "other CAs": [[{}, { trustDigest: "other" }], "ca-differs b"],
   "files that do not load": [
     [{ hasAccessFailed: true }, { haveKeysFailed: true }, { hasCertificateFailed: true }],
     "reload-failed a",
@@ -102,8 +106,14 @@ test("an older node gets no report, and a report is valid for 20 seconds", async
   const sent: unknown[] = [];
   let time = 0;
   const node = {
-    clients: { lastBackupAt: 0, accessDigest: "same", accessReloadFailed: 2, tlsExpiresSeconds: 9 },
-    peers: { lastBackupAt: wallNow, tlsExpiresSeconds: 7 },
+    clients: {
+      lastBackupAt: 0,
+      accessDigest: "same",
+      accessReloadFailed: 2,
+      tlsExpiresSeconds: 9,
+      tlsTrustDigest: "c",
+    },
+    peers: { lastBackupAt: wallNow, tlsExpiresSeconds: 7, tlsTrustDigest: "p" },
     storage: { spaceLow: 1 },
   };
   const reports = startReports(
@@ -116,7 +126,7 @@ test("an older node gets no report, and a report is valid for 20 seconds", async
   );
   reports.stop();
   await reports.send();
-  const report = { ...well, hasAccessFailed: true, certificateSeconds: 7, isDiskLow: true };
+  const report = { ...well, hasAccessFailed: true, certificateSeconds: 7, trustDigest: "c p", isDiskLow: true };
   deepEqual(sent, [[newer, { type: "report", report }]]);
   reports.receive(newer, well);
   const known = (): unknown[] => reportersIn(reports.inspect()).map((each) => each.report);
@@ -124,6 +134,30 @@ test("an older node gets no report, and a report is valid for 20 seconds", async
   deepEqual(known(), [well, "older"]);
   time++;
   deepEqual(known(), ["silent", "older"]);
+});
+
+test("the history learns of a limit only from a leader, and only while that reports it", async () => {
+  const context = testContext<"peers">(settingsOf());
+  let [time, raft] = [0, {}];
+  const inspectNode = async () => ({ clients: { lastBackupAt: 0 }, peers: {}, storage: { spaceLow: 0 }, raft });
+  const reports = startReports({ ...context, now: () => instant(time), inspectNode }, new Map(), () => undefined);
+  reports.stop();
+  const posts = async (role: string, limits: string, ...reasons: string[]): Promise<void> => {
+    raft = { role, limits };
+    await reports.send();
+    deepEqual(
+      context.posted.splice(0),
+      reasons.map((reason) => ({ to: "history", message: { type: "leaderLimit", reason } })),
+    );
+  };
+  await posts("follower", "disk-full");
+  await posts("leader", "log-full");
+  await posts("leader", "log-full lock-table-full", "lock-table-full");
+  await posts("leader", "", "");
+  reports.receive(nodeId("leader"), { ...well, leaderLimit: "disk-full", lastBackupAt: 0 });
+  await posts("follower", "", "disk-full");
+  time = 3_001;
+  await posts("follower", "", "");
 });
 
 test.run();
