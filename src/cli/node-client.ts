@@ -128,18 +128,21 @@ function stateWithin(client: Client, withinMs: number): Promise<"ready" | "faile
 }
 
 /** Counted in ticks, so a pause of this process does not count against the node. Together they are a second. */
-const silence = { tickMs: 200, ticksMax: 5 };
+const silence = { tickMs: 100, ticksMax: 10 };
 
-/** `grpc.health.v1` needs no right, no leader and no disk. Its empty request concerns the whole node. */
-const healthCheck = {
-  path: "/grpc.health.v1.Health/Check",
+/**
+ * No node has this method, so each rejects it at once, without rights, a rate limit or its disk. A health check would
+ * first make the node load a library, and that can take a busy one a second.
+ */
+const probe = {
+  path: "/lockmgr.v1.HistoryService/Probe",
   requestSerialize: () => Buffer.alloc(0),
   responseDeserialize: () => null,
 };
 
 /**
  * The result of `work`, or null as soon as the node has given no sign of life for a second. A slow node still answers
- * health checks. An open connection or a ping would prove less, because a proxy provides both for a dead node.
+ * probes. An open connection or a ping would prove less, because a proxy provides both for a dead node.
  */
 export async function whileAlive<Result>(
   shared: GlobalOptions,
@@ -154,7 +157,7 @@ export async function whileAlive<Result>(
       ticks = 0;
       await pause(silence.tickMs);
       if (!isWaiting) return;
-      await callOnce(node, healthCheck, { request: null, timeoutMs: askMsMax }).catch((error: CallFailure) => {
+      await callOnce(node, probe, { request: null, timeoutMs: askMsMax }).catch((error: CallFailure) => {
         if (error.code === status.UNAVAILABLE) throw error;
       });
     }
@@ -237,7 +240,7 @@ async function callPatiently<Request, Response>(
 
 const callOnce = <Request, Response>(
   { client, metadata }: NodeClient,
-  { path, requestSerialize, responseDeserialize }: Pick<MethodDefinition<Request, Response>, keyof typeof healthCheck>,
+  { path, requestSerialize, responseDeserialize }: Pick<MethodDefinition<Request, Response>, keyof typeof probe>,
   { request, timeoutMs }: NodeCall<Request>,
 ): Promise<Response> =>
   new Promise((resolve, reject) => {

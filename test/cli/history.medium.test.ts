@@ -34,8 +34,8 @@ async function run(line: string, ...nodes: Pages[]) {
     };
     const server = new Server();
     server.addService(HistoryServiceService, { listHistory });
-    const check = { ...HistoryServiceService.listHistory, path: "/grpc.health.v1.Health/Check" };
-    if (pages.some((page) => page?.hangs)) server.addService({ check }, { check: () => undefined });
+    const probe = { ...HistoryServiceService.listHistory, path: "/lockmgr.v1.HistoryService/Probe" };
+    if (pages.some((page) => page?.hangs)) server.addService({ probe }, { probe: () => undefined });
     return server;
   });
   try {
