@@ -13,8 +13,8 @@
 # Any node may fail, and also a whole region: two regions with two nodes each can still grant locks. The ports for
 # traffic between nodes are not published. Stop docker-compose.yml first: both files use the same ports.
 
+# Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
 x-node: &node
-  # Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
   build: .
   restart: unless-stopped
   stop_grace_period: 60s

@@ -10,8 +10,8 @@
 # Locks need a majority of the regions, so any one region may fail. The ports are reachable only from this machine,
 # because the nodes have no authentication here. LOCKMGR_BIND=0.0.0.0 opens them to other machines.
 
+# Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
 x-node: &node
-  # Each service has its own image, because parallel builds of one tag collide. `up -d --build` updates them.
   build: .
   restart: unless-stopped
   stop_grace_period: 60s
