@@ -209,7 +209,8 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     for (const port of ports) {
       const user = start({ HTTPS_PROXY: urlOf(port, "wrong-word") });
       const named = [/HTTPS_PROXY/, new RegExp(`${proxyIp}:${port}`)];
-      const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090` }, ...named);
+      // Silence counts after a sixth of the ttl, which must fit into the timeout together with the start of the client.
+      const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090`, ttlMs: 6_000 }, ...named);
       assert.equal(error, "UNREACHABLE");
       assert.doesNotMatch(message, /wrong-word/);
     }
