@@ -71,12 +71,18 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 	if err != nil {
 		return nil, err
 	}
+	r.isBlock = isBlock
 	if r.task == "" {
 		r.chooseTask(ctx, c.sharesTask)
 	}
 	r.traceparent, r.earlierReleases = traceparent(ctx), c.unsettled()
 	c.acquiring.RLock()
 	defer c.acquiring.RUnlock()
+	if entry, err := c.reenter(ctx, parent, r, options); err != nil {
+		return nil, err
+	} else if entry != nil {
+		return c.noteBlock(entry), nil
+	}
 	admitted, done, err := c.admit(ctx)
 	if err != nil {
 		return nil, err
@@ -108,15 +114,20 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 		}
 		var lock *Lock
 		if lock, err = c.acquireUnderLease(limited, patient, parent, r); err == nil {
-			if isBlock && !c.closesAtOnce {
-				c.blocks.add(lock)
-			}
-			return lock, nil
+			return c.noteBlock(lock), nil
 		}
 		if r.earlierReleases != nil && err.mayBeCausedByOwnLock() {
 			r.earlierReleases, err = nil, errOvertaken
 		}
 	}
+}
+
+// noteBlock makes closing wait for the block of the lock, if it has one.
+func (c *Client) noteBlock(lock *Lock) *Lock {
+	if lock.own.isBlock && !c.closesAtOnce {
+		c.blocks.add(lock)
+	}
+	return lock
 }
 
 // awaitAnswer returns why a request ends whose response is later than the margin. Until the service has answered, the
@@ -135,19 +146,29 @@ func (c *Client) awaitAnswer(ctx context.Context, r *request) error {
 func (r *request) chooseTask(ctx context.Context, isShared bool) {
 	r.task = rand.Text()
 	outer, isNested := ctx.Value(lockKey{}).(*Lock)
-	if !isNested || outer.isReleased() {
+	if !isNested || outer.isReleased.Load() {
 		return
 	}
 	if isShared {
 		r.task = outer.request.task
 		return
 	}
-	r.enclosing = slices.DeleteFunc(slices.Concat([]*Lock{outer}, outer.request.enclosing), func(lock *Lock) bool {
-		return lock.isReleased()
-	})
+	r.isNested = true
+	for lock := range locksOf(ctx) {
+		if !lock.isReleased.Load() && !r.isWithin(lock.request.task) {
+			r.enclosing = append(r.enclosing, lock)
+		}
+		if !lock.own.isNested {
+			break
+		}
+	}
 	if len(r.enclosing) > enclosingMax {
 		r.task, r.enclosing = outer.request.task, r.enclosing[1:]
 	}
+}
+
+func (r *request) isWithin(task string) bool {
+	return slices.ContainsFunc(r.enclosing, func(lock *Lock) bool { return lock.request.task == task })
 }
 
 // acquireUnderLease returns errLeaseEnded if the current lease is lost before the program has the lock. ctx limits
@@ -175,8 +196,8 @@ func (c *Client) acquireUnderLease(ctx, patient, parent context.Context, r *requ
 	if response.GetAcquired().GetGranted() == nil && (err != nil || !r.hasWaitLimit || r.wait > 0) {
 		l.noteEnded(r, 0)
 	}
-	if grant := response.GetAcquired().GetGranted(); grant != nil {
-		if lock := c.newLock(parent, r, l, grant.Token, gaps); lock != nil {
+	if granted := response.GetAcquired().GetGranted(); granted != nil {
+		if lock := c.newLock(parent, r, l, granted.Token, gaps); lock != nil {
 			l.removeRequest(id)
 			return lock, nil
 		}

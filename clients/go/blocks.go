@@ -5,7 +5,6 @@ package lockmgr
 
 import (
 	"context"
-	"maps"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -81,17 +80,20 @@ func (b *blocks) remove(lock *Lock) (wasLastCaller bool) {
 	return wasLastCaller
 }
 
-func (b *blocks) has(lock *Lock) bool {
+func (b *blocks) has(g *grant) bool {
+	entries := g.openEntries()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, isRunning := b.running[lock]
-	return isRunning
+	return slices.ContainsFunc(entries, func(lock *Lock) bool {
+		_, isRunning := b.running[lock]
+		return isRunning
+	})
 }
 
 // markCallers marks the blocks of ctx and of this goroutine, and those around them. It reports whether there are any.
 func (b *blocks) markCallers(ctx context.Context) (isInside bool) {
 	mark := func(ctx context.Context) {
-		for lock, ok := ctx.Value(lockKey{}).(*Lock); ok; lock, ok = lock.parent.Value(lockKey{}).(*Lock) {
+		for lock := range locksOf(ctx) {
 			isCaller, isRunning := b.running[lock]
 			if isInside = isInside || isRunning; isRunning && !isCaller {
 				b.running[lock] = true
@@ -111,8 +113,8 @@ func (b *blocks) markCallers(ctx context.Context) (isInside bool) {
 	return isInside
 }
 
-// await waits until the blocks have ended, or ctx has. It returns the locks of those that still run.
-func (b *blocks) await(ctx context.Context, exceptCallers bool) []*Lock {
+// await waits until the blocks have ended, or ctx has. It returns the grants of those that still run.
+func (b *blocks) await(ctx context.Context, exceptCallers bool) (running []*grant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for ctx.Err() == nil && len(b.running) > 0 && !(exceptCallers && len(b.running) == b.callers) {
@@ -123,5 +125,8 @@ func (b *blocks) await(ctx context.Context, exceptCallers bool) []*Lock {
 		}
 		b.mu.Lock()
 	}
-	return slices.Collect(maps.Keys(b.running))
+	for lock := range b.running {
+		running = append(running, lock.grant)
+	}
+	return running
 }

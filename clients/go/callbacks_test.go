@@ -47,7 +47,7 @@ func TestLoggerGetsLinesInOrder(t *testing.T) {
 func TestPanicAfterLateLossIsLogged(t *testing.T) {
 	lines := make(chan string, 1)
 	c := newClient(Config{Logger: writer(func(line string) { lines <- line }).logger()})
-	lock := &Lock{client: c, request: &request{onLateLoss: func(error) { panic("broken") }}}
+	lock := &Lock{grant: &grant{client: c}, own: &request{onLateLoss: func(error) { panic("broken") }}}
 	lock.reportLateLoss(lostError(nil, Forced))
 	equal(t, strings.Contains(<-lines, "cause=broken"), true)
 }

@@ -53,6 +53,7 @@ type Client struct {
 
 	profile       *string // Nil unless the program asks for one.
 	sharesTask    bool
+	isReentrant   bool
 	staysAtNode   bool
 	closesAtOnce  bool
 	isStarting    atomic.Bool                // From NewClient until there is a session, or each route has failed.
@@ -244,6 +245,7 @@ func (c *Client) await(ctx context.Context, givesUp func(*state) bool) (*state, 
 func (c *Client) call(
 	ctx context.Context, cluster int, m *pb.ClientMessage, givesUp func(*state) bool,
 ) (*pb.ServerMessage, *Error) {
+	isForLocks := m.GetAcquire() != nil || m.GetTakeOver() != nil
 	for failures, hasMoved := 0, false; ; failures++ {
 		s, err := c.await(ctx, givesUp)
 		if err != nil {
@@ -252,7 +254,7 @@ func (c *Client) call(
 		if s.lease.cluster != cluster {
 			return nil, errLeaseEnded
 		}
-		if failures == 0 && m.GetAcquire() != nil {
+		if failures == 0 && isForLocks {
 			s.session.acquires.Add(1)
 		}
 		response, err := s.session.call(ctx, m)
@@ -266,10 +268,10 @@ func (c *Client) call(
 			hasMoved = true // M3
 		case s.session.err() != nil:
 			// A node ends the stream in this way if a request exceeds its REQUEST_BYTES_MAX.
-			if err.Code == ErrOverloaded && err.serviceReason == "" && m.GetAcquire() != nil {
+			if err.Code == ErrOverloaded && err.serviceReason == "" && isForLocks {
 				return nil, err
 			}
-		case err != errLeaseEnded && err.isTransient(), err.Code == ErrOverloaded && (hasMoved || m.GetAcquire() == nil),
+		case err != errLeaseEnded && err.isTransient(), err.Code == ErrOverloaded && (hasMoved || !isForLocks),
 			givesUp == nil && (err.Code == ErrQuotaExceeded || err.Code == ErrUnauthenticated):
 			if sleep(ctx, c.retryPause(failures)); ctx.Err() != nil {
 				return nil, err

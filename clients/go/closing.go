@@ -114,7 +114,7 @@ func (c *Client) endLocksAndLease() *Error {
 	if len(running) > 0 {
 		err = c.abandon(running)
 		locks = maps.Clone(locks) // Other goroutines may still read it.
-		maps.DeleteFunc(locks, func(_ uint64, lock *Lock) bool { return slices.Contains(running, lock) })
+		maps.DeleteFunc(locks, func(_ uint64, lock *grant) bool { return slices.Contains(running, lock) })
 	} else if failure := c.revoke(l); failure != nil && failure != errLeaseEnded {
 		err = newError(ErrUnreachable, "the service has not confirmed the end of the lease, which will expire")
 	} else if next := c.state.Load().lease; next != l {
@@ -129,7 +129,7 @@ func (c *Client) endLocksAndLease() *Error {
 
 // awaitBlocks releases the other locks meanwhile. It returns the locks whose blocks still run at the limit. An outage
 // does not end this wait, because the blocks still need their renewals.
-func (c *Client) awaitBlocks(locks map[uint64]*Lock) []*Lock {
+func (c *Client) awaitBlocks(locks map[uint64]*grant) []*grant {
 	patient := c.closing.patient
 	c.goroutines.start(func() { c.releaseUnused(locks) })
 	if callers := c.blocks.await(patient, true); len(callers) > 0 && patient.Err() == nil {
@@ -151,10 +151,10 @@ func (c *Client) whenUnconfirmed(giveUp func()) *time.Timer {
 }
 
 // releaseUnused returns when the service has ended all requests, and those locks under which no block runs.
-func (c *Client) releaseUnused(locks map[uint64]*Lock) {
+func (c *Client) releaseUnused(locks map[uint64]*grant) {
 	var releases sync.WaitGroup
 	for _, lock := range locks {
-		if !lock.isDetached() && !c.blocks.has(lock) {
+		if !lock.isUnawaited() && !c.blocks.has(lock) {
 			releases.Go(func() { lock.endGrant(c.ctx) })
 		}
 	}
@@ -164,7 +164,7 @@ func (c *Client) releaseUnused(locks map[uint64]*Lock) {
 }
 
 // abandon gives the one warning of E4.
-func (c *Client) abandon(running []*Lock) *Error {
+func (c *Client) abandon(running []*grant) *Error {
 	var names []string
 	for _, lock := range running {
 		names = append(names, lock.request.names...)
@@ -178,7 +178,7 @@ func (c *Client) abandon(running []*Lock) *Error {
 }
 
 // warnOfLeftovers names the locks whose release is not confirmed, and those that a cancelled request may still get.
-func (c *Client) warnOfLeftovers(l *lease, locks map[uint64]*Lock) {
+func (c *Client) warnOfLeftovers(l *lease, locks map[uint64]*grant) {
 	if l.check() == Revoked {
 		return
 	}

@@ -178,38 +178,38 @@ func (c *comparison) send(message *pb.ClientMessage) *pb.ServerMessage {
 }
 
 // verify asks the service about an end of the grant, or a request to yield, whose event may have been missed.
-func (l *Lock) verify() {
-	c := l.client
-	for _, name := range l.request.names {
-		if l.state.Load().phase != held {
+func (g *grant) verify() {
+	c := g.client
+	for _, name := range g.request.names {
+		if g.state.Load().phase != held {
 			return
 		}
-		message := &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: &pb.VerifyRequest{Lock: name, Token: l.token}}}
-		response, err := c.deliver(l.lease.ctx, l.lease, message)
+		message := &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: &pb.VerifyRequest{Lock: name, Token: g.token}}}
+		response, err := c.deliver(g.lease.ctx, g.lease, message)
 		// After an old copy, another lease may have the same token.
 		switch holder := response.GetVerified().GetHolder(); {
-		case response.GetVerified().GetCurrent() && holder.GetLeaseId() == l.lease.id:
-			l.noteYielding(name, holder.Yielding)
+		case response.GetVerified().GetCurrent() && holder.GetLeaseId() == g.lease.id:
+			g.noteYielding(name, holder.Yielding)
 		case err == nil:
-			l.onMissing()
+			g.onMissing()
 		case err.Code == ErrForbidden:
 			// The service may still have the grant. Its release needs no right, because it names no lock.
-			l.loseBecause("it can no longer be verified, because the right to it was withdrawn")
-		case l.lease.ctx.Err() == nil:
+			g.loseBecause("it can no longer be verified, because the right to it was withdrawn")
+		case g.lease.ctx.Err() == nil:
 			c.log(slog.LevelWarn, "cannot verify a lock", "lock", name, "error", err)
-			l.lease.isUnsettled.Store(true)
+			g.lease.isUnsettled.Store(true)
 		}
 	}
 }
 
-func (l *Lock) onMissing() {
-	l.loseBecause("the service no longer has this grant")
-	l.advance(onEnd, nil)
+func (g *grant) onMissing() {
+	g.loseBecause("the service no longer has this grant")
+	g.advance(onEnd, nil)
 }
 
-func (l *Lock) loseBecause(cause string) {
-	l.check()
-	loss := lostError(l.request.names, Forced)
+func (g *grant) loseBecause(cause string) {
+	g.check()
+	loss := lostError(g.request.names, Forced)
 	loss.Message += ": " + cause
-	l.fail(loss)
+	g.fail(loss)
 }

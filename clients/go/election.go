@@ -30,7 +30,7 @@ type Leader struct {
 // [Client.Acquire], except for the modes and Metadata.
 func (c *Client) Campaign(ctx context.Context, name string, value any, options ...Option) (*Leadership, error) {
 	asCandidate := func(r *request) *Error {
-		if mode := cmp.Or(r.demands[name], r.demand).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {
+		if mode := r.demandFor(name).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {
 			return newError(ErrInvalid, "Campaign cannot be combined with Shared, Semaphore or Metadata")
 		}
 		r.isCampaign = true

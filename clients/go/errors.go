@@ -24,7 +24,8 @@ const (
 	ErrAborted         Code = "ABORTED"         // The context has ended, or an operator has cancelled the wait.
 	ErrDeadlock        Code = "DEADLOCK"        // Waiting would cause a deadlock.
 	ErrLost            Code = "LOST"            // The lock was lost.
-	ErrNotHeld         Code = "NOT_HELD"        // The grant has ended.
+	ErrNotHeld         Code = "NOT_HELD"        // The grant has ended, or the ticket is spent.
+	ErrNotFound        Code = "NOT_FOUND"       // The ticket is of another cluster.
 	ErrStaleToken      Code = "STALE_TOKEN"     // The grant has ended, and a later one holds the lock.
 	ErrUnknownOutcome  Code = "UNKNOWN_OUTCOME" // The service has not confirmed a change, but may have made it.
 	ErrRevisionGone    Code = "REVISION_GONE"   // The events that a watch needs are no longer available.
@@ -105,13 +106,15 @@ var codeByStatus = map[codes.Code]Code{
 }
 
 var codeByReason = map[string]Code{
-	"limit-differs":         ErrInvalid,
-	"not-held":              ErrNotHeld,
-	"grant-expired":         ErrNotHeld,
-	"held-by-another-lease": ErrNotHeld,
-	"stale-token":           ErrStaleToken,
-	"quota":                 ErrQuotaExceeded,
-	"rate-limited":          ErrQuotaExceeded,
+	"limit-differs":             ErrInvalid,
+	"not-held":                  ErrNotHeld,
+	"grant-expired":             ErrNotHeld,
+	"held-by-another-lease":     ErrNotHeld,
+	"stale-token":               ErrStaleToken,
+	"ticket-spent":              ErrNotHeld,
+	"ticket-of-another-cluster": ErrNotFound,
+	"quota":                     ErrQuotaExceeded,
+	"rate-limited":              ErrQuotaExceeded,
 }
 
 var reasonByEnding = map[pb.Ending]Reason{pb.Ending_ENDING_REVOKED: Revoked, pb.Ending_ENDING_FORCED: Forced}
@@ -173,7 +176,8 @@ func (r *request) refusal(response *pb.AcquireResponse) *Error {
 		}
 		err := newError(ErrDeadlock, "waiting for %q would cause a deadlock: %s", r.names, strings.Join(cycle, ", "))
 		if len(cycle) == 1 && len(r.enclosing) > 0 {
-			err.Message += ". The request has the context of a lock that blocks it, and locks are not re-entrant. " +
+			err.Message += ". The request has the context of a lock that blocks it. " +
+				"With Reentrant, it enters a lock that covers all that it asks for. " +
 				"If the holder does not wait for this request, give the request its own Task"
 		}
 		return err

@@ -19,29 +19,31 @@ func HoldAtMost(span time.Duration) Option {
 	}
 }
 
-func (l *Lock) holdDeadline() time.Time { return l.granted.Add(l.request.holdAtMost) }
+func (g *grant) holdDeadline() time.Time { return g.granted.Add(g.request.holdAtMost) }
 
-func (l *Lock) checkHold() (isOver bool) {
-	if l.request.holdAtMost == 0 || now().Before(l.holdDeadline()) {
+func (g *grant) checkHold() (isOver bool) {
+	if g.request.holdAtMost == 0 || now().Before(g.holdDeadline()) {
 		return false
 	}
-	loss := lostError(l.request.names, Expired)
-	loss.Message += fmt.Sprintf(": it was held for longer than its HoldAtMost of %v", l.request.holdAtMost)
-	l.fail(loss)
+	loss := lostError(g.request.names, Expired)
+	loss.Message += fmt.Sprintf(": it was held for longer than its HoldAtMost of %v", g.request.holdAtMost)
+	g.fail(loss)
 	return true
 }
 
 // limitHold has a goroutine of its own. ctx ends when the program releases the lock, or the lease is lost.
-func (l *Lock) limitHold(ctx context.Context) {
-	defer l.stopLimit()
-	for ctx.Err() == nil && !l.checkHold() {
-		sleep(ctx, untilCheck(l.holdDeadline()))
+func (g *grant) limitHold(ctx context.Context) {
+	defer g.stopLimit()
+	for ctx.Err() == nil && !g.checkHold() {
+		sleep(ctx, untilCheck(g.holdDeadline()))
 	}
-	if sleep(ctx, holdNotice+l.request.lockDelay); ctx.Err() != nil {
+	if sleep(ctx, holdNotice+g.request.lockDelay); ctx.Err() != nil {
 		return
 	}
-	if l.endGrant(l.lease.ctx); l.hasEnded() {
-		l.lease.remove(l)
-		l.client.blocks.remove(l) // Closing has nothing left to keep for this block.
+	if g.endGrant(g.lease.ctx); g.hasEnded() {
+		g.lease.remove(g)
+		for _, entry := range g.openEntries() {
+			g.client.blocks.remove(entry) // Closing has nothing left to keep for this block.
+		}
 	}
 }

@@ -45,7 +45,7 @@ type lease struct {
 	timer    *time.Timer
 	expected Reason               // The loss if the deadline passes now.
 	loss     Reason               // Empty while the lease is valid.
-	locks    map[uint64]*Lock     // By token: the locks that the program has not released, lost or not.
+	locks    map[uint64]*grant    // By token: the locks that the program has not released, lost or not.
 	requests map[string]*request  // By id: the requests that are open, or whose cancellation is.
 	ended    []endedRequest       // The oldest is the first.
 	gaps     int                  // How often the loss of a grant that is still on its way may have been missed.
@@ -56,7 +56,7 @@ func newLease(ctx context.Context, id uint64, ttl time.Duration, deadline time.T
 	l := &lease{
 		risk: risk{begun: make(chan struct{}), ended: closedChannel},
 		id:   id, ttl: ttl, deadline: deadline, expected: Expired, mustCompare: make(chan struct{}, 1),
-		locks: map[uint64]*Lock{}, requests: map[string]*request{}, early: map[uint64]*pb.Event{},
+		locks: map[uint64]*grant{}, requests: map[string]*request{}, early: map[uint64]*pb.Event{},
 	}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.mu.Lock()
@@ -169,7 +169,7 @@ func (l *lease) onEvents(page *pb.WatchResponse) {
 
 // onGrantEvent handles the end of a grant, or a request to yield. Both can overtake the grant.
 func (l *lease) onGrantEvent(event *pb.Event) {
-	var lock *Lock
+	var lock *grant
 	l.ifValid(func() {
 		if lock = l.locks[event.Token]; lock != nil || len(l.requests) == 0 {
 			return
@@ -211,7 +211,7 @@ func (l *lease) noteEnded(r *request, token uint64) {
 }
 
 // remove returns the number of locks that are left.
-func (l *lease) remove(lock *Lock) int {
+func (l *lease) remove(lock *grant) int {
 	l.noteEnded(lock.request, lock.token)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,7 +221,7 @@ func (l *lease) remove(lock *Lock) int {
 	return len(l.locks)
 }
 
-func (l *lease) isReplaced(lock *Lock) bool {
+func (l *lease) isReplaced(lock *grant) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	current := l.locks[lock.token]
@@ -229,7 +229,7 @@ func (l *lease) isReplaced(lock *Lock) bool {
 }
 
 // known returns the locks and the requests of one moment. A request is only removed after its lock has been added.
-func (l *lease) known() (map[uint64]*Lock, map[string]*request) {
+func (l *lease) known() (map[uint64]*grant, map[string]*request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.locks), maps.Clone(l.requests)

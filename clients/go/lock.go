@@ -1,4 +1,4 @@
-// A granted lock, from the grant until the program releases it.
+// A lock as the program holds it: one entry of a grant, with a context of its own.
 
 package lockmgr
 
@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"log/slog"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,121 +17,32 @@ import (
 
 // A Lock is a grant of one or more locks. It is safe for concurrent use.
 type Lock struct {
-	client       *Client
-	lease        *lease
-	request      *request
-	token        uint64
-	parent, ctx  context.Context
-	cancel       context.CancelCauseFunc
-	unwatch      func() bool
-	stopLimit    context.CancelFunc // Nil without HoldAtMost.
-	witness      *witness           // That of its block, if it has one. The mutex of the blocks guards it.
-	state        atomic.Pointer[lockState]
-	releaseOnce  func() error
-	endOnce      sync.Once
-	takenBy      Reason // The result of endOnce.
-	releaseTrace atomic.Pointer[string]
-	granted      time.Time
-	yieldAsked   chan struct{}
-	yieldRequest atomic.Pointer[YieldRequest]
+	*grant
+	own         *request // Differs from the request of the grant after a re-entrance.
+	parent, ctx context.Context
+	cancel      context.CancelCauseFunc
+	witness     *witness    // That of its block, if it has one. The mutex of the blocks guards it.
+	isReleased  atomic.Bool // Changes only under the mutex of the grant.
+	releaseOnce func() error
 }
 
-// A lockState is never modified, only replaced.
-type lockState struct {
-	phase phase
-	loss  *Error // Nil unless the lock was lost before the program released it.
-}
-
-type phase int
-
-const (
-	held      phase = iota
-	lost            // The program must stop, but the service may still have the grant.
-	gone            // The lock is lost, and the service has ended the grant.
-	releasing       // The program has released the lock, but the service may still have the grant.
-	released        // Neither has it.
-)
-
-// What each event does to a lock. It has no effect in the other phases.
-var (
-	onLoss    = map[phase]phase{held: lost}
-	onEnd     = map[phase]phase{lost: gone, releasing: released} // The service no longer has the grant.
-	onRelease = map[phase]phase{held: releasing, lost: releasing, gone: released}
-)
-
-// advance reports whether the event has changed the phase.
-func (l *Lock) advance(event map[phase]phase, loss *Error) bool {
-	for {
-		before := l.state.Load()
-		next, applies := event[before.phase]
-		if !applies || l.state.CompareAndSwap(before, &lockState{next, cmp.Or(before.loss, loss)}) {
-			return applies
-		}
-	}
-}
-
-func (l *Lock) loss() *Error { return l.state.Load().loss }
-
-func (l *Lock) isReleased() bool { return l.state.Load().phase >= releasing }
-
-func (l *Lock) hasEnded() bool {
-	phase := l.state.Load().phase
-	return phase == gone || phase == released
-}
-
-// isDetached reports whether the program has released the lock without waiting.
-func (l *Lock) isDetached() bool {
-	return l.request.releasesWithoutWaiting && l.isReleased() && l.loss() == nil
-}
-
-// newLock returns nil if the lease is lost. gaps is the count of the lease from before the request was sent.
-func (c *Client) newLock(parent context.Context, r *request, l *lease, token uint64, gaps int) *Lock {
-	lock := &Lock{client: c, lease: l, request: r, token: token, parent: parent, granted: now()}
-	lock.state.Store(&lockState{phase: held})
-	lock.yieldAsked = make(chan struct{})
+func (g *grant) newEntry(parent context.Context, r *request) *Lock {
+	lock := &Lock{grant: g, own: r, parent: parent}
 	lock.ctx, lock.cancel = context.WithCancelCause(context.WithValue(parent, lockKey{}, lock))
 	lock.releaseOnce = sync.OnceValue(lock.release)
-	lock.releaseTrace.Store(r.traceparent)
-	var early *pb.Event
-	var former *Lock
-	loss := l.ifValid(func() {
-		early, former = l.early[token], l.locks[token]
-		l.locks[token] = lock
-		lock.unwatch = context.AfterFunc(l.ctx, lock.check)
-		if r.holdAtMost != 0 {
-			var limited context.Context
-			limited, lock.stopLimit = context.WithCancel(l.ctx)
-			c.goroutines.start(func() { lock.limitHold(limited) })
-		}
-		if l.gaps != gaps {
-			c.goroutines.start(lock.verify)
-		}
-	})
-	if loss != "" {
-		lock.cancel(nil)
-		return nil
-	}
-	c.origins.noteOwn(l.cluster, tokenID(token))
-	if former != nil { // After an old copy, the service can give the token of a grant that it has lost to another one.
-		former.onMissing()
-	}
-	if early != nil {
-		lock.onEvent(early)
-	}
 	return lock
 }
 
-// onEvent handles a request to yield, or the end of the grant. A lock ignores the end after its own release.
-func (l *Lock) onEvent(event *pb.Event) {
-	if event.Kind == pb.EventKind_EVENT_KIND_YIELD_ASKED {
-		l.noteYielding(event.Lock, &pb.Yielding{Reason: event.Text, GraceMs: event.SpanMs})
-		return
-	}
-	l.lose(Forced)
-	l.advance(onEnd, nil)
-}
-
 type lockKey = contextkey.Lock
+
+// locksOf yields the locks that ctx is derived from, the innermost first.
+func locksOf(ctx context.Context) iter.Seq[*Lock] {
+	return func(yield func(*Lock) bool) {
+		for lock, ok := ctx.Value(lockKey{}).(*Lock); ok && yield(lock); {
+			lock, ok = lock.parent.Value(lockKey{}).(*Lock)
+		}
+	}
+}
 
 // Token returns the fencing token of the innermost lock that ctx is derived from, or 0 if there is none.
 func Token(ctx context.Context) uint64 {
@@ -169,24 +80,11 @@ func (c lockContext) Err() error {
 }
 
 func (l *Lock) check() {
-	if reason := l.lease.check(); reason != "" {
-		l.lose(reason)
+	l.grant.check()
+	if loss := l.loss(); loss != nil {
+		l.cancel(loss) // Another goroutine may have noted the loss, and not have reached this entry yet.
 	}
-	l.checkHold()
 	_ = l.parent.Err() // An outer lock may have another lease.
-}
-
-func (l *Lock) lose(reason Reason) { l.fail(lostError(l.request.names, reason)) }
-
-// fail must not be called under the mutex of the lease, because cancelling calls Done of an outer lock.
-func (l *Lock) fail(loss *Error) {
-	isFirst := l.advance(onLoss, loss)
-	if first := l.loss(); first != nil {
-		l.cancel(first)
-	}
-	if isFirst && loss.Reason != Closed {
-		l.client.log(slog.LevelWarn, "lock lost", "locks", l.request.names, "token", l.token, "reason", loss.Reason)
-	}
 }
 
 // Proclaim changes the [Metadata] of the lock, or of each of several locks. It fails with [ErrLost] after a loss, with
@@ -229,25 +127,31 @@ func (l *Lock) proclaim(ctx context.Context, name, text string) *Error {
 // ending returns an error if the lock is no longer held.
 func (l *Lock) ending() *Error {
 	l.check()
-	if s := l.state.Load(); s.loss != nil || s.phase == held {
-		return s.loss
+	if loss := l.loss(); loss != nil || !l.isReleased.Load() {
+		return loss
 	}
 	return newError(ErrNotHeld, "the lock %q was released", l.request.names)
 }
 
 // Release ends the context of the lock, and releases the lock. Its only error is [ErrLost], if the lock was lost
 // before. It waits for the service for at most RequestTimeout, and then continues in the background. Later calls return
-// the same result.
+// the same result. After a re-entrance, the lock stays held until each [Lock] of its grant is released.
 func (l *Lock) Release() error { return l.releaseOnce() }
 
 func (l *Lock) release() error {
 	l.check()
+	l.cancel(nil)
+	if isLast := l.leave(); !isLast {
+		if loss := l.loss(); loss != nil {
+			return loss
+		}
+		return nil
+	}
 	l.unwatch()
 	if l.stopLimit != nil {
 		l.stopLimit()
 	}
-	l.cancel(nil)
-	if l.request.releasesWithoutWaiting && l.releaseWithoutWaiting() {
+	if l.own.releasesWithoutWaiting && l.releaseWithoutWaiting() {
 		return nil
 	}
 	l.advance(onRelease, nil)
@@ -255,67 +159,4 @@ func (l *Lock) release() error {
 		return loss
 	}
 	return nil
-}
-
-func (l *Lock) beginRelease(ctx context.Context) <-chan Reason {
-	taken := make(chan Reason, 1)
-	l.client.goroutines.start(func() {
-		taken <- l.endGrant(ctx)
-		// The program no longer uses the lost lease, so others need not wait until it expires on the service.
-		if l.lease.remove(l) == 0 && l.lease.check() != "" {
-			l.client.revoke(l.lease)
-		}
-	})
-	return taken
-}
-
-// awaitRelease returns the loss, if the lock was lost before its release.
-func (l *Lock) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Error {
-	var reason Reason
-	select {
-	case reason = <-taken:
-	case <-l.lease.ctx.Done():
-	case <-timeout:
-		l.client.log(slog.LevelWarn, "release not confirmed yet", "locks", l.request.names)
-	}
-	// An expiry after the work does no harm, unless the program has gone on as if the lock were released.
-	isPending := l.isDetached() && !l.hasEnded()
-	switch ofLease := l.lease.check(); {
-	case l.loss() != nil:
-		return l.loss()
-	case reason != "":
-		return lostError(l.request.names, reason)
-	case ofLease == Revoked, isPending && (ofLease == Expired || ofLease == Unreachable):
-		return lostError(l.request.names, ofLease)
-	}
-	return nil
-}
-
-// endGrant sends only one release, although the program, the closing and the longest hold may all ask for it.
-func (l *Lock) endGrant(ctx context.Context) Reason {
-	l.endOnce.Do(func() { l.takenBy = l.sendRelease(ctx) })
-	return l.takenBy
-}
-
-// sendRelease returns a reason if another request had already ended the grant.
-func (l *Lock) sendRelease(ctx context.Context) Reason {
-	if l.lease.check() != "" || l.lease.isReplaced(l) {
-		return "" // A release would skip the lock delay, or end a later grant with the same token.
-	}
-	release := &pb.ReleaseRequest{LeaseId: l.lease.id, Token: l.token, RequestId: rand.Text()}
-	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
-	message.Traceparent = l.releaseTrace.Load()
-	response, err := l.client.deliver(ctx, l.lease, message)
-	if err == nil {
-		l.advance(onEnd, nil)
-		if timer := l.client.closing.confirmTimer.Load(); timer != nil {
-			timer.Reset(l.client.confirmTimeout) // E2
-		}
-	} else if l.client.open.Err() == nil && l.lease.check() == "" {
-		l.client.log(slog.LevelWarn, "release rejected", "locks", l.request.names, "error", err)
-	}
-	if response.GetReleased().GetAlreadyReleased() {
-		return Forced
-	}
-	return reasonByEnding[response.GetReleased().GetHow()]
 }

@@ -30,14 +30,18 @@ type request struct {
 	demands                      map[string]demand
 	priority                     int
 	answer                       atomic.Pointer[pb.ServerMessage] // The latest queue position or error.
-	isCampaign                   bool
+	isCampaign, isDetached       bool
+	isBlock                      bool
+	isNested                     bool  // In the locks of its context.
+	isReentrant                  *bool // Nil for the default of the client.
+	ticket                       string
 	traceparent                  *string
 	hasWaitLimit                 bool
 	wait, lockDelay, holdAtLeast time.Duration
 	holdAtMost                   time.Duration // 0 without a limit.
 	metadata, task               string
 	started                      time.Time
-	enclosing                    []*Lock // The innermost first.
+	enclosing                    []*Lock // One for each task, the innermost first.
 	releasesWithoutWaiting       bool
 	onLateLoss                   func(error)
 	earlierReleases              settlement // Nil if they were settled before the next attempt.
@@ -161,6 +165,9 @@ func newRequest(names []string, options []Option) (*request, *Error) {
 	if err == nil && r.holdAtMost != 0 && r.holdAtMost < r.holdAtLeast {
 		err = newError(ErrInvalid, "HoldAtMost (%v) must not be less than HoldAtLeast (%v)", r.holdAtMost, r.holdAtLeast)
 	}
+	if r.ticket != "" {
+		r.hasWaitLimit, r.wait = true, 0 // H3
+	}
 	return r, err
 }
 
@@ -171,6 +178,8 @@ func (r *request) setMode(mode pb.Mode) *Error {
 	r.mode = mode
 	return nil
 }
+
+func (r *request) demandFor(name string) demand { return cmp.Or(r.demands[name], r.demand) }
 
 func (r *request) isTry() bool { return r.hasWaitLimit && r.wait == 0 }
 
@@ -190,9 +199,12 @@ func (r *request) message(l *lease, requestID string) *pb.ClientMessage {
 		Context:       r.task,
 	}
 	for _, name := range r.names {
-		d := cmp.Or(r.demands[name], r.demand)
+		d := r.demandFor(name)
 		demand := &pb.Demand{Lock: name, Mode: d.mode, Permits: uint32(d.permits), Limit: uint32(d.limit)}
 		acquire.Demands = append(acquire.Demands, demand)
+	}
+	if r.ticket != "" {
+		return r.takeOverMessage(l, acquire)
 	}
 	var parties []*pb.PartyId
 	for _, outer := range r.enclosing {

@@ -65,6 +65,7 @@ func (e *Error) mayBeCausedByOwnLock() bool {
 func (l *Lock) releaseWithoutWaiting() bool {
 	c, own := l.client, make(settlement)
 	earlier := c.latestRelease.Swap(&own) // Close waits for this when it sees the next phase.
+	l.skipsWait.Store(true)
 	settle := func() {
 		if earlier != nil {
 			<-*earlier
@@ -99,7 +100,7 @@ func (l *Lock) reportLateLoss(loss *Error) {
 			l.client.log(slog.LevelWarn, "the function of ReleaseWithoutWaiting has panicked", "cause", cause)
 		}
 	}()
-	if l.request.onLateLoss != nil {
-		l.request.onLateLoss(loss)
+	if l.own.onLateLoss != nil {
+		l.own.onLateLoss(loss)
 	}
 }

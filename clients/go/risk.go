@@ -56,7 +56,7 @@ func (r *risk) set(isAtRisk bool) {
 
 func (l *Lock) risk() risk {
 	current := risk{begun: closedChannel}
-	if !l.checkHold() && l.state.Load().phase == held {
+	if !l.checkHold() && l.loss() == nil && !l.isReleased.Load() {
 		l.lease.ifValid(func() { current = l.lease.risk })
 	}
 	return current

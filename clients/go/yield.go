@@ -44,8 +44,8 @@ func YieldRequestOf(ctx context.Context) *YieldRequest {
 	return nil
 }
 
-func (l *Lock) noteYielding(name string, y *pb.Yielding) {
-	if y != nil && l.yieldRequest.Swap(&YieldRequest{name, y.Reason, duration(y.GraceMs)}) == nil {
-		close(l.yieldAsked)
+func (g *grant) noteYielding(name string, y *pb.Yielding) {
+	if y != nil && g.yieldRequest.Swap(&YieldRequest{name, y.Reason, duration(y.GraceMs)}) == nil {
+		close(g.yieldAsked)
 	}
 }

@@ -24,7 +24,7 @@ import (
 type command struct {
 	mode
 	Value, Traceparent                        string
-	Name, Prefix, Profile                     *string
+	Name, Prefix, Profile, Ticket             *string
 	LeaseID                                   *int64 // A negative number becomes too large for the client.
 	AfterRevision                             int64
 	ID, Watch, Lock                           int
@@ -34,7 +34,9 @@ type command struct {
 	TTLMs, ConnectTimeoutMs, RequestTimeoutMs int
 	Names                                     []wanted
 	Priority                                  int
-	LockDelayMs, HoldAtLeastMs, Ms            int
+	Ms, ForMs                                 int
+	LockDelayMs, HoldAtLeastMs                *int
+	Reentrant                                 *bool
 	WaitMs, Inside                            *int
 	HoldAtMostMs, CloseTimeoutMs              *int
 	Metadata                                  any
@@ -119,7 +121,12 @@ func main() {
 		} else if err != nil {
 			log.Fatal(err)
 		}
-		ctx, cancel := context.WithCancel(traced(c.Traceparent))
+		parent := context.Background()
+		if c.Inside != nil {
+			outer, _ := blocks.Load(*c.Inside)
+			parent = outer.(block).ctx
+		}
+		ctx, cancel := context.WithCancel(traced(parent, c.Traceparent))
 		cancels.Store(c.ID, cancel)
 		go func() {
 			r := execute(ctx, c)
@@ -131,8 +138,8 @@ func main() {
 	}
 }
 
-func traced(traceparent string) context.Context {
-	return propagation.TraceContext{}.Extract(context.Background(), propagation.MapCarrier{"traceparent": traceparent})
+func traced(ctx context.Context, traceparent string) context.Context {
+	return propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": traceparent})
 }
 
 func execute(ctx context.Context, c command) response {
@@ -145,6 +152,14 @@ func execute(ctx context.Context, c command) response {
 		return result(err)
 	case "lock":
 		return enter(ctx, c)
+	case "detach":
+		ticket, err := client.Load().AcquireDetached(ctx, c.names(), ms(c.ForMs), options(c)...)
+		if err != nil {
+			return result(err)
+		}
+		return response{"ticket": ticket}
+	case "releaseTicket":
+		return result(client.Load().ReleaseTicket(ctx, *c.Ticket))
 	case "unlock":
 		return result(b.leave())
 	case "cancel", "stop":
@@ -228,6 +243,9 @@ func connect(ctx context.Context, c command) (*lockmgr.Client, error) {
 	if c.CloseAtOnce != nil {
 		options = append(options, lockmgr.CloseAtOnce(*c.CloseAtOnce))
 	}
+	if c.Reentrant != nil {
+		options = append(options, lockmgr.ReentrantByDefault(*c.Reentrant))
+	}
 	if c.Profile != nil {
 		options = append(options, lockmgr.Profile(*c.Profile))
 	}
@@ -261,13 +279,16 @@ func token[T any](c command) (value T) {
 	return value
 }
 
+func (c command) names() (names []string) {
+	for _, lock := range c.Names {
+		names = append(names, lock.Name)
+	}
+	return names
+}
+
 func enter(ctx context.Context, c command) response {
 	if c.HasBrokenCallbacks {
 		isLoggerBroken.Store(true)
-	}
-	var names []string
-	for _, lock := range c.Names {
-		names = append(names, lock.Name)
 	}
 	entered, inside, ended := make(chan context.Context), make(chan func()), make(chan error)
 	stay := func(ctx context.Context) error {
@@ -291,14 +312,14 @@ func enter(ctx context.Context, c command) response {
 		all = append(all, lockmgr.ReleaseWithoutWaiting(func(err error) { lateLoss <- err }))
 	}
 	if c.IsPlain {
-		lock, err := client.Load().AcquireAll(ctx, names, all...)
+		lock, err := client.Load().AcquireAll(ctx, c.names(), all...)
 		if err != nil {
 			return result(err)
 		}
 		blocks.Store(c.ID, block{ctx: lock.Context(), lateLoss: lateLoss, leave: lock.Release})
 		return response{"token": lock.Token()}
 	}
-	go func() { ended <- client.Load().WithLocks(ctx, names, use, all...) }()
+	go func() { ended <- client.Load().WithLocks(ctx, c.names(), use, all...) }()
 	select {
 	case held := <-entered:
 		leave := func() error { close(inside); return <-ended }
@@ -322,10 +343,19 @@ func runWorkers(ctx context.Context, c command) error {
 }
 
 func options(c command) []lockmgr.Option {
-	all := []lockmgr.Option{
-		lockmgr.Priority(c.Priority), lockmgr.LockDelay(ms(c.LockDelayMs)), lockmgr.HoldAtLeast(ms(c.HoldAtLeastMs)),
+	all := slices.Concat([]lockmgr.Option{lockmgr.Priority(c.Priority)}, c.mode.options(), timeLimits(c))
+	if c.LockDelayMs != nil {
+		all = append(all, lockmgr.LockDelay(ms(*c.LockDelayMs)))
 	}
-	all = slices.Concat(all, c.mode.options(), timeLimits(c))
+	if c.HoldAtLeastMs != nil {
+		all = append(all, lockmgr.HoldAtLeast(ms(*c.HoldAtLeastMs)))
+	}
+	if c.Reentrant != nil {
+		all = append(all, lockmgr.Reentrant(*c.Reentrant))
+	}
+	if c.Ticket != nil {
+		all = append(all, lockmgr.Ticket(*c.Ticket))
+	}
 	for _, lock := range c.Names {
 		for _, mode := range lock.mode.options() {
 			all = append(all, lockmgr.For(lock.Name, mode))
