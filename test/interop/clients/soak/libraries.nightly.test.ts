@@ -129,7 +129,10 @@ async function run(world: World, ending: AbortController): Promise<void> {
     await expect(driver.send({ op: "connect", owner: client, ...settings }).response);
   }
   const { signal } = ending;
-  const working = Promise.all([witness(cluster, record, signal), ...members.map((member) => work(member, signal))]);
+  const working = Promise.all([
+    witness(cluster, record, signal),
+    ...members.map((member) => work(member, members, signal)),
+  ]);
   for (const [name, fault] of Object.entries(plan)) {
     const since = performance.now();
     const isServed = ({ client }: Member) => record.holds.some((hold) => hold.client === client && hold.from > since);
@@ -142,12 +145,19 @@ async function run(world: World, ending: AbortController): Promise<void> {
   await Promise.race([working, pause(patienceMs, undefined, { ref: false })]);
   await recordLocks(world);
   const outages = record.excuses.filter(({ client }) => client === undefined);
-  console.log(`${record.calls.length} calls, ${record.holds.length} grants`);
+  const taken = record.holds.filter(({ takenFrom }) => takenFrom !== undefined);
+  const entered = record.holds.filter(({ entryToken }) => entryToken !== undefined);
+  const produced = record.holds.filter(({ token }) => taken.some(({ takenFrom }) => takenFrom === token));
+  console.log(`${record.calls.length} calls, ${record.holds.length} grants, ${taken.length} hand-overs`);
   if (outages.length > 0) console.log(`NOT TESTED: losses after these outages: ${JSON.stringify(outages)}`);
   assert.deepEqual(violationsOf(record), {});
   for (const member of members) {
     const hasLost = record.holds.some(({ lock, lostAt }) => lock === ownLockOf(member) && lostAt !== undefined);
     assert.ok(hasLost, `${member.client} has not noticed that its lease ended while it was stopped`);
+    for (const [what, holds] of Object.entries({ entered, "handed over": produced, "taken over": taken })) {
+      const hasDone = holds.some(({ client }) => client === member.client);
+      assert.ok(hasDone, `${member.client} has ${what} no lock`);
+    }
   }
 }
 

@@ -15,6 +15,14 @@ const call = (change: Partial<Call>) => ({
 });
 const stopped = (client: string) => ({ excuses: [{ client, from: 20, to: 30 }] });
 const never = Number.POSITIVE_INFINITY;
+/** Holds that were too brief for the clock, so that only their tokens count. */
+const brief = (...changes: Partial<Hold>[]) => ({
+  holds: changes.map((change) => ({ ...first, to: -never, ...change })),
+});
+const taken = { takenFrom: 5, token: 8 };
+const deliveries = (...errors: Call["error"][]) => ({
+  calls: errors.flatMap((error) => call({ kind: "take over", ticket: "t", to: 40, error }).calls),
+});
 
 const cases: readonly (readonly [string, Partial<SoakRecord>, string?])[] = [
   ["a writer after a reader", hold({})],
@@ -24,6 +32,17 @@ const cases: readonly (readonly [string, Partial<SoakRecord>, string?])[] = [
   ["a grant that was lost when it came", hold({ from: 9, to: -never, token: 4 })],
   ["a lower token", hold({ token: 4 }), "token"],
   ["a repeated token", hold({ token: 5, isShared: true }), "token"],
+  ["an entry with the same token", hold({ entryToken: 6 })],
+  ["an entry with another token", hold({ entryToken: 7 }), "token of an entry"],
+  ["two tickets that run once", brief({}, taken, { token: 9 }, { takenFrom: 9, token: 10 })],
+  ["a ticket that runs twice", brief(taken, { ...taken, lock: "b", token: 9 }), "ticket ran twice"],
+  ["a worker with the token of its ticket", brief({ ...taken, token: 5 }), "token after a hand-over"],
+  ["a holder between producer and worker", brief(taken, { token: 6 }), "holder during a hand-over"],
+  ["a holder of another lock between them", brief(taken, { token: 6, lock: "b" })],
+  ["a ticket that one worker finds spent", deliveries("NOT_HELD", undefined)],
+  ["a ticket that both find spent", deliveries("NOT_HELD", "NOT_HELD"), "lost ticket"],
+  ["a ticket that a stopped worker has spent", { ...deliveries("NOT_HELD", "NOT_HELD"), ...stopped("java") }],
+  ["a ticket that a failed call has spent", deliveries("NOT_HELD", "NO_QUORUM")],
   ["a loss of a stopped client", { ...hold({ lostAt: 31 }), ...stopped("java") }],
   ["a loss in an outage", { ...hold({ lostAt: 31 }), excuses: [{ from: 20, to: 30 }] }],
   ["a loss while another client is stopped", { ...hold({ lostAt: 31 }), ...stopped("go") }, "needless loss"],

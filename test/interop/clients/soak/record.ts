@@ -19,6 +19,11 @@ const documented = {
   "limited wait": ["WAIT_TIMEOUT", ...outage],
   "cancelled wait": ["ABORTED"],
   try: ["LOCKED", ...outage],
+  enter: ["LOST"],
+  detach: ["WAIT_TIMEOUT", "LOST", ...outage],
+  "cancelled detach": ["ABORTED", "LOST", ...outage],
+  "take over": ["NOT_HELD", ...outage],
+  "release ticket": ["NOT_HELD", "UNKNOWN_OUTCOME", ...outage],
   cancel: [],
   state: [],
   unlock: ["LOST"],
@@ -29,6 +34,7 @@ const documented = {
 export interface Call extends Span {
   readonly client: string;
   readonly kind: keyof typeof documented;
+  readonly ticket?: string | undefined;
   error?: LockErrorCode | undefined;
   message?: string | undefined;
 }
@@ -39,6 +45,10 @@ export interface Hold extends Span {
   readonly lock: string;
   readonly isShared: boolean;
   readonly token: number;
+  /** After a hand-over: the token of the detached grant, which is a hold of its producer. */
+  readonly takenFrom?: number;
+  /** The token that a re-entrant request got inside this hold. */
+  entryToken?: number;
   lostAt?: number;
 }
 
@@ -78,6 +88,18 @@ function hangs(record: SoakRecord, call: Call): boolean {
   );
 }
 
+/** Tokens give the order of grants, so this also finds a holder that was too brief for the clock of the test. */
+const isBetween = (other: Hold, { lock, takenFrom, token }: Hold): boolean =>
+  takenFrom !== undefined && other.lock === lock && takenFrom < other.token && other.token < token;
+
+/** A worker spends a ticket without running only if its call fails in another way, or if it loses its lease. */
+const isRejectedByAll = (record: SoakRecord, { ticket }: Call): boolean =>
+  record.calls
+    .filter((call) => call.ticket === ticket)
+    .every(
+      ({ client, error, from, to }) => error === "NOT_HELD" && !isExcused(record, client, { from: from - ttlMs, to }),
+    );
+
 /** The first violations of each check that fails. */
 export function violationsOf(record: SoakRecord): Record<string, readonly unknown[]> {
   const { calls, holds, locks } = record;
@@ -87,6 +109,14 @@ export function violationsOf(record: SoakRecord): Record<string, readonly unknow
       record,
       (earlier, later) => earlier.token === later.token || (conflict(earlier, later) && earlier.token > later.token),
     ),
+    "token of an entry": holds.filter(({ token, entryToken = token }) => entryToken !== token),
+    "ticket ran twice": pairs(
+      record,
+      ({ takenFrom }, later) => takenFrom !== undefined && takenFrom === later.takenFrom,
+    ),
+    "token after a hand-over": holds.filter(({ token, takenFrom = 0 }) => token <= takenFrom),
+    "holder during a hand-over": holds.filter((taken) => holds.some((other) => isBetween(other, taken))),
+    "lost ticket": calls.filter((call) => call.kind === "take over" && isRejectedByAll(record, call)),
     "needless loss": holds.filter(
       ({ client, lostAt }) => lostAt !== undefined && !isExcused(record, client, { from: lostAt - ttlMs, to: lostAt }),
     ),
