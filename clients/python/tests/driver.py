@@ -42,6 +42,7 @@ def fields(source: object, names: str) -> Json:
 def connect_options(command: Json) -> Json:
     files = options(command, "ca_file cert_file key_file")
     known = "endpoints profile owner ttl request_timeout token token_file follow_leader close_timeout close_at_once"
+    known += " reentrant"
     given = options(command, known if command.get("isLazy") else f"{known} connect_timeout")
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 
@@ -79,7 +80,7 @@ def lock_options(command: Json) -> Json:
         logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
     known = "shared limit permits wait priority lock_delay hold_at_least hold_at_most metadata wait_for_release"
-    return {"names": names, **options(command, known)}
+    return {"names": names, **options(command, f"{known} reentrant ticket")}
 
 
 def watch_options(command: Json) -> Json:
@@ -143,14 +144,17 @@ class Threads:
     def __init__(self) -> None:
         self.cancels: dict[int, Event] = {}
         self.locks: dict[int, lockmgr.Lock] = {}
-        self.blocks: dict[int, tuple[SimpleQueue[Future[None] | None], Future[Json]]] = {}
-        """A future makes the block call `close`, and None ends it."""
+        self.blocks: dict[int, tuple[SimpleQueue[Json | None], Future[Json]]] = {}
+        """A block runs the commands in its queue, and None ends it."""
         self.watches: dict[int, lockmgr.Watch[Any]] = {}
 
     def run(self) -> None:
         for command in map(json.loads, sys.stdin):
             self.cancels[command["id"]] = Event()
-            Thread(target=self.respond, args=[command]).start()
+            if "inside" in command:
+                self.blocks[command["inside"]][0].put(command)
+            else:
+                Thread(target=self.respond, args=[command]).start()
 
     def respond(self, command: Json) -> None:
         try:
@@ -192,9 +196,13 @@ class Threads:
                     self.run_workers(command)
                     self.locks[number], self.blocks[number] = lock, (SimpleQueue(), Future())
                     write(command, {"token": lock.token})
-                    while closed := self.blocks[number][0].get():
-                        self.client.close()
-                        closed.set_result(None)
+                    while inner := self.blocks[number][0].get():
+                        self.respond(inner)
+            case "detach":
+                given = {"ttl": command["forMs"] / 1000, **lock_options(command)}
+                return {"ticket": self.client.acquire_detached(cancel=self.cancels[number], **given)}
+            case "releaseTicket":
+                self.client.release_ticket(command["ticket"])
             case "unlock" if command["lock"] not in self.blocks:
                 self.locks[command["lock"]].release()
             case "unlock":
@@ -243,9 +251,6 @@ class Threads:
                 return shown(self.client.verify(command["name"], command["token"]))
             case "block":
                 keep_busy(command)
-            case "close" if "inside" in command:
-                self.blocks[command["inside"]][0].put(closed := Future())
-                closed.result()
             case "close":
                 self.client.close()
             case unknown:
@@ -257,20 +262,25 @@ class Tasks:
     client: lockmgr.AsyncClient
 
     def __init__(self) -> None:
-        self.tasks: dict[int, asyncio.Task[Json]] = {}
+        self.tasks: dict[int, asyncio.Task[None]] = {}
+        self.results: dict[int, asyncio.Future[Json]] = {}
         self.locks: dict[int, lockmgr.AsyncLock] = {}
-        self.blocks: dict[int, asyncio.Queue[asyncio.Event | None]] = {}
-        """An event makes the block call `close`, and None ends it."""
+        self.blocks: dict[int, asyncio.Queue[Json | None]] = {}
+        """A block runs the commands in its queue, and None ends it."""
         self.watches: dict[int, lockmgr.AsyncWatch[Any]] = {}
 
     async def run(self) -> None:
         async with asyncio.TaskGroup() as tasks:
             while line := await asyncio.to_thread(sys.stdin.readline):
                 command = json.loads(line)
-                self.tasks[command["id"]] = tasks.create_task(self.respond(command))
+                if "inside" in command:
+                    self.blocks[command["inside"]].put_nowait(command)
+                else:
+                    self.tasks[command["id"]] = tasks.create_task(self.respond(command))
             os._exit(0)
 
-    async def respond(self, command: Json) -> Json:
+    async def respond(self, command: Json) -> None:
+        result = self.results[command["id"]] = asyncio.Future()
         try:
             with traced(command):
                 response = await self.execute(command)
@@ -280,7 +290,7 @@ class Tasks:
             response = {"error": "ABORTED"}
         if command["id"] not in self.blocks:
             write(command, response)
-        return response
+        result.set_result(response)
 
     async def run_workers(self, command: Json) -> None:
         async def work(name: str) -> None:
@@ -290,12 +300,11 @@ class Tasks:
         if workers := command.get("workers"):
             await asyncio.gather(*(work(workers["name"]) for _ in range(workers["count"])))
 
-    async def stay_in_block(self, steps: asyncio.Queue[asyncio.Event | None]) -> None:
+    async def stay_in_block(self, steps: asyncio.Queue[Json | None]) -> None:
         while True:
             with suppress(asyncio.CancelledError):  # A loss cancels the block, but only the scenario ends it.
-                while closed := await steps.get():
-                    await self.client.close()
-                    closed.set()
+                while inner := await steps.get():
+                    await self.respond(inner)
                 return
 
     async def execute(self, command: Json) -> Json:
@@ -317,11 +326,17 @@ class Tasks:
                     self.locks[number], self.blocks[number] = lock, asyncio.Queue()
                     write(command, {"token": lock.token})
                     await self.stay_in_block(self.blocks[number])
+            case "detach":
+                return {
+                    "ticket": await self.client.acquire_detached(ttl=command["forMs"] / 1000, **lock_options(command))
+                }
+            case "releaseTicket":
+                await self.client.release_ticket(command["ticket"])
             case "unlock" if command["lock"] not in self.blocks:
                 await self.locks[command["lock"]].release()
             case "unlock":
                 self.blocks[command["lock"]].put_nowait(None)
-                return await self.tasks[command["lock"]]
+                return await self.results[command["lock"]]
             case "cancel":
                 if command["lock"] not in self.locks:
                     self.tasks[command["lock"]].cancel()
@@ -364,9 +379,6 @@ class Tasks:
                 return shown(await self.client.verify(command["name"], command["token"]))
             case "block":
                 keep_busy(command)
-            case "close" if "inside" in command:
-                self.blocks[command["inside"]].put_nowait(closed := asyncio.Event())
-                await closed.wait()
             case "close":
                 await self.client.close()
             case unknown:

@@ -12,7 +12,7 @@ from test_client import ENDPOINTS, LONG_TTL, PATIENCE, Case, until
 
 import lockmgr
 from lockmgr._clock import now
-from lockmgr._link import Call
+from lockmgr._link import Entry
 
 PATIENT: lockmgr.ClientOptions = {"ttl": LONG_TTL, "request_timeout": PATIENCE, "close_timeout": LONG_TTL}
 
@@ -160,13 +160,13 @@ class Closing(Case, unittest.IsolatedAsyncioTestCase):
             await task
 
     def test_a_block_that_closing_overtakes_leaves_no_minimum_hold(self) -> None:
-        client, enter = self.connect(), Call.enter_block
+        client, enter = self.connect(), Entry.enter_block
 
-        def close_and_enter(call: Call) -> None:
+        def close_and_enter(entry: Entry) -> None:
             client.close()
-            enter(call)
+            enter(entry)
 
-        with patch.object(Call, "enter_block", close_and_enter), self.raises("LOST"):
+        with patch.object(Entry, "enter_block", close_and_enter), self.raises("LOST"):
             with client.lock(self.name, hold_at_least=LONG_TTL):
                 self.fail("the block runs after the loss")
         self.assertFalse(self.connect().check(self.name).delays)

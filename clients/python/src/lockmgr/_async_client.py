@@ -11,6 +11,7 @@ from ._base_client import (
     checked_settings,
     is_unavailable,
     observe_command,
+    release_ticket_command,
     verify_command,
     watch_command,
 )
@@ -19,6 +20,7 @@ from ._errors import LockError
 from ._link import Call
 from ._lock import AsyncLeadership, AsyncLock
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
+from ._request import DetachedRequest
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import AsyncWatch
 
@@ -71,13 +73,14 @@ def connect_async(
     close_timeout: float = 10,
     close_at_once: bool | None = None,
     profile: File | None = None,
+    reentrant: bool = False,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
     async def connect() -> AsyncClient:
         settings = settings_in(
             endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
-            cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile,
+            cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile, reentrant,
         )  # fmt: skip
         client = AsyncClient(settings)
         link = client._current_link()
@@ -139,6 +142,20 @@ class AsyncClient(BaseClient):
             if is_unavailable(error):
                 return None
             raise
+
+    async def acquire_detached(
+        self, names: Names, ttl: float, *, wait: float | None = None, **options: Unpack[LockOptions]
+    ) -> str:
+        """Acquires the locks for `ttl` seconds, also beyond `close`, and returns the `ticket` that takes them over.
+
+        It waits as `acquire` does. With `wait=0`, it raises LOCKED instead.
+        """
+        with DetachedRequest(self._settings, self._current_link, names, ttl, wait, options) as request:
+            return str((await request.wait_async()).call.result()["ticket"])
+
+    async def release_ticket(self, ticket: str) -> None:
+        """Releases the locks of `acquire_detached`. Raises NOT_HELD if the ticket is spent."""
+        await self._new_call().run_async(**release_ticket_command(ticket))
 
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]

@@ -11,7 +11,7 @@ from . import _options as check
 from ._credentials import check_credentials
 from ._decorators import AnyLock
 from ._errors import LockError
-from ._link import Call, Link
+from ._link import Call, Entry, Link
 from ._lock import AsyncLock
 from ._options import CampaignOptions, ClientOptions, LockOptions, Metadata, Names, Settings
 from ._request import Request
@@ -33,17 +33,17 @@ class BaseClient:
         return self._settings.wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
     def _request(self, names: Names, wait: float | None, options: LockOptions, *, is_block: bool = False) -> Request:
-        return Request(id(self), self._new_call, names, wait, options, is_block=is_block)
+        return Request(self._settings, self._current_link, names, wait, options, is_block=is_block)
 
     def _candidacy(self, name: str, value: Metadata, wait: float | None, options: CampaignOptions) -> Request:
         check.require_known(options, CampaignOptions)
         terms = cast(LockOptions, {**options, "metadata": check.metadata_in(value, "value")})
-        return Request(id(self), self._new_call, check.name_in(name), wait, terms, is_election=True)
+        return Request(self._settings, self._current_link, check.name_in(name), wait, terms, is_election=True)
 
     @asynccontextmanager
     async def _async_block(
         self,
-        view: Callable[[Call], AnyLock],
+        view: Callable[[Entry], AnyLock],
         names: Names,
         wait: float | None,
         options: LockOptions,
@@ -51,9 +51,9 @@ class BaseClient:
     ) -> AsyncIterator[AnyLock]:
         waits = self._waits_for_release(wait_for_release)
         with self._request(names, wait, options, is_block=True) as request:
-            call = await request.wait_async()
-            async with AsyncLock(call, waits):
-                yield view(call)
+            entry = await request.wait_async()
+            async with AsyncLock(entry, waits):
+                yield view(entry)
 
     def _last_link(self) -> Link | None:
         """Refuses all further calls."""
@@ -98,6 +98,10 @@ def check_command(name: str) -> dict[str, Any]:
 
 def verify_command(name: str, token: int) -> dict[str, Any]:
     return {"type": "verify", "lock": check.name_in(name), "token": check.id_in("token", token)}
+
+
+def release_ticket_command(ticket: str) -> dict[str, Any]:
+    return {"type": "release_ticket", "ticket": check.ticket_in(ticket)}
 
 
 def watch_command(prefix: str | None, lock: str | None, lease_id: int | None, after_revision: int) -> dict[str, Any]:

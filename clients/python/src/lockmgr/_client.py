@@ -10,6 +10,7 @@ from ._base_client import (
     checked_settings,
     is_unavailable,
     observe_command,
+    release_ticket_command,
     verify_command,
     watch_command,
 )
@@ -18,6 +19,7 @@ from ._errors import LockError
 from ._green import current_hub
 from ._lock import Leadership, Lock
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
+from ._request import DetachedRequest
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
 from ._watch import Watch
 
@@ -39,17 +41,18 @@ def connect(
     close_timeout: float = 10,
     close_at_once: bool | None = None,
     profile: File | None = None,
+    reentrant: bool = False,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
     `profile` is a folder of `lockmgr add-principal`. It gives the endpoints and the credentials that are not set.
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
     With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
-    region of its node.
+    region of its node. `reentrant` is the default for the option of that name.
     """
     settings = settings_in(
         endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
-        cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile,
+        cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile, reentrant,
     )  # fmt: skip
     client = Client(settings)
     try:
@@ -119,6 +122,20 @@ class Client(BaseClient):
             if is_unavailable(error):
                 return None
             raise
+
+    def acquire_detached(
+        self, names: Names, ttl: float, *, wait: float | None = None, **options: Unpack[LockOptions]
+    ) -> str:
+        """Acquires the locks for `ttl` seconds, also beyond `close`, and returns the `ticket` that takes them over.
+
+        It waits as `acquire` does. With `wait=0`, it raises LOCKED instead.
+        """
+        with DetachedRequest(self._settings, self._current_link, names, ttl, wait, options) as request:
+            return str(request.wait().call.result()["ticket"])
+
+    def release_ticket(self, ticket: str) -> None:
+        """Releases the locks of `acquire_detached`. Raises NOT_HELD if the ticket is spent."""
+        self._new_call().run(**release_ticket_command(ticket))
 
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]

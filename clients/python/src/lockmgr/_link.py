@@ -36,7 +36,7 @@ Result = TypeVar("Result")
 
 _logger = logging.getLogger("lockmgr")
 _links: set["Link"] = set()
-_enclosing: ContextVar[tuple["Call", ...]] = ContextVar("lockmgr-blocks", default=())
+_enclosing: ContextVar[tuple["Entry", ...]] = ContextVar("lockmgr-blocks", default=())
 """The blocks around the running code. Tasks and callbacks inherit them, because their block may wait for them."""
 _numbers = itertools.count()
 _STAGES = {"granted": 1, "asked": 2, "ended": 3, "sent": 4, "done": 5}
@@ -58,8 +58,8 @@ class Call:
         self.link, self.number = link, next(_numbers)
         self.granted, self.asked, self.ended, self.sent, self.done = Stage(), Stage(), Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
-        self.party: Party
-        """Set before the program gets the grant."""
+        self.terms: dict[str, Any]
+        """What was requested. Set before the program gets the grant."""
         self.is_detached = False
         """Whether the program has released the grant without waiting for the response."""
         self.is_seen = False
@@ -68,10 +68,8 @@ class Call:
         """The first entry counts. Unlike a mutex, appending is safe in signal handlers and after a fork."""
         self.is_overdue = False
         """Whether the grant was lost to its longest hold."""
-        self.threads: list[int] = []
-        """The native threads that have entered a block with the grant. Empty after its release."""
-        self.has_closed = False
-        """Whether its block has called `close`."""
+        self.entries: set[Entry] = set()
+        """The uses of the grant that have not ended."""
 
     def __enter__(self) -> Self:
         return self
@@ -100,10 +98,11 @@ class Call:
             raise LockError(*message["error"])
         return message
 
-    def enter_block(self) -> None:
-        """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
-        _enclosing.set((*(call for call in _enclosing.get() if call.threads), self))
-        self.threads.append(get_native_id())
+    def blocks(self) -> list["Entry"]:
+        return [entry for entry in self.entries.copy() if entry.threads]
+
+    def is_seen_at_close(self) -> bool:
+        return self.is_seen
 
     def deadline(self) -> tuple[float, Cause]:
         grant = self.granted.message
@@ -128,12 +127,51 @@ class Call:
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
         self.endings.append("released")
-        self.threads = []
+        self.entries.clear()
         self.link.send(
             type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
         )
         self.asked.reach({"type": "ended"})
         self.ended.reach({"type": "ended"})
+
+
+class Entry:
+    """One use of a grant: by the request that has got it, or by a re-entrant one. The last one releases it (N2)."""
+
+    def __init__(self, call: Call, party: Party) -> None:
+        self.call, self.party = call, party
+        self.endings = call.endings
+        """Those of the grant, unless this entry has ended before it."""
+        self.threads: list[int] = []
+        """The native threads that have entered a block with it."""
+        self.has_closed = False
+        """Whether its block has called `close`."""
+
+    @property
+    def is_open(self) -> bool:
+        return self in self.call.entries
+
+    def enter_block(self) -> None:
+        """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
+        _enclosing.set((*(entry for entry in _enclosing.get() if entry.is_open), self))
+        self.threads.append(get_native_id())
+
+    def end(self, traceparent: str | None = None, *, is_detached: bool = False) -> bool:
+        """Returns whether this ends the grant. May be repeated."""
+        call = self.call
+        call.entries.discard(self)
+        if call.entries and call.link.error and not call.blocks():  # Closing keeps a grant only for blocks (E3).
+            call.lose("closed")
+        elif call.entries:
+            self.endings = self.endings[:1] or ["released"]
+            call.asked.reach({})  # An empty message only wakes the waiters.
+            call.ended.reach({})
+            if any(entry.has_closed for entry in call.blocks()):
+                call.link.send_close()
+            return False
+        call.is_detached |= is_detached
+        call.end(traceparent)
+        return True
 
 
 class Link:
@@ -196,22 +234,28 @@ class Link:
 
     def blocks(self) -> list[Call]:
         """The grants that closing keeps until their blocks end."""
-        return [] if self.settings.close_at_once else [call for call in self._calls.copy().values() if call.threads]
+        return [] if self.settings.close_at_once else [call for call in self._calls.copy().values() if call.blocks()]
 
     def close(self, *, blocks_thread: bool = False) -> Stage:
         """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
-        seen = [number for number, call in self._calls.copy().items() if call.is_seen]
-        blocks, enclosing = self.blocks(), []
-        for call in blocks:
+        goal = self._finished
+        for call in self.blocks():
             deadline, cause = call.deadline()
             call.lose("closed" if now() < deadline else cause)
-            if call in _enclosing.get() or (blocks_thread and get_native_id() in call.threads):
-                call.has_closed = True
-                enclosing.append(call.number)
+            for entry in call.blocks():
+                if entry in _enclosing.get() or (blocks_thread and get_native_id() in entry.threads):
+                    entry.has_closed, goal = True, self._others_closed
+        self.send_close()
+        return goal
+
+    def send_close(self) -> None:
+        """Is repeated when `close` has one block less to wait for, although its grant stays (E5)."""
+        seen = [number for number, call in self._calls.copy().items() if call.is_seen_at_close()]
+        blocks = self.blocks()
+        enclosing = [call.number for call in blocks if all(entry.has_closed for entry in call.blocks())]
         self.send(type="close", seen=seen, blocks=[call.number for call in blocks], enclosing=enclosing)
-        return self._others_closed if enclosing else self._finished
 
     def abandon(self) -> None:
         """The program has dropped its client. Locks are never taken from it, so the link closes after the last one."""
@@ -371,8 +415,9 @@ def _close_all() -> None:
     for link in links:
         link.close()
         for call in link.blocks():
-            if set(call.threads) == {get_native_id()}:  # Its generator, task or greenlet will not continue.
-                call.end()
+            for entry in call.blocks():
+                if set(entry.threads) == {get_native_id()}:  # Its generator, task or greenlet will not continue.
+                    entry.end()
     for link in links:
         link.join(Stage.wait_natively)  # Other greenlets shall not continue without their locks.
 

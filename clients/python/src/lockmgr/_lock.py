@@ -10,7 +10,7 @@ from typing import Any, Literal, Self
 from ._blocks import enter
 from ._clock import RESUME_CHECK, now
 from ._errors import Ending, LockError, LossReason
-from ._link import Call
+from ._link import Call, Entry
 from ._options import Metadata, metadata_in
 from ._trace import traceparent
 from ._views import YieldRequest
@@ -30,8 +30,9 @@ _EXPLANATIONS: dict[LossReason, str] = {
 class BaseLock:
     """The members of a lock that never wait."""
 
-    def __init__(self, call: Call, waits_for_release: bool = True) -> None:
+    def __init__(self, entry: Entry, waits_for_release: bool = True) -> None:
         self._waits_for_release = waits_for_release
+        self._entry, call = entry, entry.call
         grant = call.result()
         self.names: tuple[str, ...] = tuple(grant["names"])
         self.name = self.names[0]
@@ -42,7 +43,6 @@ class BaseLock:
         self._metadata: str = grant["metadata"]
         self._call = call
         self._risk_margin = call.link.settings.ttl / 3
-        self._endings = call.endings
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {', '.join(map(repr, self.names))} token={self.token} {self.state}>"
@@ -50,7 +50,7 @@ class BaseLock:
     @property
     def remaining(self) -> float:
         """The seconds until the lock is lost unless it is renewed; 0 if it has ended."""
-        if self._endings:
+        if self._entry.endings:
             return 0
         deadline, reason = self._call.deadline()
         while (remaining := deadline - now()) <= 0:
@@ -60,7 +60,7 @@ class BaseLock:
                 break
         if remaining <= 0 or self._call.link.error:
             self._call.lose(reason if remaining <= 0 else "closed")
-        return 0 if self._endings else remaining
+        return 0 if self._entry.endings else remaining
 
     @property
     def state(self) -> Literal["held", "at-risk", "lost", "released"]:
@@ -73,7 +73,7 @@ class BaseLock:
     @property
     def loss_reason(self) -> LossReason | None:
         """Why the lock was lost; None if it is held or released."""
-        ending = None if self.remaining else self._endings[0]
+        ending = None if self.remaining else self._entry.endings[0]
         return None if ending == "released" else ending
 
     @property
@@ -106,18 +106,18 @@ class BaseLock:
 
     def _enter_block(self) -> bool:
         """Returns whether the block may run. If closing has overtaken it, an unseen grant stays unseen (E3)."""
-        self._call.enter_block()
+        self._entry.enter_block()
         was_seen, self._call.is_seen = self._call.is_seen, True
         if self.remaining:
-            if self._call.party.is_block or not self._call.link.settings.only_lock_blocks:
-                enter(self, self._call.party)
+            if self._entry.party.is_block or not self._call.link.settings.only_lock_blocks:
+                enter(self)
             return True
         self._call.is_seen = was_seen or self.loss_reason != "closed"
         return False
 
     def _finishes_closing(self) -> bool:
         """A `close` inside a block has returned early, so the end of the last block waits in its place."""
-        return self._call.has_closed and not self._call.link.blocks()
+        return self._entry.has_closed and not self._call.link.blocks()
 
     def _sleeps(self, timeout: float | None, *, until_risk: bool = False) -> Iterator[float]:
         """How long to sleep before each next look at the clock, until the lock has ended or the timeout is over."""
@@ -126,11 +126,9 @@ class BaseLock:
             yield min(seconds, RESUME_CHECK)
 
     def _begin_release(self, *, is_detached: bool = False) -> float:
+        """Returns how long to wait for the service."""
         remaining = self.remaining
-        if remaining and is_detached:
-            self._call.is_detached = True
-        self._call.end(traceparent())
-        return remaining
+        return remaining if self._entry.end(traceparent(), is_detached=is_detached and remaining > 0) else 0
 
     def _raise_after_block(self) -> None:
         """A loss that an unawaited release reveals is no error of the block, even if the response is already here."""
@@ -174,8 +172,8 @@ class Lock(BaseLock):
     def release(self) -> Ending:
         """Releases the lock, and returns how it ended. Waits for the service at most until the lock's deadline."""
         if seconds := self._begin_release():
-            self._endings[0] = self._call.done.wait(seconds).get("ending", "released")
-        return self._endings[0]
+            self._entry.endings[0] = self._call.done.wait(seconds).get("ending", "released")
+        return self._entry.endings[0]
 
     def __enter__(self) -> Self:
         if not self._enter_block():
@@ -197,8 +195,8 @@ class Lock(BaseLock):
 class AsyncLock(BaseLock):
     """As `Lock`, for asyncio. `async with` releases it. If it is lost, that cancels the block and raises LOST."""
 
-    def __init__(self, call: Call, waits_for_release: bool = True) -> None:
-        super().__init__(call, waits_for_release)
+    def __init__(self, entry: Entry, waits_for_release: bool = True) -> None:
+        super().__init__(entry, waits_for_release)
         self._blocks: dict[object, list[_Interruption]] = {}
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
@@ -229,8 +227,8 @@ class AsyncLock(BaseLock):
     async def release(self) -> Ending:
         """Releases the lock, and returns how it ended. A cancellation ends only the wait for the service."""
         if seconds := self._begin_release():
-            self._endings[0] = (await self._call.done.wait_async(seconds)).get("ending", "released")
-        return self._endings[0]
+            self._entry.endings[0] = (await self._call.done.wait_async(seconds)).get("ending", "released")
+        return self._entry.endings[0]
 
     async def __aenter__(self) -> Self:
         try:

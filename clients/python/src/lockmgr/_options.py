@@ -69,6 +69,10 @@ class LockOptions(CampaignOptions, total=False):
     """How many permits of the semaphore to take. Default: 1."""
     metadata: Metadata
     """A text or key-value pairs that other clients can see."""
+    reentrant: bool
+    """Enters at once if an enclosing block of this task holds the locks. Default: the setting of the client."""
+    ticket: str
+    """Takes over the locks of `acquire_detached`, and never waits. A ticket works once, and then raises NOT_HELD."""
 
 
 class ClientOptions(TypedDict, total=False):
@@ -87,6 +91,7 @@ class ClientOptions(TypedDict, total=False):
     close_timeout: float
     close_at_once: bool | None
     profile: File | None
+    reentrant: bool
 
 
 @dataclass(frozen=True)
@@ -107,6 +112,7 @@ class Settings:
     wait_for_release: bool
     close_timeout: float
     close_at_once: bool
+    reentrant: bool
     only_lock_blocks: bool
     """Whether a `with` on the result of `acquire` or `campaign` is no block for deadlocks."""
 
@@ -147,6 +153,10 @@ def bool_in(what: str, value: bool) -> bool:
 
 def name_in(name: str) -> str:
     return text_in("the lock name", name, 1, 512)
+
+
+def ticket_in(ticket: str) -> str:
+    return text_in("ticket", ticket, 1, 64)
 
 
 def id_in(what: str, value: int, least: int = 0) -> int:
@@ -199,6 +209,7 @@ def settings_in(
     close_timeout: float = 10,
     close_at_once: bool | None = None,
     profile: File | None = None,
+    reentrant: bool = False,
 ) -> Settings:
     profile_endpoints, profile_files = ("", {}) if profile is None else read_profile(profile)
     if token is not None:
@@ -230,6 +241,7 @@ def settings_in(
             if close_at_once is None
             else bool_in("close_at_once", close_at_once)
         ),
+        reentrant=bool_in("reentrant", reentrant),
         only_lock_blocks=_flag_variable("LOCKMGR_ONLY_LOCK_BLOCKS"),
     )
 
@@ -250,7 +262,7 @@ def require_known(options: Mapping[str, object], kind: type) -> None:
 
 
 def request_in(names: Names, options: LockOptions, context: str) -> dict[str, Any]:
-    """Returns the fields of an AcquireRequest that do not depend on the lease or the time."""
+    """Returns the fields of an AcquireRequest or a TakeOverRequest that do not depend on the lease or the time."""
     require_known(options, LockOptions)
     # gevent replaces the class, so an event from before its patch has another one than an event from after it.
     is_event = "cancel" not in options or callable(getattr(options["cancel"], "is_set", None))
@@ -264,9 +276,10 @@ def request_in(names: Names, options: LockOptions, context: str) -> dict[str, An
     locks = [demand["lock"] for demand in demands]
     for lock in locks:
         require(locks.count(lock) == 1, f"lock {lock!r} is listed twice")
+    priority = whole_in("priority", options.get("priority", 0), 0, 9)
     return {
         "demands": demands,
-        "priority": whole_in("priority", options.get("priority", 0), 0, 9),
+        **({"ticket": ticket_in(options["ticket"])} if "ticket" in options else {"priority": priority}),
         "lock_delay_ms": math.ceil(1000 * seconds_in("lock_delay", options.get("lock_delay", 0), most=3600)),
         "hold_at_least_ms": math.ceil(1000 * seconds_in("hold_at_least", options.get("hold_at_least", 0))),
         "metadata": metadata_in(options.get("metadata", "")),

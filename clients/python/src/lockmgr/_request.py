@@ -1,23 +1,34 @@
 """A request for locks in the program, which waits for the keeper."""
 
+import math
 from collections.abc import Callable
-from typing import Self
+from typing import Any, Self
 
-from ._blocks import place_request
+from ._blocks import current_task, enclosing_locks, place_request
 from ._clock import now
 from ._errors import LockError
-from ._link import Call
+from ._link import Call, Entry, Link
 from ._lock import BaseLock
-from ._options import LockOptions, Names, longest_hold_in, request_in, require, seconds_in
+from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in
+
+_FIXED_TERMS = {
+    "lock_delay": "lock_delay_ms",
+    "hold_at_least": "hold_at_least_ms",
+    "hold_at_most": "hold_at_most",
+    "metadata": "metadata",
+}
+"""The options that an entry cannot change (N4), and their fields."""
 
 
 class Request:
     """`with` undoes the request on any exception, such as KeyboardInterrupt or CancelledError."""
 
+    _new_call: type[Call] = Call
+
     def __init__(
         self,
-        client: int,
-        new_call: Callable[[], Call],
+        settings: Settings,
+        link: Callable[[], Link],
         names: Names,
         wait: float | None,
         options: LockOptions,
@@ -25,63 +36,142 @@ class Request:
         is_block: bool = False,
         is_election: bool = False,
     ) -> None:
-        self._party, within = place_request(client, options.get("context"), is_block=is_block)
+        self._party, within = place_request(id(settings), options.get("context"), is_block=is_block)
         self._fields = request_in(names, options, self._party.context)
-        if within:
+        if within and "ticket" not in options:
             self._fields["within"] = {"parties": within}
-        self._hold_at_most = longest_hold_in(options)
+        self._times = {"hold_at_most": longest_hold_in(options)}
         if is_election:
             self._fields["election"] = True
         self._wait = None if wait is None else seconds_in("wait", wait)
         self._wait_end = now() + (wait or 0)
         self._cancel = options.get("cancel")
-        self._new_call = new_call
-        self._call = new_call()
+        self._may_enter = bool_in("reentrant", options.get("reentrant", settings.reentrant)) and not is_election
+        if "ticket" in options:
+            self._wait, self._may_enter = 0, False
+        self._options, self._link = options, link
+        self._entry: Entry | None = None
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        if error_type:
-            self._call.end()
+        if error_type and self._entry:
+            self._entry.end()
 
-    def wait(self) -> Call:
-        """Returns the call that has the grant."""
+    def wait(self) -> Entry:
+        if entry := self._enter():
+            return entry
         while True:
-            self._send()
-            while self._cancel and not self._call.granted.message:
+            entry = self._send()
+            while self._cancel and not entry.call.granted.message:
                 if self._cancel.is_set():
                     raise LockError("ABORTED", f"the request for {self._fields['demands'][0]['lock']!r} was cancelled")
-                self._call.granted.wait(0.05)  # An Event has no callbacks.
-            if self._accept():
-                return self._call
+                entry.call.granted.wait(0.05)  # An Event has no callbacks.
+            if self._accept(entry):
+                return entry
 
-    async def wait_async(self) -> Call:
+    async def wait_async(self) -> Entry:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
+        if entry := self._enter():
+            return entry
         while True:
-            self._send()
-            await self._call.granted.wait_async()
-            if self._accept():
-                return self._call
+            entry = self._send()
+            await entry.call.granted.wait_async()
+            if self._accept(entry):
+                return entry
 
-    def _send(self) -> None:
-        self._call.link.start(
-            self._call, type="acquire", request=self._fields, wait=self._wait, hold_at_most=self._hold_at_most
-        )
+    def _enter(self) -> Entry | None:
+        """Enters an enclosing grant that covers the request (N1)."""
+        if not self._may_enter:
+            return None
+        for outer in enclosing_locks(self._party, is_named=self._options.get("context") is not None):
+            call, party, terms = outer._call, outer._entry.party, self._fields | self._times
+            if not all(any(_covers(held, one) for held in call.terms["demands"]) for one in terms["demands"]):
+                continue
+            changed = [
+                option
+                for option, key in _FIXED_TERMS.items()
+                if option in self._options and terms[key] != call.terms[key]
+            ]
+            require(not changed, f"a re-entrant request cannot change {', '.join(changed)} of the held {outer.name!r}")
+            task = None if party.task is None else current_task()
+            self._entry = Entry(call, party._replace(task=task, is_block=party.is_block and self._party.is_block))
+            # Before the checks. So a thread that ends the outer entry either sees this one, or is seen here.
+            call.entries.add(self._entry)
+            if outer.lost:
+                self._link()  # Raises CLOSED.
+                outer.raise_if_lost()
+            if outer._entry.is_open:
+                return self._entry
+            self._entry.end()
+        return None
 
-    def _accept(self) -> bool:
+    def _send(self) -> Entry:
+        call = self._new_call(self._link())
+        self._entry, call.terms = Entry(call, self._party), self._fields | self._times
+        call.entries.add(self._entry)
+        call.link.start(call, type="acquire", request=self._fields, wait=self._wait, **self._times)
+        return self._entry
+
+    def _accept(self, entry: Entry) -> bool:
         """Prepares a retry if the lease was lost before the program saw the grant, for example while it was stopped."""
-        self._call.party = self._party
-        lock = BaseLock(self._call)
+        call, lock = entry.call, BaseLock(entry)
         # Before the check, because another thread may close the client directly after it. A block has its own check.
-        self._call.is_seen = not self._party.is_block
-        if (reason := lock.loss_reason) is None or self._call.is_overdue:
+        call.is_seen = not self._party.is_block
+        if (reason := lock.loss_reason) is None or call.is_overdue:
             return True
-        self._call.is_seen = False
+        call.is_seen = False
         if reason == "forced":
             lock.raise_if_lost()
-        self._call.end()
-        self._call = self._new_call()
+        call.end()
         if self._wait:
             self._wait = max(self._wait_end - now(), 0.001)
         return False
+
+
+class _TicketCall(Call):
+    """Either the program gets the ticket, or closing undoes the call (H2). The first ending decides."""
+
+    def is_seen_at_close(self) -> bool:
+        self.lose("closed")
+        return self.endings[0] == "released" and self.is_seen
+
+
+class DetachedRequest(Request):
+    """The result of its call is a ticket."""
+
+    _new_call = _TicketCall
+
+    def __init__(
+        self,
+        settings: Settings,
+        link: Callable[[], Link],
+        names: Names,
+        ttl: float,
+        wait: float | None,
+        options: LockOptions,
+    ) -> None:
+        for option in ("lock_delay", "hold_at_least", "hold_at_most", "ticket"):
+            require(option not in options, f"a detached acquire has no {option}; set it in the request that takes over")
+        super().__init__(settings, link, names, wait, options)
+        self._times["detach_ms"], self._may_enter = math.ceil(1000 * seconds_in("ttl", ttl, 1)), False
+
+    def _accept(self, entry: Entry) -> bool:
+        call = entry.call
+        call.result()
+        call.is_seen = True
+        call.endings.append("released")
+        if call.endings[0] == "closed":
+            call.is_seen = False
+            raise LockError("CLOSED", "the client is closed")
+        call.end()
+        return True
+
+
+def _covers(held: dict[str, Any], wanted: dict[str, Any]) -> bool:
+    if held["lock"] != wanted["lock"] or held.get("limit") != wanted.get("limit"):
+        return False
+    return held["mode"] in (wanted["mode"], "MODE_EXCLUSIVE") and bool(
+        held.get("permits", 1) >= wanted.get("permits", 1)
+    )

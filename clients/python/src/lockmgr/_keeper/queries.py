@@ -1,4 +1,4 @@
-"""The calls of the program that have one response and end after the request timeout: check, verify and proclaim."""
+"""The calls of the program that have one response and end after the request timeout."""
 
 import asyncio
 from typing import Any
@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 
 from .._errors import LockError
 from ..v1 import lock_pb2 as wire
-from .connection import new_request_id
+from .connection import is_grant_gone, new_request_id
 from .lease import Grant, Lease
 from .session import Caller, Session
 from .tasks import every
@@ -38,14 +38,38 @@ async def verify(session: Session, command: dict[str, Any]) -> dict[str, Any]:
 async def proclaim(session: Session, command: dict[str, Any], lease: Lease, grant: Grant) -> dict[str, Any]:
     for name in grant.names:
         request = {"lock": name, "lease_id": lease.id, "token": grant.token, "metadata": command["metadata"]}
-        caller = Caller(command["traceparent"])
-        try:
-            await _ask(session, lease.cluster, caller, proclaim={**request, "request_id": new_request_id()})
-        except LockError as error:
-            if caller.attempts and error.code in ("NO_QUORUM", "UNREACHABLE"):
-                raise LockError("UNKNOWN_OUTCOME", f"the change of {name!r} got no response: {error.message}") from None
-            raise
+        request["request_id"] = new_request_id()
+        await _change(session, lease.cluster, command, f"the change of {name!r}", proclaim=request)
     return {}
+
+
+async def detach(session: Session, command: dict[str, Any], lease: Lease, grant: Grant, request_id: str) -> str:
+    """Returns the ticket, or raises as an acquire does (H2)."""
+    name, ttl_ms = grant.names[0], command["detach_ms"]
+    request = {"lock": name, "lease_id": lease.id, "token": grant.token, "ttl_ms": ttl_ms, "request_id": request_id}
+    try:
+        return (await _ask(session, lease.cluster, Caller(command["traceparent"]), detach=request)).detached.ticket
+    except LockError as error:
+        if not is_grant_gone(error):
+            raise
+        details = {"lock": name, "reason": "forced" if lease.is_alive() else lease.lost.result()}
+        raise LockError("LOST", f"{name!r} was lost before it was detached: {error.message}", details) from None
+
+
+async def release_ticket(session: Session, command: dict[str, Any]) -> dict[str, Any]:
+    request = {"ticket": command["ticket"], "request_id": new_request_id()}
+    await _change(session, None, command, "the release of the ticket", release_ticket=request)
+    return {}
+
+
+async def _change(session: Session, cluster: int | None, command: dict[str, Any], what: str, **payload: Any) -> None:
+    caller = Caller(command["traceparent"])
+    try:
+        await _ask(session, cluster, caller, **payload)
+    except LockError as error:
+        if caller.attempts and error.code in ("NO_QUORUM", "UNREACHABLE"):
+            raise LockError("UNKNOWN_OUTCOME", f"{what} got no response: {error.message}") from None
+        raise
 
 
 async def _ask(session: Session, cluster: int | None, caller: Caller, **payload: Any) -> wire.ServerMessage:

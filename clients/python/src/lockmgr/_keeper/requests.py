@@ -99,6 +99,8 @@ class Requests:
         """When closing has begun, a block has ended, or the service has confirmed a release (E2)."""
         self._unconfirmed: dict[int, str] = {}
         """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
+        self._undoing: dict[object, str] = {}
+        """For each open cancellation of a detach, the warning if closing gives it up."""
 
     async def serve(self, read: Callable[[], Awaitable[dict[str, Any]]]) -> NoReturn:
         """A command must not pass the cancellation of an earlier request, which may block its lock (B1)."""
@@ -154,6 +156,8 @@ class Requests:
         letting_go = self._tasks.create_task(self._let_go())
         while not letting_go.done() and (left := self._patience_left()) > 0:
             await first(letting_go, timeout=left)
+        for warning in self._undoing.values():
+            logger.warning("%s: the client was closed, and the service has not confirmed the cancellation", warning)
 
     def _patience_left(self) -> float:
         return self._progress_at + min(self._session.settings.request_timeout, CLOSING) - now()
@@ -221,7 +225,11 @@ class Requests:
                 releases, hold_at_most = [*self._session.detached_releases], command.get("hold_at_most", math.inf)
                 request = Request(command["request"], wait, command["traceparent"], releases, hold_at_most)
                 lease, grant = await self._acquire(request, ended)
+                if "detach_ms" in command:
+                    return await self._detach(command, lease, grant, ended)
                 return {"ending": await self._hold(command["number"], request, lease, grant, ended)}
+            case "release_ticket":
+                return await _unless(ended, queries.release_ticket(self._session, command))
             case "check":
                 return await _unless(ended, queries.check(self._session, command))
             case "verify":
@@ -312,12 +320,13 @@ class Requests:
         """Sends the request under one lease and one request id. Returns None if the lease is lost."""
         left = min(request.started + request.wait - now(), DAY)
         identity = {"lease_id": lease.id, "request_id": request_id}
-        fields = {**request.fields, **identity, "wait_ms": max(1, math.ceil(left * 1000)) if request.wait else 0}
+        fields, wait_ms = request.fields | identity, max(1, math.ceil(left * 1000)) if request.wait else 0
+        payload = {"take_over": fields} if "ticket" in fields else {"acquire": {**fields, "wait_ms": wait_ms}}
         request.progress = response = None
         outcome: wire.ServerMessage | LockError | None = None
         try:
             with Until(lease.lost):
-                outcome = await self._call(lease, Caller(request.traceparent, request.report), acquire=fields)
+                outcome = await self._call(lease, Caller(request.traceparent, request.report), **payload)
             await every(request.earlier_releases)
             if lease.is_alive() and outcome:
                 if not isinstance(outcome, LockError):
@@ -333,6 +342,27 @@ class Requests:
             else:
                 del lease.claims[request_id]
         return response
+
+    async def _detach(self, command: dict[str, Any], lease: Lease, grant: Grant, ended: Ended) -> dict[str, Any]:
+        """Exchanges the grant for a ticket (H1), and undoes both unless the program has seen that ticket (H2)."""
+        del lease.grants[grant.token]
+        self._free_slots.append(grant.slot)
+        request_id, is_seen = new_request_id(), False
+        try:
+            ticket = await _unless(ended, queries.detach(self._session, command, lease, grant, request_id))
+            self._post(type="granted", number=command["number"], ticket=ticket)
+            is_seen = (await ended).is_seen
+        finally:
+            lease.remember(EndedRequest(grant.request_id, command["request"]["context"], grant.names[0], grant.token))
+            if not is_seen:
+                if grant.token not in lease.grants:  # A release would end a later grant with the same token.
+                    fields = {"lease_id": lease.id, "token": grant.token, "request_id": new_request_id()}
+                    self._start_call(lease, release=fields)
+                cancel = self._start_call(lease, cancel={"lease_id": lease.id, "request_id": request_id})
+                names = ", ".join(json.dumps(name, ensure_ascii=False) for name in grant.names)
+                self._undoing[cancel] = f"{names} may stay held for {command['detach_ms'] / 1000:g}s"
+                cancel.add_done_callback(self._undoing.pop)
+        return {}
 
     async def _hold(self, number: int, request: Request, lease: Lease, grant: Grant, ended: Ended) -> str:
         """Keeps the grant until the program releases it, and returns how it ended."""
@@ -477,7 +507,7 @@ def _refusal(response: wire.AcquireResponse, name: str) -> LockError:
             cycle = [f"{wait.waiter.owner} (task {wait.waiter.context}) waits for {wait.lock!r}" for wait in waits]
             message = f"waiting for {name!r} would close a cycle: {', '.join(cycle)}"
             if len(waits) == 1:
-                message += "; locks are not reentrant: pass the lock on, or give independent work its own `context`"
+                message += "; by default, locks are not reentrant: set `reentrant`, or give other work its `context`"
             return LockError("DEADLOCK", message, {"lock": name, "cycle": cycle})
         case "grant_ended":
             reason = _LOSSES.get(response.grant_ended.how, "forced")

@@ -2,7 +2,8 @@
 
 import type { Bug } from "./bug.ts";
 
-const keeper = "clients/python/src/lockmgr/_keeper";
+const program = "clients/python/src/lockmgr";
+const keeper = `${program}/_keeper`;
 
 export const pythonBugs: readonly Bug[] = [
   {
@@ -67,5 +68,54 @@ export const pythonBugs: readonly Bug[] = [
     search: '"UNAUTHENTICATED"',
     replace: '""',
     rule: "C12 rejected",
+  },
+  {
+    name: "a shared lock is entered exclusively",
+    file: `${program}/_request.py`,
+    search: '(wanted["mode"], "MODE_EXCLUSIVE")',
+    replace: '(held["mode"],)',
+    rule: "N1 a request enters only",
+  },
+  {
+    name: "every entry releases the grant",
+    file: `${program}/_link.py`,
+    search: "elif call.entries:",
+    replace: "elif False:",
+    rule: "N2",
+  },
+  {
+    name: "an entry ignores other options",
+    file: `${program}/_request.py`,
+    search: "require(not changed,",
+    replace: "require(True,",
+    rule: "N4",
+  },
+  {
+    name: "a ticket enters the enclosing lock",
+    file: `${program}/_request.py`,
+    search: "self._may_enter = 0, False",
+    replace: "_ = 0, False",
+    rule: "N1 the option of the client",
+  },
+  {
+    name: "a detach is undone although the program has its ticket",
+    file: `${keeper}/requests.py`,
+    search: "is_seen = (await ended).is_seen",
+    replace: "await ended",
+    rule: "H1 a detach is repeated",
+  },
+  {
+    name: "a failed detach keeps its grant",
+    file: `${keeper}/requests.py`,
+    search: "if grant.token not in lease.grants:",
+    replace: "if False:",
+    rule: "H2 an older node",
+  },
+  {
+    name: "a detach is sent to another cluster",
+    file: `${keeper}/queries.py`,
+    search: 'lease.cluster, Caller(command["traceparent"]), detach',
+    replace: 'None, Caller(command["traceparent"]), detach',
+    rule: "H2 neither",
   },
 ];
