@@ -394,6 +394,14 @@ class Processes(Case):
 
 
 class Blocks(Case):
+    def test_an_uncontended_pair_does_not_wake_the_writer(self) -> None:
+        link = (client := self.connect())._current_link()
+        client.check(self.name)
+        until(lambda: not link._outbox)
+        with patch.object(link, "_writer_calls", wraps=link._writer_calls) as calls, client.lock(self.name):
+            pass
+        calls.put.assert_not_called()
+
     def test_a_loss_that_an_unawaited_release_reveals_is_no_error_however_early_the_response_is(self) -> None:
         def respond(**_: object) -> None:
             lock._call.receive({"type": "sent"})

@@ -17,6 +17,7 @@ from lockmgr._deadlines import Deadlines
 from lockmgr._errors import LockError
 from lockmgr._keeper.comparison import CALLS_MAX
 from lockmgr._keeper.outbox import Outbox, encode
+from lockmgr._keeper.program import Program
 from lockmgr._keeper.requests import Requests
 from lockmgr._keeper.session import Session
 from lockmgr._keeper.stream import Stream
@@ -185,11 +186,9 @@ class Batches(Case):
     async def test_a_request_does_not_pass_the_cancellation_of_an_earlier_one(self) -> None:
         await self.grant(await self.request("a"), 1)
         acquire = {"type": "acquire", "request": request_in("a", {}, "task"), "wait": None, "traceparent": None}
-        commands = asyncio.Queue[dict[str, Any]]()
         for number in (0, 1):
-            commands.put_nowait({"type": "end", "number": number, "is_seen": False, "traceparent": None})
-            commands.put_nowait({**acquire, "number": number + 1})
-        self.addCleanup(asyncio.create_task(self.requests.serve(commands.get)).cancel)
+            self.requests.submit({"type": "end", "number": number, "is_seen": False, "traceparent": None})
+            self.requests.submit({**acquire, "number": number + 1})
         await self.until_more("acquire", 2)
         kinds = [kind for batch in self.service.batches for kind in batch if kind in ("acquire", "cancel")]
         self.assertEqual(kinds, ["acquire", "cancel", "acquire", "cancel", "acquire"])
@@ -218,6 +217,16 @@ class Batches(Case):
             while outbox:
                 batches.append(len(await outbox.take()))
             self.assertEqual(batches, expected)
+
+
+class Commands(unittest.TestCase):
+    def test_direct_lines_inside_a_long_one_leave_it_whole(self) -> None:
+        commands: list[object] = []
+        program = Program(commands.append)
+        for chunk in (b'\r1\n"lo\r', b"2\nn\r3\ng", b'"\n4\n'):
+            program.get_buffer(0)[: len(chunk)] = chunk
+            program.buffer_updated(len(chunk))
+        self.assertEqual(commands, [1, 2, 3, "long", 4])
 
 
 def held(name: str, token: int) -> dict[str, object]:

@@ -1,7 +1,8 @@
 """Exchanges lines of JSON with a keeper process: a line to it is one command, and a line from it lists messages.
 
-Only the two threads of a link use its socket. So a KeyboardInterrupt cannot cut a message in half, a signal handler may
-call the client, and sending never blocks an event loop. They are native threads, also under gevent and eventlet.
+The two threads of a link do all that can wait for its socket. So a KeyboardInterrupt cannot cut a message in half, a
+signal handler may call the client, and sending never blocks an event loop. They are native threads, also under gevent
+and eventlet.
 """
 
 import _socket
@@ -42,6 +43,10 @@ _numbers = itertools.count()
 _STAGES = {"granted": 1, "asked": 2, "ended": 3, "sent": 4, "done": 5}
 """How many stages of its call a message reaches."""
 _NO_SIGNAL = getattr(_socket, "MSG_NOSIGNAL", 0)
+_DIRECT_BYTES_MAX = 1024
+"""A local socket takes a line of this size whole, or not at all."""
+_HAND_OVER_MESSAGES = 2
+"""A release and the next grant. More messages wake several tasks, whose commands should stay in one batch."""
 _CLOSE_MAX = 10
 """Without progress, the keeper gives up much earlier, unless it hangs."""
 _WARNINGS_MAX = 100
@@ -180,7 +185,12 @@ class Link:
         self._pid = os.getpid()
         self._error: LockError | None = None
         self._calls: dict[int, Call] = {}
-        self._outbox: SimpleQueue[bytes | None] = SimpleQueue()
+        self._outbox: deque[bytes] = deque()
+        """A line stays here until it is written."""
+        self._writer_calls: SimpleQueue[bool] = SimpleQueue()
+        """True wakes the writer, and False ends it."""
+        self._is_our_turn = False
+        """Whether the keeper has sent a short line since the last command."""
         self._records: deque[tuple[int, str]] = deque(maxlen=1000)
         self._hub: Hub | None = None
         self._is_abandoned = False
@@ -202,7 +212,7 @@ class Link:
             start_native_thread(self._read)
         except (RuntimeError, MemoryError) as error:
             _links.remove(self)
-            self._outbox.put(None)
+            self._writer_calls.put(False)
             self._process.kill()
             self._process.wait()
             raise LockError("INTERNAL", f"cannot start the two threads of a client: {error!r}") from error
@@ -226,11 +236,26 @@ class Link:
             self._hub = hub
             if self._records:  # They arrived between the patch and the first request after it.
                 hub.spawn(self._write_records)
+        if _logger.getEffectiveLevel() <= logging.DEBUG:  # `isEnabledFor` may take a mutex.
+            command["is_debugged"] = True
         self.send(number=call.number, traceparent=traceparent(), **command)
 
     def send(self, **message: object) -> None:
-        if self.is_ours and not self._finished.message:
-            self._outbox.put(json.dumps(message).encode() + b"\n")
+        """The first command after a response needs no other thread. The writer collects further ones in batches."""
+        if not self.is_ours or self._finished.message:
+            return
+        line = json.dumps(message).encode() + b"\n"
+        is_first, self._is_our_turn = self._is_our_turn, False
+        if is_first and len(line) < _DIRECT_BYTES_MAX and not (self._outbox or self._error):
+            # No mutex keeps it out of a long line that the writer begins just now, so a mark lets the keeper find it.
+            try:
+                line = line[self._socket.send(b"\r" + line, _NO_SIGNAL | _socket.MSG_DONTWAIT) - 1 :]
+            except OSError as error:
+                if error.__traceback__ and error.__traceback__.tb_next:  # A signal handler has raised it.
+                    raise
+        if line:
+            self._outbox.append(line)
+            self._writer_calls.put(True)
 
     def blocks(self) -> list[Call]:
         """The grants that closing keeps until their blocks end."""
@@ -308,13 +333,13 @@ class Link:
 
     def _write(self) -> None:
         with suppress(OSError):  # The reader reports the end of the keeper.
-            while line := _despite_full_memory(self._outbox.get):
-                lines = _despite_full_memory(bytearray, line)
-                while not self._outbox.empty() and (line := self._outbox.get()):
-                    _despite_full_memory(lines.extend, line)
-                self._socket.sendall(lines, _NO_SIGNAL)
-                if not line:
-                    break
+            while _despite_full_memory(self._writer_calls.get):
+                if self._outbox:
+                    lines = _despite_full_memory(self._outbox.copy)
+                    self._socket.sendall(_despite_full_memory(b"".join, lines), _NO_SIGNAL)
+                    while lines:
+                        lines.pop()
+                        self._outbox.popleft()
         self._written.reach({"type": "done"})
 
     def _read(self) -> None:
@@ -323,6 +348,7 @@ class Link:
             while chunk := _despite_full_memory(self._socket.recv, 65_536):
                 _despite_full_memory(unread.extend, chunk)
                 while messages := _despite_full_memory(_take_messages, unread):
+                    self._is_our_turn = len(messages) <= _HAND_OVER_MESSAGES
                     for message in messages:
                         _despite_full_memory(self._receive, message)
                 _despite_full_memory(self.wakeups.deliver)
@@ -335,7 +361,7 @@ class Link:
         for number in list(self._calls):
             self._receive({"type": "done", "number": number, "error": self._error.args})
         self.wakeups.deliver()
-        self._outbox.put(None)
+        self._writer_calls.put(False)
         self._written.wait_natively()
         _links.remove(self)
         self._socket.close()

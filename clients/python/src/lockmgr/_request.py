@@ -87,7 +87,7 @@ class Request:
             return None
         for outer in enclosing_locks(self._party, is_named=self._options.get("context") is not None):
             call, party, terms = outer._call, outer._entry.party, self._fields | self._times
-            if not all(any(_covers(held, one) for held in call.terms["demands"]) for one in terms["demands"]):
+            if not all(any(_covers(held, one) for held in call.terms["demands"]) for one in self._fields["demands"]):
                 continue
             changed = [
                 option

@@ -1,4 +1,4 @@
-"""The keeper's link to the program: reads commands, and sends results and log records.
+"""Starts the keeper, and connects its parts.
 
 The keeper shares the fate of the program. It pauses while the program is stopped. It ends when the program is killed,
 without releasing anything: writes of the program may still be on their way, so its locks must expire.
@@ -6,7 +6,6 @@ without releasing anything: writes of the program may still be on their way, so 
 
 import asyncio
 import gc
-import json
 import logging
 import os
 import signal
@@ -22,13 +21,12 @@ import psutil
 from .._clock import EventLoop
 from .._deadlines import Deadlines
 from .._options import Settings
+from .program import Program
 from .requests import Requests
 from .session import Session
 from .tasks import logger
 
 _DESCRIPTORS = "/proc/self/fd" if sys.platform == "linux" else "/dev/fd"
-_LINE_MESSAGES_MAX = 32
-"""The program works on one line while the keeper fills the next. With longer lines, they would take turns."""
 
 
 class LogForwarder(logging.Handler):
@@ -51,47 +49,24 @@ def follow(program: psutil.Process) -> None:
     os._exit(0)
 
 
-async def main(program: psutil.Process, deadlines: Deadlines) -> None:
-    reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=0), limit=1 << 20)
-    unsent, posted = list[object](), asyncio.Event()
-
-    def post(**message: object) -> None:
-        unsent.append(message)
-        posted.set()
-        if len(unsent) >= _LINE_MESSAGES_MAX:
-            flush()
-
-    def flush() -> None:
-        if unsent:
-            writer.write(json.dumps(unsent).encode() + b"\n")
-        unsent.clear()
-        posted.clear()
-
-    async def write_messages() -> None:
-        while await posted.wait():
-            flush()
-
-    async def read() -> Any:
-        with suppress(asyncio.IncompleteReadError, ConnectionError):
-            return json.loads(await reader.readuntil())
-        os._exit(0)
-
-    logger.addHandler(LogForwarder(post))
-    logger.setLevel(logging.DEBUG)
-    settings = Settings(**await read())
-    # If a message to or from the program fails, the process ends, and the program treats its locks as lost.
-    async with asyncio.TaskGroup() as tasks:
-        session = Session(settings, program.pid, deadlines, tasks, lambda: follow(program))
-        requests = Requests(session, tasks, post)
+async def main(process: psutil.Process, deadlines: Deadlines) -> None:
+    def begin(settings: dict[str, Any]) -> None:
+        session = Session(Settings(**settings), process.pid, deadlines, tasks, lambda: follow(process))
+        requests = Requests(session, tasks, program.post)
+        program.receive, program.is_busy = requests.submit, requests.is_busy
         session.dialer.begin_search()
-        tasks.create_task(requests.serve(read))
-        tasks.create_task(write_messages())
+        tasks.create_task(close_after(requests))
+
+    async def close_after(requests: Requests) -> None:
         await requests.until_closed()
-        flush()
-        writer.transport.set_write_buffer_limits(0)
-        with suppress(ConnectionError):
-            await writer.drain()
-        os._exit(0)
+        program.close()
+
+    program = Program(begin)
+    logger.addHandler(LogForwarder(program.post))
+    logger.setLevel(logging.DEBUG)
+    async with asyncio.TaskGroup() as tasks:
+        await asyncio.get_running_loop().create_connection(lambda: program, sock=socket.socket(fileno=0))
+        await asyncio.Future()
 
 
 os.setsid()

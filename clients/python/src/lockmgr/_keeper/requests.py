@@ -7,9 +7,10 @@ import asyncio
 import functools
 import json
 import math
+from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from .._clock import now
 from .._deadlines import SLOTS
@@ -57,6 +58,8 @@ class Request:
     earlier_releases: list[asyncio.Future[None]]
     """The detached releases that were open when it began. It is sent behind them, but a retry can change that order."""
     hold_at_most: float
+    logs_position: bool = False
+    """A record wakes the program, so it is only sent if its logger wants it."""
     started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
     cancellation: asyncio.Task[wire.ServerMessage | LockError] | None = None
@@ -67,7 +70,7 @@ class Request:
 
     def report(self, progress: wire.Queued | LockError) -> None:
         self.progress = progress
-        if isinstance(progress, wire.Queued):
+        if self.logs_position and isinstance(progress, wire.Queued):
             logger.debug("waiting for %r: number %d in line", self.names[0], progress.position)
 
     def is_cancelled(self) -> bool:
@@ -101,19 +104,36 @@ class Requests:
         """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
         self._undoing: dict[object, str] = {}
         """For each open cancellation of a detach, the warning if closing gives it up."""
+        self._queued: deque[dict[str, Any]] | None = None
+        """While a cancellation starts, the commands behind it."""
 
-    async def serve(self, read: Callable[[], Awaitable[dict[str, Any]]]) -> NoReturn:
+    def is_busy(self) -> bool:
+        return len(self._open) > 1
+
+    def submit(self, command: dict[str, Any]) -> None:
         """A command must not pass the cancellation of an earlier request, which may block its lock (B1)."""
-        turns = 0
-        while True:
-            command = await read()
-            if command["type"] == "end" and command["number"] not in self._grants:
-                turns = _CANCEL_TURNS
-            else:
-                while turns:
-                    turns -= 1
-                    await asyncio.sleep(0)
+        if self._queued is not None:
+            self._queued.append(command)
+        elif self._cancels(command):
+            self._queued = deque([command])
+            self._tasks.create_task(self._serve(self._queued))
+        else:
             self.receive(command)
+
+    def _cancels(self, command: dict[str, Any]) -> bool:
+        return command["type"] == "end" and command["number"] not in self._grants
+
+    async def _serve(self, queued: deque[dict[str, Any]]) -> None:
+        turns = 0
+        while queued or turns:
+            if queued and self._cancels(queued[0]):
+                turns = _CANCEL_TURNS
+            elif turns:
+                turns -= 1
+                await asyncio.sleep(0)
+                continue
+            self.receive(queued.popleft())
+        self._queued = None
 
     def receive(self, command: dict[str, Any]) -> None:
         if command["type"] == "close":
@@ -224,6 +244,7 @@ class Requests:
                 wait = math.inf if command["wait"] is None else command["wait"]
                 releases, hold_at_most = [*self._session.detached_releases], command.get("hold_at_most", math.inf)
                 request = Request(command["request"], wait, command["traceparent"], releases, hold_at_most)
+                request.logs_position = command.get("is_debugged", False)
                 lease, grant = await self._acquire(request, ended)
                 if "detach_ms" in command:
                     return await self._detach(command, lease, grant, ended)
