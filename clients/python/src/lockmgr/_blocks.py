@@ -65,7 +65,8 @@ def place_request(client: int, named: str | None, *, is_block: bool) -> tuple[Pa
     task = current_task()
     if named is not None:
         return Party(client, named, task, is_block), []
-    context, within = None, list[dict[str, Any]]()
+    context = None
+    within: list[dict[str, Any]] = []
     for _, lock, party in reversed(_blocks_of(task)):
         if party.is_block:
             context = party.context if context is None else context

@@ -147,8 +147,9 @@ def seconds_in(what: str, value: float, least: float = 0, most: float = DAY) -> 
 
 
 def bool_in(what: str, value: bool) -> bool:
-    require(isinstance(value, bool), f"{what} must be True or False, not {value!r}")
-    return value
+    if isinstance(value, bool):
+        return value
+    raise LockError("INVALID", f"{what} must be True or False, not {value!r}")
 
 
 def name_in(name: str) -> str:
@@ -267,14 +268,14 @@ def request_in(names: Names, options: LockOptions, context: str) -> dict[str, An
     # gevent replaces the class, so an event from before its patch has another one than an event from after it.
     is_event = "cancel" not in options or callable(getattr(options["cancel"], "is_set", None))
     require(is_event, "cancel must be a threading.Event")
-    listed = names if isinstance(names, Sequence) and not isinstance(names, str | bytes) else [names]
+    listed = names if not isinstance(names, (str, bytes)) and isinstance(names, Sequence) else [names]
     whole_in("the number of locks", len(listed), 1, 64)
     mode = options.get("shared", False), options.get("limit"), options.get("permits")
     if any(isinstance(one, Demand) for one in listed):
         require(mode == (False, None, None), "with a Demand, set shared, limit and permits in the Demand")
     demands = [_demand_in(one if isinstance(one, Demand) else Demand(one, *mode)) for one in listed]
     locks = [demand["lock"] for demand in demands]
-    for lock in locks:
+    for lock in locks[:-1]:
         require(locks.count(lock) == 1, f"lock {lock!r} is listed twice")
     priority = whole_in("priority", options.get("priority", 0), 0, 9)
     return {
