@@ -1,7 +1,8 @@
 """Exchanges lines of JSON with a keeper process: a line to it is one command, and a line from it lists messages.
 
-Only the two threads of a link use its socket. So a KeyboardInterrupt cannot cut a message in half, a signal handler may
-call the client, and sending never blocks an event loop. They are native threads, also under gevent and eventlet.
+The two threads of a link do all that can wait for its socket. So a KeyboardInterrupt cannot cut a message in half, a
+signal handler may call the client, and sending never blocks an event loop. They are native threads, also under gevent
+and eventlet.
 """
 
 import _socket
@@ -36,12 +37,16 @@ Result = TypeVar("Result")
 
 _logger = logging.getLogger("lockmgr")
 _links: set["Link"] = set()
-_enclosing: ContextVar[tuple["Call", ...]] = ContextVar("lockmgr-blocks", default=())
+_enclosing: ContextVar[tuple["Entry", ...]] = ContextVar("lockmgr-blocks", default=())
 """The blocks around the running code. Tasks and callbacks inherit them, because their block may wait for them."""
 _numbers = itertools.count()
 _STAGES = {"granted": 1, "asked": 2, "ended": 3, "sent": 4, "done": 5}
 """How many stages of its call a message reaches."""
 _NO_SIGNAL = getattr(_socket, "MSG_NOSIGNAL", 0)
+_DIRECT_BYTES_MAX = 1024
+"""A local socket takes a line of this size whole, or not at all."""
+_HAND_OVER_MESSAGES = 2
+"""A release and the next grant. More messages wake several tasks, whose commands should stay in one batch."""
 _CLOSE_MAX = 10
 """Without progress, the keeper gives up much earlier, unless it hangs."""
 _WARNINGS_MAX = 100
@@ -58,8 +63,8 @@ class Call:
         self.link, self.number = link, next(_numbers)
         self.granted, self.asked, self.ended, self.sent, self.done = Stage(), Stage(), Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
-        self.party: Party
-        """Set before the program gets the grant."""
+        self.terms: dict[str, Any]
+        """What was requested. Set before the program gets the grant."""
         self.is_detached = False
         """Whether the program has released the grant without waiting for the response."""
         self.is_seen = False
@@ -68,10 +73,8 @@ class Call:
         """The first entry counts. Unlike a mutex, appending is safe in signal handlers and after a fork."""
         self.is_overdue = False
         """Whether the grant was lost to its longest hold."""
-        self.threads: list[int] = []
-        """The native threads that have entered a block with the grant. Empty after its release."""
-        self.has_closed = False
-        """Whether its block has called `close`."""
+        self.entries: set[Entry] = set()
+        """The uses of the grant that have not ended."""
 
     def __enter__(self) -> Self:
         return self
@@ -100,10 +103,11 @@ class Call:
             raise LockError(*message["error"])
         return message
 
-    def enter_block(self) -> None:
-        """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
-        _enclosing.set((*(call for call in _enclosing.get() if call.threads), self))
-        self.threads.append(get_native_id())
+    def blocks(self) -> list["Entry"]:
+        return [entry for entry in self.entries.copy() if entry.threads]
+
+    def is_seen_at_close(self) -> bool:
+        return self.is_seen
 
     def deadline(self) -> tuple[float, Cause]:
         grant = self.granted.message
@@ -128,12 +132,51 @@ class Call:
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
         self.endings.append("released")
-        self.threads = []
+        self.entries.clear()
         self.link.send(
             type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
         )
         self.asked.reach({"type": "ended"})
         self.ended.reach({"type": "ended"})
+
+
+class Entry:
+    """One use of a grant: by the request that has got it, or by a re-entrant one. The last one releases it (N2)."""
+
+    def __init__(self, call: Call, party: Party) -> None:
+        self.call, self.party = call, party
+        self.endings = call.endings
+        """Those of the grant, unless this entry has ended before it."""
+        self.threads: list[int] = []
+        """The native threads that have entered a block with it."""
+        self.has_closed = False
+        """Whether its block has called `close`."""
+
+    @property
+    def is_open(self) -> bool:
+        return self in self.call.entries
+
+    def enter_block(self) -> None:
+        """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
+        _enclosing.set((*(entry for entry in _enclosing.get() if entry.is_open), self))
+        self.threads.append(get_native_id())
+
+    def end(self, traceparent: str | None = None, *, is_detached: bool = False) -> bool:
+        """Returns whether this ends the grant. May be repeated."""
+        call = self.call
+        call.entries.discard(self)
+        if call.entries and call.link.error and not call.blocks():  # Closing keeps a grant only for blocks (E3).
+            call.lose("closed")
+        elif call.entries:
+            self.endings = self.endings[:1] or ["released"]
+            call.asked.reach({})  # An empty message only wakes the waiters.
+            call.ended.reach({})
+            if any(entry.has_closed for entry in call.blocks()):
+                call.link.send_close()
+            return False
+        call.is_detached |= is_detached
+        call.end(traceparent)
+        return True
 
 
 class Link:
@@ -142,7 +185,12 @@ class Link:
         self._pid = os.getpid()
         self._error: LockError | None = None
         self._calls: dict[int, Call] = {}
-        self._outbox: SimpleQueue[bytes | None] = SimpleQueue()
+        self._outbox: deque[bytes] = deque()
+        """A line stays here until it is written."""
+        self._writer_calls: SimpleQueue[bool] = SimpleQueue()
+        """True wakes the writer, and False ends it."""
+        self._is_our_turn = False
+        """Whether the keeper has sent a short line since the last command."""
         self._records: deque[tuple[int, str]] = deque(maxlen=1000)
         self._hub: Hub | None = None
         self._is_abandoned = False
@@ -164,7 +212,7 @@ class Link:
             start_native_thread(self._read)
         except (RuntimeError, MemoryError) as error:
             _links.remove(self)
-            self._outbox.put(None)
+            self._writer_calls.put(False)
             self._process.kill()
             self._process.wait()
             raise LockError("INTERNAL", f"cannot start the two threads of a client: {error!r}") from error
@@ -188,30 +236,51 @@ class Link:
             self._hub = hub
             if self._records:  # They arrived between the patch and the first request after it.
                 hub.spawn(self._write_records)
+        if _logger.getEffectiveLevel() <= logging.DEBUG:  # `isEnabledFor` may take a mutex.
+            command["is_debugged"] = True
         self.send(number=call.number, traceparent=traceparent(), **command)
 
     def send(self, **message: object) -> None:
-        if self.is_ours and not self._finished.message:
-            self._outbox.put(json.dumps(message).encode() + b"\n")
+        """The first command after a response needs no other thread. The writer collects further ones in batches."""
+        if not self.is_ours or self._finished.message:
+            return
+        line = json.dumps(message).encode() + b"\n"
+        is_first, self._is_our_turn = self._is_our_turn, False
+        if is_first and len(line) < _DIRECT_BYTES_MAX and not (self._outbox or self._error):
+            # No mutex keeps it out of a long line that the writer begins just now, so a mark lets the keeper find it.
+            try:
+                line = line[self._socket.send(b"\r" + line, _NO_SIGNAL | _socket.MSG_DONTWAIT) - 1 :]
+            except OSError as error:
+                if error.__traceback__ and error.__traceback__.tb_next:  # A signal handler has raised it.
+                    raise
+        if line:
+            self._outbox.append(line)
+            self._writer_calls.put(True)
 
     def blocks(self) -> list[Call]:
         """The grants that closing keeps until their blocks end."""
-        return [] if self.settings.close_at_once else [call for call in self._calls.copy().values() if call.threads]
+        return [] if self.settings.close_at_once else [call for call in self._calls.copy().values() if call.blocks()]
 
     def close(self, *, blocks_thread: bool = False) -> Stage:
         """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
-        seen = [number for number, call in self._calls.copy().items() if call.is_seen]
-        blocks, enclosing = self.blocks(), []
-        for call in blocks:
+        goal = self._finished
+        for call in self.blocks():
             deadline, cause = call.deadline()
             call.lose("closed" if now() < deadline else cause)
-            if call in _enclosing.get() or (blocks_thread and get_native_id() in call.threads):
-                call.has_closed = True
-                enclosing.append(call.number)
+            for entry in call.blocks():
+                if entry in _enclosing.get() or (blocks_thread and get_native_id() in entry.threads):
+                    entry.has_closed, goal = True, self._others_closed
+        self.send_close()
+        return goal
+
+    def send_close(self) -> None:
+        """Is repeated when `close` has one block less to wait for, although its grant stays (E5)."""
+        seen = [number for number, call in self._calls.copy().items() if call.is_seen_at_close()]
+        blocks = self.blocks()
+        enclosing = [call.number for call in blocks if all(entry.has_closed for entry in call.blocks())]
         self.send(type="close", seen=seen, blocks=[call.number for call in blocks], enclosing=enclosing)
-        return self._others_closed if enclosing else self._finished
 
     def abandon(self) -> None:
         """The program has dropped its client. Locks are never taken from it, so the link closes after the last one."""
@@ -264,13 +333,13 @@ class Link:
 
     def _write(self) -> None:
         with suppress(OSError):  # The reader reports the end of the keeper.
-            while line := _despite_full_memory(self._outbox.get):
-                lines = _despite_full_memory(bytearray, line)
-                while not self._outbox.empty() and (line := self._outbox.get()):
-                    _despite_full_memory(lines.extend, line)
-                self._socket.sendall(lines, _NO_SIGNAL)
-                if not line:
-                    break
+            while _despite_full_memory(self._writer_calls.get):
+                if self._outbox:
+                    lines = _despite_full_memory(self._outbox.copy)
+                    self._socket.sendall(_despite_full_memory(b"".join, lines), _NO_SIGNAL)
+                    while lines:
+                        lines.pop()
+                        self._outbox.popleft()
         self._written.reach({"type": "done"})
 
     def _read(self) -> None:
@@ -279,6 +348,7 @@ class Link:
             while chunk := _despite_full_memory(self._socket.recv, 65_536):
                 _despite_full_memory(unread.extend, chunk)
                 while messages := _despite_full_memory(_take_messages, unread):
+                    self._is_our_turn = len(messages) <= _HAND_OVER_MESSAGES
                     for message in messages:
                         _despite_full_memory(self._receive, message)
                 _despite_full_memory(self.wakeups.deliver)
@@ -291,7 +361,7 @@ class Link:
         for number in list(self._calls):
             self._receive({"type": "done", "number": number, "error": self._error.args})
         self.wakeups.deliver()
-        self._outbox.put(None)
+        self._writer_calls.put(False)
         self._written.wait_natively()
         _links.remove(self)
         self._socket.close()
@@ -371,8 +441,9 @@ def _close_all() -> None:
     for link in links:
         link.close()
         for call in link.blocks():
-            if set(call.threads) == {get_native_id()}:  # Its generator, task or greenlet will not continue.
-                call.end()
+            for entry in call.blocks():
+                if set(entry.threads) == {get_native_id()}:  # Its generator, task or greenlet will not continue.
+                    entry.end()
     for link in links:
         link.join(Stage.wait_natively)  # Other greenlets shall not continue without their locks.
 
