@@ -11,6 +11,11 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const client = "dist/src/client";
 /** The index of grpc-js only re-exports these files, which a client never uses. */
 const grpcServer = /grpc-js.build.src.server(-credentials|-interceptors)?\.js$/;
+/** The generated methods that decode a request or encode a response. esbuild removes no method of a used object. */
+const serverCodecs = [
+  /^(export const (?:\w+Request|ClientMessage) = \{\n(?: .*\n)*?) {4}decode\(.*\n(?: {5}.*\n)* {4}\},\n/gm,
+  /^(export const (?:\w+Response|ServerMessage) = \{\n) {4}encode\(.*\n(?: {5}.*\n)* {4}\},\n/gm,
+];
 
 const read = (path) => readFileSync(join(root, path), "utf8");
 const matches = (text, pattern) => [...text.matchAll(pattern)].map(([, found]) => found);
@@ -41,7 +46,7 @@ async function bundleThread() {
     footer: { js: "//# sourceURL=lockmgr-thread.js" },
     // grpc-js loads it only for channelz and ORCA, which the client does not use.
     external: ["@grpc/proto-loader"],
-    plugins: [{ name: "no-server", setup: ({ onLoad }) => onLoad({ filter: grpcServer }, () => ({ contents: "" })) }],
+    plugins: [{ name: "no-server", setup: leaveOutServer }],
     write: false,
     metafile: true,
   });
@@ -52,6 +57,13 @@ async function bundleThread() {
   const libraries = new Set(matches(inputs.join("\n"), /^(.*node_modules\/(?:@.+?\/)?.+?\/)/gm));
   const licenses = [...libraries].map((library) => licenseOf(library, inputs));
   writeFileSync(join(root, "dist", "THIRD-PARTY-LICENSES"), licenses.join("\n"));
+}
+
+function leaveOutServer({ onLoad }) {
+  onLoad({ filter: grpcServer }, () => ({ contents: "" }));
+  onLoad({ filter: /generated.lockmgr.v1.lock\.js$/ }, ({ path }) => ({
+    contents: serverCodecs.reduce((code, codec) => code.replace(codec, "$1"), readFileSync(path, "utf8")),
+  }));
 }
 
 /** What runs in the program's thread. CommonJS files stay outside, so both formats and the guards share them. */
