@@ -1,7 +1,16 @@
 // The client object: checks the arguments of each call and passes it to the keeper.
 
-import type { Attempt, Client, Held, Leadership, Lock } from "./api/interface.ts";
-import type { ElectOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./api/options.ts";
+import type { Attempt, DetachedGrant, Held, Leadership, Lock, TicketClient } from "./api/interface.ts";
+import type {
+  DetachedOptions,
+  DetachOptions,
+  ElectOptions,
+  EntryOptions,
+  GrantOptions,
+  WaitOptions,
+  Wanted,
+  WithLockOptions,
+} from "./api/options.ts";
 import { optionsIn, watchOptionsIn } from "./arguments/option-checks.ts";
 import {
   booleanIn,
@@ -11,6 +20,7 @@ import {
   metadataIn,
   nameIn,
   specOf,
+  ticketIn,
   ttlIn,
   watchFilterIn,
 } from "./arguments/validation.ts";
@@ -19,17 +29,19 @@ import { unknownResponse } from "./keeper/errors.ts";
 import { acquireToWire } from "./keeper/requests.ts";
 import { acquire } from "./locks/acquire.ts";
 import { gettersFor } from "./locks/getters.ts";
+import { type Grant, type LockParts, lostError } from "./locks/grant.ts";
 import type { Listeners } from "./locks/listeners.ts";
-import { type LockParts, lostError, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
+import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
+import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { finishWork } from "./locks/returned-work.ts";
-import type { Tasks } from "./locks/tasks.ts";
+import type { Entry, Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
 import { observe, watch } from "./queries/watch.ts";
 import type { Trace } from "./telemetry.ts";
 import type { AcquireSpec, Setting } from "./threads/messages.ts";
-import { closedError, toError } from "./threads/worker.ts";
+import { abortedError, closedError, toError } from "./threads/worker.ts";
 
 /** What the methods of a client use. */
 export interface Parts extends LockParts {
@@ -39,6 +51,7 @@ export interface Parts extends LockParts {
   readonly tasks: Tasks;
   readonly coverReturnedWork: boolean;
   readonly waitForRelease: boolean;
+  readonly reentrant: boolean;
   /** Undefined with `closeAtOnce`. */
   readonly closeTimeoutMs: number | undefined;
   readonly leaseId: () => number;
@@ -47,7 +60,7 @@ export interface Parts extends LockParts {
   readonly closed: AbortController;
 }
 
-export function newClient(parts: Parts): Client {
+export function newClient(parts: Parts): TicketClient {
   const { setting, link, closed } = parts;
   const openLink = () => {
     if (closed.signal.aborted) throw closedError();
@@ -94,26 +107,47 @@ type Names = string | readonly Wanted[];
 const isNamed = ({ context }: GivenOptions): boolean => context !== undefined && context !== null;
 
 function specFor({ setting, tasks }: Parts, names: Names, options: GivenOptions): AcquireSpec {
-  if (setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
+  if (setting.withoutLease)
+    throw invalid("a client with lease: false holds no locks; use acquireDetached with { ttlMs }");
   const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  // H3: a job that lacks its ticket must not run as a plain acquire.
+  if ("ticket" in options) Object.assign(spec, { ticket: ticketIn(options.ticket), waitMs: 0 });
+  if (spec.waitMs === null && options.onQueued === undefined) Object.assign(spec, { ignoresQueue: true });
   return isNamed(options) ? spec : tasks.nest(spec);
 }
 
-function acquireLock(parts: Parts, spec: AcquireSpec, options: GivenOptions): Promise<Lock> {
-  const locks = spec.demands.map(({ lock }) => lock);
-  return parts.trace("lockmgr.acquire", locks, async (span) => {
-    const lock = await acquire(parts, spec, options);
-    span?.setAttribute("lockmgr.token", lock.token);
-    return lock;
+const namesOf = ({ demands }: AcquireSpec): string[] => demands.map(({ lock }) => lock);
+
+function acquireLock(parts: Parts, spec: AcquireSpec, options: GivenOptions): Promise<Entry> {
+  return parts.trace("lockmgr.acquire", namesOf(spec), async (span) => {
+    // An entry begins without an await, during which the last other one could end.
+    const grant = grantToEnter(parts, spec, options) ?? (await acquire<Grant>(parts, spec, options));
+    span?.setAttribute("lockmgr.token", grant.token);
+    return { grant, lock: newLock(parts.link, grant, spec) };
   });
 }
 
-type LockMethods = Pick<Client, "acquire" | "withLock" | "tryAcquire" | "acquireMany" | "acquireDetached">;
+/** Null if the request must be sent. */
+function grantToEnter(parts: Parts, spec: AcquireSpec, options: GivenOptions): Grant | null {
+  const isReentrant = booleanIn("reentrant", options.reentrant ?? parts.reentrant);
+  if (!isReentrant || spec.election || spec.ticket !== undefined) return null;
+  for (const { grant, lock } of parts.tasks.enclosing(spec, isNamed(options))) {
+    if (!covers(grant.spec, spec) || lock.state === "released") continue;
+    if (options.signal?.aborted === true) throw abortedError(options.signal);
+    if (parts.closed.signal.aborted) throw closedError();
+    lock.throwIfLost();
+    checkTerms({ ...grant.spec, ttlMs: grant.spec.ttlMs ?? parts.setting.ttlMs }, spec, options);
+    return grant;
+  }
+  return null;
+}
+
+type LockMethods = Pick<TicketClient, "acquire" | "withLock" | "tryAcquire" | "acquireMany" | "acquireDetached">;
 
 function lockMethods(parts: Parts): LockMethods {
-  const { tasks, link, setting, trace } = parts;
-  const acquireWith = (names: Names, options: GivenOptions) =>
-    acquireLock(parts, specFor(parts, names, options), options);
+  const { tasks, trace } = parts;
+  const acquireWith = async (names: Names, options: GivenOptions) =>
+    (await acquireLock(parts, specFor(parts, names, options), options)).lock;
   const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
   return {
     acquire: acquireAny,
@@ -132,18 +166,19 @@ function lockMethods(parts: Parts): LockMethods {
       ];
       if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
       const options = optionsIn(given);
-      const covers = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
+      const coversWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
       const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
       // A spread with a further property is slow in V8.
       const spec = Object.assign(specFor(parts, names, options), { block: tasks.newBlock() });
-      const lock = await acquireLock(parts, spec, options);
+      const entry = await acquireLock(parts, spec, options);
+      const { lock } = entry;
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {
           span?.setAttribute("lockmgr.token", lock.token);
           return hold(lock, waits, (held) =>
-            tasks.inside(lock, spec, isNamed(options), async () => {
+            tasks.inside(entry, spec.block, isNamed(options), async () => {
               const result = await use(held);
-              if (covers) await finishWork(result, { lock, warn: parts.warn });
+              if (coversWork) await finishWork(result, { lock, warn: parts.warn });
               return result;
             }),
           );
@@ -152,30 +187,48 @@ function lockMethods(parts: Parts): LockMethods {
         if (tasks.mustFinishClosing) await close(parts);
       }
     },
-    acquireDetached: async (names, given) => {
-      const options = optionsIn(given);
-      const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
-      if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
-      const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
-      const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
-      const { result } = await link.query({ $case: "acquire", value }, "acquired", options.signal);
-      if (result === undefined) throw toError(unknownResponse);
-      if (result.$case !== "granted") throw toError(refusalFrom(result, spec.demands[0]?.lock ?? ""));
-      const { token, leaseId, ttlMs, usableMs } = result.value;
-      const grant = {
-        token: Number(token),
-        leaseId: Number(leaseId),
-        ttlMs: Number(ttlMs),
-        usableMs: Number(usableMs),
-      };
-      grantOrigins.set(grant, link.origins.ofToken(grant.token));
-      return grant;
-    },
+    acquireDetached: (async (names: Names, second: number | DetachedOptions, options?: DetachOptions) =>
+      typeof second === "object" || (second === undefined && options === undefined)
+        ? acquireUnrenewed(parts, names, optionsIn(second))
+        : acquireTicket(parts, names, second, optionsIn(options))) as LockMethods["acquireDetached"],
   };
 }
 
+function acquireTicket(parts: Parts, names: Names, forMs: number, options: GivenOptions): Promise<string> {
+  const spec = { ...specFor(parts, names, options), detachMs: ttlIn(forMs, "forMs") };
+  const misplaced = (["lockDelayMs", "holdAtLeastMs", "holdAtMostMs", "ticket"] as const).filter((name) => spec[name]);
+  if (misplaced.length > 0) {
+    throw invalid(`a detached lock has no ${misplaced.join(", ")}; set these options in the call that takes it over`);
+  }
+  return parts.trace("lockmgr.acquire", namesOf(spec), () => acquire<string>(parts, spec, options));
+}
+
+async function acquireUnrenewed(
+  { tasks, link, setting }: Parts,
+  names: Names,
+  options: GivenOptions,
+): Promise<DetachedGrant> {
+  if ("ticket" in options) throw invalid("acquireDetached takes no ticket; use withLock or acquire");
+  const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
+  const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
+  const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
+  const { result } = await link.query({ $case: "acquire", value }, "acquired", options.signal);
+  if (result === undefined) throw toError(unknownResponse);
+  if (result.$case !== "granted") throw toError(refusalFrom(result, spec.demands[0]?.lock ?? ""));
+  const { token, leaseId, ttlMs, usableMs } = result.value;
+  const grant = {
+    token: Number(token),
+    leaseId: Number(leaseId),
+    ttlMs: Number(ttlMs),
+    usableMs: Number(usableMs),
+  };
+  grantOrigins.set(grant, link.origins.ofToken(grant.token));
+  return grant;
+}
+
 /** Options before they are checked. */
-type GivenOptions = GivenMode & GrantOptions & WaitOptions;
+type GivenOptions = GivenMode & GrantOptions & EntryOptions & WaitOptions;
 
 const withSignal = gettersFor<Pick<Held, "signal">>({ signal: "writable" });
 
@@ -213,10 +266,11 @@ function attemptOf(error: unknown): Attempt {
 }
 
 async function elect(parts: Parts, name: string, options: ElectOptions): Promise<Leadership> {
+  if ("ticket" in options) throw invalid("elect takes no ticket; use withLock or acquire");
   const { value = "", ...rest } = options;
   let published = metadataIn(value, "value");
   const spec = specFor(parts, nameIn(name), { ...rest, mode: "exclusive", metadata: published });
-  const lock = await acquireLock(parts, { ...spec, election: true }, rest);
+  const { lock } = await acquireLock(parts, { ...spec, election: true }, rest);
   return {
     name,
     lock,

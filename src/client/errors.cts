@@ -15,9 +15,9 @@ import type { Blocker, BlockingDelay, Wait } from "./api/views.ts" with { "resol
  *
  * The lock or lease is no longer held:
  * - `LOST`: the lock or its lease was lost; see `details.reason`
- * - `NOT_HELD`: the caller does not hold the lock, or has released it
+ * - `NOT_HELD`: the caller does not hold the lock, has released it, or has a spent ticket
  * - `STALE_TOKEN`: there is a newer fencing token
- * - `NOT_FOUND`: the lease does not exist
+ * - `NOT_FOUND`: the lease does not exist, or the ticket is of another cluster
  *
  * The service is not available:
  * - `UNREACHABLE`: no endpoint responds

@@ -9,11 +9,13 @@ export type {
   Leadership,
   Lock,
   LockState,
+  TicketClient,
 } from "./api/interface.ts";
 export type {
   AskOptions,
   ConnectOptions,
   DetachedOptions,
+  DetachOptions,
   ElectOptions,
   ForceOptions,
   GrantOptions,

@@ -56,6 +56,8 @@ export interface ConnectOptions {
    * `context` each. Default: the environment variable `LOCKMGR_SHARE_TASK`, or false.
    */
   readonly shareTask?: boolean;
+  /** The default of this option of the calls that acquire locks. Default: false. */
+  readonly reentrant?: boolean;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
   readonly connectTimeoutMs?: number;
   /** The timeout of calls that do not wait for a lock, including retries on other endpoints. Default: 10000. */
@@ -165,8 +167,22 @@ export interface WaitOptions {
   readonly onQueued?: (queued: Queued) => void;
 }
 
+/** Options for locks that are already granted. */
+export interface EntryOptions {
+  /**
+   * True: if a `withLock` around the call holds these locks, the call gets them at once, with the same token. They are
+   * released when all such holders have ended. Default: the option of `connect`.
+   */
+  readonly reentrant?: boolean;
+  /**
+   * Takes over the locks of `acquireDetached`, without waiting. A ticket works once, and then gives `NOT_HELD`. If this
+   * property is present but undefined, null or empty, the call is `INVALID`.
+   */
+  readonly ticket?: string;
+}
+
 /** Options of `acquire` and `withLock`. */
-export type LockOptions = ModeOptions & GrantOptions & WaitOptions;
+export type LockOptions = ModeOptions & GrantOptions & EntryOptions & WaitOptions;
 
 /** Options of `withLock`. */
 export type WithLockOptions = LockOptions & {
@@ -193,18 +209,23 @@ export interface Queued {
 }
 
 /** Options of `tryAcquire`, which never waits. */
-export type TryOptions = ModeOptions & GrantOptions;
+export type TryOptions = ModeOptions & GrantOptions & EntryOptions;
 
 /** One of several locks: a name, or a name with a mode. */
 export type Wanted = string | ({ readonly name: string } & ModeOptions);
 
 /** Options of `acquireMany`. */
-export interface ManyOptions extends GrantOptions, WaitOptions {
+export interface ManyOptions extends GrantOptions, EntryOptions, WaitOptions {
   /** The mode of the locks that do not have their own. */
   readonly mode?: "exclusive" | "shared";
 }
 
-/** Options of `acquireDetached`. */
+/** Options of the `acquireDetached` that returns a ticket. */
+export type DetachOptions = ModeOptions &
+  WaitOptions &
+  Omit<GrantOptions, "ttlMs" | "lockDelayMs" | "holdAtLeastMs" | "holdAtMostMs">;
+
+/** Options of the `acquireDetached` that returns a grant. */
 export interface DetachedOptions extends Omit<GrantOptions, "ttlMs" | "holdAtMostMs"> {
   /** How long the locks are held. They are not renewed. */
   readonly ttlMs: number;

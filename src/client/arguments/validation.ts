@@ -125,7 +125,9 @@ function withinOf(tasks: readonly TaskId[]): Pick<AcquireSpec, "within"> {
   return within.length === 0 ? {} : { within };
 }
 
-export const ttlIn = (ttlMs: unknown): number => wholeIn("ttlMs", ttlMs, ttlMsMin, spanMsMax);
+export const ttlIn = (ttlMs: unknown, what = "ttlMs"): number => wholeIn(what, ttlMs, ttlMsMin, spanMsMax);
+
+export const ticketIn = (ticket: unknown): string => textIn("ticket", ticket ?? "", 1, 64);
 
 /** Null means no limit. */
 export function waitOf(waitMs: number | undefined): number | null {

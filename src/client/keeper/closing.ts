@@ -9,7 +9,7 @@ import { forgetQuery } from "./queries.ts";
 import { abortRequest } from "./requests.ts";
 import { closeAttempts, closeStream } from "./search.ts";
 import { endMove } from "./session.ts";
-import { type Keeper, notify, setTimer } from "./state.ts";
+import { type HeldLock, type Keeper, notify, setTimer } from "./state.ts";
 
 /** How long closing waits for the next confirmed release. */
 const closeMsMax = 3_000;
@@ -22,9 +22,9 @@ export function onClose(keeper: Keeper, { timeoutMs, inside = [] }: Close): void
   endMove(keeper);
   for (const request of keeper.requests.values()) abortRequest(keeper, request, closed);
   for (const lock of keeper.locks.values()) {
-    const { block } = lock.spec;
-    if (timeoutMs === undefined || block === undefined || lock.stage.type === "releasing") releaseLock(keeper, lock);
-    else kept.set(lock.number, block);
+    const { blocks } = lock;
+    if (timeoutMs === undefined || blocks.size === 0 || lock.stage.type === "releasing") releaseLock(keeper, lock);
+    else kept.set(lock.number, blocks);
   }
   onProgress(keeper);
   if (timeoutMs === undefined || kept.size === 0) return;
@@ -36,6 +36,12 @@ export function onClose(keeper: Keeper, { timeoutMs, inside = [] }: Close): void
   }
 }
 
+/** N3: closing keeps no lock for entries without a block. */
+export function onBlockLeft(keeper: Keeper, lock: HeldLock, block: number): void {
+  lock.blocks.delete(block);
+  if (lock.blocks.size === 0 && keeper.phase === "closing") releaseLock(keeper, lock);
+}
+
 /** E2: a release has begun, or has been confirmed. */
 export function onProgress(keeper: Keeper): void {
   keeper.closing.isStalled = false;
@@ -45,6 +51,7 @@ export function onProgress(keeper: Keeper): void {
 export function continueClosing(keeper: Keeper): void {
   if (keeper.closing.kept.size > 0) return waitForBlocks(keeper);
   if (keeper.closing.isStalled) return finishClosing(keeper);
+  if (keeper.undos.size > 0) return;
   // A new session needs the lease.
   if (keeper.session.type === "up") {
     for (const lease of keeper.idleLeases.values()) revokeLease(keeper, lease);
@@ -58,8 +65,9 @@ export function continueClosing(keeper: Keeper): void {
 /** Revokes no lease, because a block with a ttl of its own needs that of the session, too. */
 function waitForBlocks(keeper: Keeper): void {
   const { kept, callers, isStalled, isTimedOut } = keeper.closing;
-  if (!isTimedOut) for (const block of kept.values()) if (!callers.has(block)) return;
+  if (!isTimedOut) for (const blocks of kept.values()) for (const block of blocks) if (!callers.has(block)) return;
   if (!isStalled) {
+    if (keeper.undos.size > 0) return;
     for (const { purpose } of keeper.calls.values())
       if (purpose.type === "release" || purpose.type === "cancel") return;
   }
@@ -81,5 +89,7 @@ function finishClosing(keeper: Keeper): void {
       ...(keeper.closing.kept.has(number) && { isInUse: true }),
     })),
   );
+  for (const { demands, detachMs = 0 } of keeper.undos)
+    for (const { lock } of demands) left.push({ lock, heldMs: detachMs, hasDelay: false });
   notify(keeper, { type: "closed", left });
 }

@@ -20,6 +20,8 @@ export function foreignResponse({ $case, value }: ClientPayload): ServerPayload 
     case "listWaiters":
     case "listLeases":
     case "getWaitGraph":
+    // A ticket names its cluster.
+    case "releaseTicket":
       return null;
     case "acquire":
       return value.under?.$case === "ttlMs" ? null : notFound;

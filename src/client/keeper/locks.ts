@@ -37,7 +37,19 @@ export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, t
   const { lease, requestId, mustVerify } = sent;
   const name = spec.demands[0]?.lock ?? "";
   const stage = { type: "held" } as const;
-  const lock: HeldLock = { number, name, spec, token, requestId, lease, isAsked: false, isForbidden: false, stage };
+  const blocks = new Set(spec.block === undefined ? [] : [spec.block]);
+  const lock: HeldLock = {
+    number,
+    name,
+    spec,
+    token,
+    requestId,
+    lease,
+    blocks,
+    isAsked: false,
+    isForbidden: false,
+    stage,
+  };
   // After an old copy, the service can give the token of a grant that it has lost to another one.
   const former = lease.locks.get(token);
   if (former !== undefined) loseLock(keeper, former, "forced", grantGone);

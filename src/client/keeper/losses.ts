@@ -4,9 +4,10 @@
 import type { WatchResponse } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
+import { isDetaching, lostBeforeDetach } from "./detaching.ts";
 import { stopLease } from "./leases.ts";
 import { loseLock, onLockEvent } from "./locks.ts";
-import { sendRequest, withdrawRequest } from "./requests.ts";
+import { abortRequest, sendRequest, withdrawRequest } from "./requests.ts";
 import { leaveNodes } from "./session.ts";
 import type { Keeper, Lease, Request } from "./state.ts";
 
@@ -21,6 +22,8 @@ export function expireLeases(keeper: Keeper): void {
 export function loseLease(keeper: Keeper, lease: Lease, reason: LossReason, phase: "lost" | "ended"): void {
   if (lease.phase !== "active") return;
   if (lease.ttlMs === keeper.config.ttlMs) leaveNodes(keeper, "the lease of the session was lost");
+  for (const request of requestsOf(keeper, lease).filter(isDetaching))
+    abortRequest(keeper, request, lostBeforeDetach(request.spec, reason));
   const requests = requestsOf(keeper, lease);
   for (const request of requests) withdrawRequest(keeper, request);
   stopLease(keeper, lease, phase);

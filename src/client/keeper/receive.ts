@@ -7,8 +7,9 @@ import { formatDuration } from "../durations.ts";
 import { waitEnds } from "../enums.ts";
 import type { ServerPayload } from "../threads/messages.ts";
 import { acceptResponse, dropCall, sendCall, write } from "./calls.ts";
-import { continueClosing, onClose, onProgress } from "./closing.ts";
+import { continueClosing, onBlockLeft, onClose, onProgress } from "./closing.ts";
 import { beginComparison, compare, compareAfterRenewal, onCompared, onWatched } from "./comparison.ts";
+import { isDetaching } from "./detaching.ts";
 import { failureFrom, isLeaseGone, isPermanent, status, unavailable } from "./errors.ts";
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
@@ -76,6 +77,10 @@ function handle(keeper: Keeper, message: Inbox): void {
         if (message.isUnawaited) keeper.unawaited.set(lock.number, keeper.lastId);
         releaseLock(keeper, lock, message.traceparent);
       });
+    case "entered":
+      return void keeper.locks.get(message.call)?.blocks.add(message.block);
+    case "left":
+      return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) => onBlockLeft(keeper, lock, message.block));
     case "expired": {
       const lease = [...keeper.leases.values()].find(({ key }) => key === message.lease);
       if (lease !== undefined) loseLease(keeper, lease, "expired", "lost");
@@ -260,7 +265,8 @@ function onBroken(keeper: Keeper, stream: number, error: CallError): void {
   const hasTime = withoutLease ? keeper.now < keeper.disconnectedAt + ttlMs : keeper.leases.size > 0;
   if (hasTriedAll(keeper) && isPermanent(error) && !hasTime) onRejected(keeper, error);
   if (!isRefused(keeper)) return;
-  for (const each of keeper.requests.values()) if (each.spec.waitMs === 0) requests.onRequestTimeout(keeper, each);
+  for (const each of keeper.requests.values())
+    if (each.spec.waitMs === 0 && !isDetaching(each)) requests.onRequestTimeout(keeper, each);
 }
 
 /** Without this, a watch or a wait without a limit would never end. The keeper still tries to connect. */
@@ -301,6 +307,9 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
     case "release":
       if (keeper.phase === "closing") onProgress(keeper);
       return onReleased(keeper, purpose.lock, call, response);
+    case "undo":
+      if (keeper.phase === "closing") onProgress(keeper);
+      return void keeper.undos.delete(purpose.spec);
     case "verify":
       return onVerified(keeper, purpose.lock, response);
     case "open":

@@ -4,8 +4,9 @@
 import type { AcquireRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { formatDuration } from "../durations.ts";
 import { demandToWire, waitEnds } from "../enums.ts";
-import type { AcquireSpec, CallNumber, ErrorData, ServerPayload } from "../threads/messages.ts";
+import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, ServerPayload } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
+import { detachFailure, startDetach } from "./detaching.ts";
 import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts";
 import { addLock, cancellation, noteEnded } from "./locks.ts";
 import { openLease } from "./openings.ts";
@@ -68,7 +69,10 @@ export function sendRequest(keeper: Keeper, request: Request): void {
   const waitMs = spec.waitMs === 0 ? 0 : Math.max(1, leftMs);
   const under = { $case: "leaseId", value: lease.id } as const;
   const value = acquireToWire(spec, { owner: keeper.config.owner, under, waitMs: BigInt(waitMs), requestId });
-  const call = startCall(keeper, { type: "acquire", lease, request }, { $case: "acquire", value }, request.traceparent);
+  const { ticket } = spec;
+  const payload: ClientPayload =
+    ticket === undefined ? { $case: "acquire", value } : { $case: "takeOver", value: { ...value, ticket } };
+  const call = startCall(keeper, { type: "acquire", lease, request }, payload, request.traceparent);
   const isEarly = request.id > firstUnawaited(keeper);
   request.stage = { type: "sent", lease, call, requestId, isEarly, isQueued: false, mustVerify: false };
 }
@@ -91,11 +95,19 @@ export const acquireToWire = (
   ...(within && { within: { parties: within.map((task) => ({ ...task, leaseId: BigInt(task.leaseId) })) } }),
 });
 
-export function onAcquireResponse(keeper: Keeper, request: Request, { $case, value }: ServerPayload): void {
+export function onAcquireResponse(keeper: Keeper, request: Request, response: ServerPayload): void {
+  const { $case, value } = response;
   const { stage, number, spec } = request;
   if (stage.type !== "sent") return;
+  if (stage.detach !== undefined) {
+    if ($case !== "detached") return abortRequest(keeper, request, detachFailure(spec, response));
+    noteEnded(stage, spec, stage.detach.token);
+    removeRequest(keeper, request);
+    return notify(keeper, { type: "detached", call: number, ticket: value.ticket });
+  }
   if ($case === "queued") {
     stage.isQueued = true;
+    if (spec.ignoresQueue) return;
     const { position, obstacle: blocker } = value;
     const queued = { position, lock: blocker?.lock ?? nameOf(request), owner: blocker?.holder?.owner ?? null };
     return notify(keeper, { type: "queued", call: number, queued });
@@ -116,6 +128,8 @@ export function onAcquireResponse(keeper: Keeper, request: Request, { $case, val
   if (isTimeout) {
     return spec.waitMs === null ? sendRequest(keeper, request) : failRequest(keeper, request, waitTimeout(request));
   }
+  if (result.$case === "granted" && spec.detachMs !== undefined)
+    return startDetach(keeper, request, stage, result.value.token);
   removeRequest(keeper, request);
   if (result.$case === "granted") addLock(keeper, request, stage, result.value.token);
   else notify(keeper, { type: "refused", call: number, refusal: result });
@@ -181,7 +195,11 @@ export function withdrawRequest(keeper: Keeper, request: Request): boolean {
   if (stage.type !== "sent") return false;
   request.stage = { type: "needsLease" };
   dropCall(keeper, stage.call);
-  if (stage.call.attempts === 0) return false;
+  if (stage.detach !== undefined) {
+    const { spec } = request;
+    keeper.undos.add(spec);
+    startCall(keeper, { type: "undo", spec }, cancellation({ lease: stage.lease, requestId: stage.detach.requestId }));
+  } else if (stage.call.attempts === 0) return false;
   noteEnded(stage, request.spec);
   startCall(keeper, { type: "cancel", lease: stage.lease, request }, cancellation(stage));
   return true;

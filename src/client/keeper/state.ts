@@ -1,7 +1,12 @@
 // What the keeper knows, what it receives, and the effects that it returns. Times are milliseconds on the clock of
 // ../monotonic.ts, which both of its threads read.
 
-import type { CallError, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
+import type {
+  CallError,
+  ClientMessage,
+  DetachRequest,
+  ServerMessage,
+} from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Event, Holder, Waiter } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { LossReason } from "../errors.cts";
 import type {
@@ -135,6 +140,8 @@ export interface Keeper {
   readonly requests: TransientMap<CallNumber, Request>;
   readonly locks: TransientMap<CallNumber, HeldLock>;
   readonly queries: Map<CallNumber, Call>;
+  /** The failed requests whose detached grant the service may still have. */
+  readonly undos: Set<AcquireSpec>;
   /** The locks whose release the program does not wait for, with `lastId` at that release. The oldest is the first. */
   readonly unawaited: Map<CallNumber, number>;
   /** What is sent when the unawaited releases before it have ended. */
@@ -143,8 +150,8 @@ export interface Keeper {
 
 /** See closing.ts. */
 export interface Closing {
-  /** The locks that running blocks still use, each with its block. */
-  readonly kept: Map<CallNumber, number>;
+  /** The locks that running blocks still use, each with its blocks. */
+  readonly kept: Map<CallNumber, ReadonlySet<number>>;
   /** The blocks that wait inside `close`. */
   readonly callers: Set<number>;
   /** Whether the timer of E2 has expired since the last progress. */
@@ -244,6 +251,8 @@ export type Purpose =
   /** `isEarly`: it may overtake the end of an idle lease, which still counts against a quota. */
   | { readonly type: "open"; readonly opening: Opening; readonly isEarly: boolean }
   | { readonly type: "revoke" }
+  /** H2: the cancellation of a detach, which outlasts its lease. */
+  | { readonly type: "undo"; readonly spec: AcquireSpec }
   | { readonly type: "renew" | "watch" | "compare" | "inspect"; readonly lease: Lease }
   | { readonly type: "acquire" | "cancel"; readonly lease: Lease; readonly request: Request }
   | { readonly type: "release" | "verify"; readonly lease: Lease; readonly lock: HeldLock };
@@ -326,6 +335,8 @@ export interface Sent {
   readonly requestId: string;
   /** Whether it may overtake an unawaited release. */
   readonly isEarly: boolean;
+  /** What `call` asks for, once a detached request has its grant. */
+  readonly detach?: DetachRequest;
   isQueued: boolean;
   /** Whether the service may have lost the grant, or the event of its loss may have been missed. */
   mustVerify: boolean;
@@ -340,6 +351,8 @@ export interface HeldLock {
   readonly token: bigint;
   readonly requestId: string;
   readonly lease: Lease;
+  /** The blocks that use it. */
+  readonly blocks: Set<number>;
   /** Whether the program has been told of a request to yield. */
   isAsked: boolean;
   /** It may not be verified, so it is lost for the program. The service may have it, so it stays `held` here. */
@@ -378,6 +391,7 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   requests: new TransientMap(),
   locks: new TransientMap(),
   queries: new Map(),
+  undos: new Set(),
   unawaited: new Map(),
   heldBack: new Set(),
 });

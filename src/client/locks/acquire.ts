@@ -1,24 +1,24 @@
 // Acquires locks through the keeper. If the call is aborted while the grant is on its way, the keeper undoes it.
 
-import type { Lock } from "../api/interface.ts";
 import type { LockOptions } from "../api/options.ts";
 import { cancelMsMax } from "../keeper/requests.ts";
 import type { AcquireSpec, ErrorData } from "../threads/messages.ts";
 import { abortedError, type CallMessage, closedError, type Link, toError } from "../threads/worker.ts";
 import { onAbort } from "./abort.ts";
-import { type LockParts, newLock } from "./lock.ts";
+import { Grant, type LockParts } from "./grant.ts";
 import { refusalFrom, withHolder } from "./refusals.ts";
 
 /** How long a call whose wait is over waits for the name of the holder, for its error message. */
 const holderMsMax = 500;
 
-export function acquire(
+/** Resolves with the grant, or with the ticket of a detached request. */
+export function acquire<Result extends Grant | string = Grant>(
   parts: LockParts & { readonly closed: AbortController },
   spec: AcquireSpec,
   { signal, onQueued, within }: Pick<LockOptions, "signal" | "onQueued" | "within">,
-): Promise<Lock> {
+): Promise<Result> {
   const { link, closed } = parts;
-  return new Promise<Lock>((resolve, reject) => {
+  return new Promise<Result>((resolve, reject) => {
     if (signal?.aborted === true) throw abortedError(signal);
     if (closed.signal.aborted) throw closedError();
     const name = spec.demands[0]?.lock ?? "";
@@ -33,13 +33,15 @@ export function acquire(
       }
       for (const stop of stopListening) stop();
       if (message.type === "granted" && !closed.signal.aborted) {
-        const { lock, onMessage } = newLock(parts, spec, message);
-        receive = onMessage;
-        if (isAbandoned) void untilUndone(lock).then(() => reject(abortedError(signal as AbortSignal)));
-        else resolve(lock);
+        const grant = new Grant(parts, spec, message);
+        receive = (next) => grant.onMessage(next);
+        if (isAbandoned) void untilUndone(grant).then(() => reject(abortedError(signal as AbortSignal)));
+        else resolve(grant as Result);
         return;
       }
       link.endCall(call);
+      // An abort or a close has come too late to undo it, so the program must get the ticket.
+      if (message.type === "detached") return resolve(message.ticket as Result);
       // Closing must not wait for a block that never runs.
       if (message.type === "granted") link.post({ type: "release", call });
       if (message.type === "refused")
@@ -59,10 +61,10 @@ export function acquire(
   });
 }
 
-const untilUndone = (lock: Lock): Promise<unknown> =>
+const untilUndone = (grant: Grant): Promise<unknown> =>
   new Promise((resolve) => {
     const timer = setTimeout(resolve, cancelMsMax);
-    void lock.release().then(() => resolve(clearTimeout(timer)));
+    void grant.release().then(() => resolve(clearTimeout(timer)));
   });
 
 /** The error is complete without the holder, so a failure to read it is not reported. */

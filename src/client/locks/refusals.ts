@@ -19,8 +19,8 @@ const taskText = ({ owner, context }: Party): string => (context === "" ? owner 
 /** A task that the SDK has named (see tasks.ts) waits for itself only through a call inside its `withLock`. */
 const adviceFor = (cycle: readonly Wait[]): string =>
   cycle.length === 1 && cycle[0]?.waiter.context.startsWith("#")
-    ? "; the call is inside a withLock of this lock, and locks are not reentrant: pass the lock on, or give the call " +
-      "its own option `context` if that withLock does not wait for it"
+    ? "; the call is inside a withLock of this lock, and it is not reentrant: set the option `reentrant`, or give the " +
+      "call its own option `context` if that withLock does not wait for it"
     : "";
 
 /** The error for an acquire that did not end with a grant. */

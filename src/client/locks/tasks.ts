@@ -7,11 +7,16 @@ import type { Lock } from "../api/interface.ts";
 import type { TaskId } from "../api/options.ts";
 import { withinMax } from "../arguments/validation.ts";
 import type { AcquireSpec } from "../threads/messages.ts";
+import type { Grant } from "./grant.ts";
+
+export interface Entry {
+  readonly lock: Lock;
+  readonly grant: Grant;
+}
 
 /** A `withLock` whose function has been called. */
-interface Scope {
-  readonly spec: AcquireSpec;
-  readonly lock: Lock;
+interface Scope extends Entry {
+  readonly block: number;
   readonly parent: Scope | undefined;
   /** The block around it, also if its task is not nested. */
   readonly outer: Scope | undefined;
@@ -43,7 +48,7 @@ export class Tasks {
   enterClose(): number[] {
     const blocks: number[] = [];
     for (let scope = running(this.#current.getStore()); scope !== undefined; scope = running(scope.outer)) {
-      blocks.push(scope.spec.block as number);
+      blocks.push(scope.block);
     }
     this.#isClosedInside ||= blocks.length > 0;
     return blocks;
@@ -58,28 +63,49 @@ export class Tasks {
   nest(spec: AcquireSpec): AcquireSpec {
     const innermost = this.#current.getStore();
     if (innermost === undefined || innermost.hasEnded) return spec;
-    if (this.#isShared) return { ...spec, context: innermost.spec.context };
+    if (this.#isShared) return { ...spec, context: innermost.grant.spec.context };
     const scopes: Scope[] = [];
     for (let scope: Scope | undefined = innermost; scope !== undefined; scope = scope.parent) {
       if (!scope.hasEnded && scope.lock.remainingMs > 0) scopes.push(scope);
     }
     const tasks = new Map<string, TaskId>(
-      scopes.map(({ spec: { context }, lock: { leaseId } }) => [`${leaseId} ${context}`, { leaseId, context }]),
+      scopes.map(({ grant: { leaseId, spec: held } }) => [
+        `${leaseId} ${held.context}`,
+        { leaseId, context: held.context },
+      ]),
     );
     if (tasks.size === 0) return spec;
     const given = spec.within ?? [];
     const room = withinMax - given.length;
     // Nodes of release 9e4d005c ignore `within`, but reject a task that waits for itself.
-    const joined = scopes.find((scope) => excludes(scope.spec, spec)) ?? (tasks.size >= room ? scopes[0] : undefined);
+    const joined =
+      scopes.find((scope) => excludes(scope.grant.spec, spec)) ?? (tasks.size >= room ? scopes[0] : undefined);
     const within = [...[...tasks.values()].slice(0, room), ...given];
-    return { ...spec, context: joined?.spec.context ?? spec.context, within };
+    return { ...spec, context: joined?.grant.spec.context ?? spec.context, within };
+  }
+
+  /** The blocks around a request that are its task, or that it is nested in: the innermost first, also lost ones. */
+  *enclosing({ context, within = [] }: AcquireSpec, isNamed: boolean): Iterable<Entry> {
+    const innermost = this.#current.getStore();
+    let isNested = !isNamed && !innermost?.hasEnded;
+    for (let scope = innermost; scope !== undefined; scope = scope.outer) {
+      const { leaseId, spec: held } = scope.grant;
+      const isWithin = isNested || within.some((task) => task.leaseId === leaseId && task.context === held.context);
+      if (!scope.hasEnded && (isWithin || held.context === context)) yield scope;
+      isNested &&= scope.parent !== undefined;
+    }
   }
 
   /** Calls `run` inside the lock. A task that the program has named is not nested in those around it. */
-  async inside<Result>(lock: Lock, spec: AcquireSpec, isNamed: boolean, run: () => Promise<Result>): Promise<Result> {
+  async inside<Result>(
+    { lock, grant }: Entry,
+    block: number,
+    isNamed: boolean,
+    run: () => Promise<Result>,
+  ): Promise<Result> {
     const around = this.#current.getStore();
     const parent = isNamed || around?.hasEnded ? undefined : around;
-    const scope: Scope = { spec, lock, parent, outer: running(around), hasEnded: false };
+    const scope: Scope = { lock, grant, block, parent, outer: running(around), hasEnded: false };
     this.#running += 1;
     try {
       return await this.#current.run(scope, run);

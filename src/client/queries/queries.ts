@@ -2,7 +2,7 @@
 // kind of message, and converts the response.
 
 import type { CancelRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { Client } from "../api/interface.ts";
+import type { Client, TicketClient } from "../api/interface.ts";
 import type { AskOptions } from "../api/options.ts";
 import { optionsIn } from "../arguments/option-checks.ts";
 import {
@@ -16,6 +16,7 @@ import {
   objectIn,
   reasonIn,
   textIn,
+  ticketIn,
 } from "../arguments/validation.ts";
 import { endings } from "../enums.ts";
 import { unknownResponse } from "../keeper/errors.ts";
@@ -100,8 +101,8 @@ export const readMethods = ({ query }: Link): ReadMethods => ({
 });
 
 type OperatorMethods = Pick<
-  Client,
-  "releaseGrant" | "revokeLease" | "forceRelease" | "askYield" | "cancelWait" | "cancel"
+  TicketClient,
+  "releaseTicket" | "releaseGrant" | "revokeLease" | "forceRelease" | "askYield" | "cancelWait" | "cancel"
 >;
 
 export function operatorMethods({ query }: Link): OperatorMethods {
@@ -118,6 +119,10 @@ export function operatorMethods({ query }: Link): OperatorMethods {
       const { signal } = optionsIn(options);
       const { how } = await query({ $case: "release", value }, "released", signal, grantOrigins.get(grant));
       return endings[how] ?? "released";
+    },
+    releaseTicket: async (ticket, options) => {
+      const value = { ticket: ticketIn(ticket), requestId: "" };
+      await query({ $case: "releaseTicket", value }, "ticketReleased", optionsIn(options).signal);
     },
     revokeLease: async (leaseId, options) => {
       const value = { leaseId: int64In("leaseId", leaseId), requestId: "" };

@@ -58,6 +58,11 @@ export interface AcquireSpec {
   /** Null: the lease of the client. */
   readonly ttlMs: number | null;
   readonly election?: true;
+  readonly ticket?: string;
+  /** The grant is detached for this time. */
+  readonly detachMs?: number;
+  /** The program has no use for `queued`, which would wake its thread. */
+  readonly ignoresQueue?: true;
   /** Identifies the `withLock` that will use the lock. */
   readonly block?: number;
   /** Never empty. */
@@ -76,6 +81,8 @@ export type ToKeeper =
   | { readonly type: "abandon"; readonly call: CallNumber }
   /** The program has stopped using a lock, lost or not. */
   | ({ readonly type: "release"; readonly call: CallNumber; readonly isUnawaited?: boolean } & Traced)
+  /** A further block uses a lock, or a block has left it to other entries. */
+  | { readonly type: "entered" | "left"; readonly call: CallNumber; readonly block: number }
   /** The deadline of a lease has passed for the program, even if a later one was on its way. */
   | { readonly type: "expired"; readonly lease: number }
   | Query
@@ -121,6 +128,7 @@ export type FromKeeper =
   | { readonly type: "proxyFailed"; readonly message: string }
   | { readonly type: "queued"; readonly call: CallNumber; readonly queued: Queued }
   | Granted
+  | { readonly type: "detached"; readonly call: CallNumber; readonly ticket: string }
   | { readonly type: "refused"; readonly call: CallNumber; readonly refusal: Refusal }
   | { readonly type: "failed"; readonly call: CallNumber; readonly error: ErrorData }
   | { readonly type: "responded"; readonly call: CallNumber; readonly response: ServerPayload }

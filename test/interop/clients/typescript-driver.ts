@@ -1,12 +1,11 @@
 // The driver of the TypeScript SDK. `driver.ts` describes the commands.
 
-import { AsyncResource } from "node:async_hooks";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { context, defaultTextMapGetter, ROOT_CONTEXT } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import {
-  type Client,
   connect,
   createClient,
   type Held,
@@ -14,6 +13,8 @@ import {
   type Lock,
   LockError,
   type LockEvent,
+  type TicketClient,
+  type Wanted,
   type WatchFilter,
   type YieldAsked,
 } from "../../../src/client/index.ts";
@@ -32,8 +33,8 @@ interface Block {
   readonly lock: Lock;
   readonly signal: AbortSignal;
   readonly leave: () => Promise<void>;
-  /** Closes the client from inside the block. */
-  readonly close: () => Promise<void>;
+  /** Calls a function inside the block. */
+  readonly run: <Result>(use: () => Result) => Result;
 }
 
 interface Reader {
@@ -41,7 +42,7 @@ interface Reader {
   readonly stop: () => Promise<unknown>;
 }
 
-let client: Client;
+let client: TicketClient;
 let disconnections = 0;
 const warnings: string[] = [];
 let tracing: Promise<void> | undefined;
@@ -83,10 +84,15 @@ async function execute(id: number, command: Command): Promise<Response> {
       client.on("disconnected", () => void disconnections++);
       return {};
     case "lock":
-      return enter(id, fields as LockFields);
-    case "detach":
+      return inBlock(command.inside, () => enter(id, fields as LockFields));
+    case "detach": {
+      const { op: _op, names, forMs, inside, ...rest } = command;
+      const options: object = { ...withMode(rest), signal: cancellable(id) };
+      return { ticket: await inBlock(inside, () => client.acquireDetached(wantedOf(names), forMs, options)) };
+    }
     case "releaseTicket":
-      throw new Error(`the SDK has no ${command.op}`);
+      await client.releaseTicket(command.ticket);
+      return {};
     case "unlock":
       await blockOf(command).leave();
       return {};
@@ -138,12 +144,14 @@ async function execute(id: number, command: Command): Promise<Response> {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.ms);
       return {};
     case "close":
-      await (command.inside === undefined ? client : blockOf({ lock: command.inside })).close();
+      await inBlock(command.inside, () => client.close());
       return {};
   }
 }
 
 const blockOf = ({ lock }: { readonly lock: number }) => blocks.get(lock) as Block;
+const inBlock = <Result>(lock: number | undefined, use: () => Result): Result =>
+  lock === undefined ? use() : blockOf({ lock }).run(use);
 const leadershipOf = ({ lock }: { readonly lock: number }) => leaderships.get(lock) as Leadership;
 const signalOf = (command: { readonly lock: number }) => (blocks.get(command.lock) ?? leadershipOf(command)).signal;
 const readerOf = ({ watch }: { readonly watch: number }) => readers.get(watch) as Reader;
@@ -155,12 +163,15 @@ function cancellable(id: number): AbortSignal {
 }
 
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
+const wantedOf = (names: LockFields["names"]) =>
+  names.map((name) => (typeof name === "string" ? name : withMode(name))) as Wanted[];
 
-async function open(fields: ConnectFields): Promise<Client> {
+async function open(fields: ConnectFields): Promise<TicketClient> {
   const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
   const logger = { warn: (message: string) => void warnings.push(message) };
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
-  return (isLazy ? createClient : connect)(endpoints, { ...options, tls, ...(hasLogger && { logger }) });
+  const all = { ...options, tls, ...(hasLogger && { logger }) };
+  return isLazy ? createClient(endpoints, all) : connect(endpoints, all);
 }
 
 async function work({ name, count }: NonNullable<Workers["workers"]>): Promise<void> {
@@ -190,9 +201,9 @@ async function withPlainLock(name: string, options: object, use: (held: Held) =>
 
 function enter(
   id: number,
-  { names, nested, workers, hasBrokenCallbacks, isPlain, ...fields }: LockFields,
+  { names, nested, workers, hasBrokenCallbacks, isPlain, inside: _, ...fields }: LockFields,
 ): Promise<Response> {
-  const wanted = names.map((name) => (typeof name === "string" ? name : withMode(name)));
+  const wanted = wantedOf(names);
   const options = { ...withMode(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
     const stay = ({ token, signal, lock }: Held) =>
@@ -201,7 +212,7 @@ function enter(
           resolve();
           return result;
         };
-        blocks.set(id, { lock, signal, leave, close: AsyncResource.bind(() => client.close()) });
+        blocks.set(id, { lock, signal, leave, run: AsyncLocalStorage.snapshot() });
         if (hasBrokenCallbacks) addBrokenCallbacks(lock);
         asked.set(id, new Promise((tell) => lock.on("yield", tell)));
         respond({ token });

@@ -1,0 +1,174 @@
+// A grant in the program's thread, which all its entries share (N2, N3). Every read first takes the waiting messages of
+// the keeper, and compares the deadline with the clock. A grant that is lost is never held again.
+
+import type { Ended, LockState } from "../api/interface.ts";
+import type { YieldAsked } from "../api/views.ts";
+import { LockError, type LossReason } from "../errors.cts";
+import type { Log } from "../telemetry.ts";
+import { type AcquireSpec, type CallNumber, type Granted, grantGone, unverifiable } from "../threads/messages.ts";
+import { nowMs } from "../threads/monotonic.ts";
+import type { CallMessage, Link } from "../threads/worker.ts";
+import type { HeldLease, HeldLock, HeldLocks } from "./held-locks.ts";
+
+export interface LockParts {
+  readonly link: Link;
+  readonly heldLocks: HeldLocks;
+  readonly log: Log;
+  readonly warn: (message: string) => void;
+}
+
+export const isHeld = (state: LockState): boolean => state === "held" || state === "at-risk";
+
+export class Grant implements HeldLock {
+  readonly spec: AcquireSpec;
+  readonly call: CallNumber;
+  readonly token: number;
+  readonly leaseId: number;
+  /** Each entry has a function here, which is called when one of the next three fields has changed. */
+  readonly entries = new Set<() => void>();
+  state: LockState = "held";
+  loss: { readonly reason: LossReason; readonly error: LockError } | null = null;
+  asked: YieldAsked | null = null;
+  readonly #parts: LockParts;
+  readonly #name: string;
+  readonly #lease: HeldLease;
+  readonly #holdDeadline: number;
+  #isUnawaited = false;
+  #onEnded!: (ending: Ended) => void;
+  readonly #ended = new Promise<Ended>((resolve) => {
+    this.#onEnded = resolve;
+  });
+
+  constructor(parts: LockParts, spec: AcquireSpec, { call, token, lease, holdDeadline }: Granted) {
+    this.spec = spec;
+    this.call = call;
+    this.token = token;
+    this.leaseId = lease.id;
+    this.#parts = parts;
+    this.#name = spec.demands[0]?.lock ?? "";
+    this.#holdDeadline = holdDeadline ?? Number.POSITIVE_INFINITY;
+    this.#lease = parts.heldLocks.add(lease, this);
+    this.#logState("debug");
+  }
+
+  /** Returns the remaining time. */
+  update(): number {
+    const { link } = this.#parts;
+    while (isHeld(this.state)) {
+      const before = nowMs();
+      link.drain();
+      if (!isHeld(this.state)) break;
+      const { key, deadline, atRiskMs, expectedLoss } = this.#lease.view;
+      const now = nowMs();
+      if (this.#holdDeadline <= Math.min(now, deadline)) {
+        this.#setOverdue();
+        break;
+      }
+      const leftMs = deadline - now;
+      if (leftMs > 0) {
+        this.#setState(leftMs <= atRiskMs ? "at-risk" : "held");
+        return Math.min(leftMs, this.#holdDeadline - now);
+      }
+      // This thread may have paused after it took the messages, and a later deadline may wait.
+      if (deadline > before) continue;
+      link.post({ type: "expired", lease: key });
+      this.#setLost(expectedLoss);
+    }
+    return 0;
+  }
+
+  close(): void {
+    this.update();
+    if (this.spec.block === undefined) this.#setLost("closed");
+    else if (isHeld(this.state)) this.#signalLoss("closed", lostError(this.#name, "closed"));
+  }
+
+  onMessage(message: CallMessage): void {
+    if (message.type === "lost") this.#setLost(message.reason, message.why);
+    else if (message.type === "overdue") this.#setOverdue();
+    else if (message.type === "yieldAsked") {
+      this.asked = message.request;
+      for (const follow of this.entries) follow();
+    } else if (message.type === "ended") {
+      if (this.#isUnawaited && message.ending !== "released") this.#setLost(message.ending);
+      else this.#finish(message.ending);
+    }
+    // The worker thread has ended.
+    else if (message.type === "failed") this.#setLost("closed");
+  }
+
+  release(waits = true): Promise<Ended> {
+    const returnsAtOnce = !waits && isHeld(this.state);
+    this.#isUnawaited ||= returnsAtOnce;
+    if (isHeld(this.state)) this.#setState("released");
+    this.#parts.link.post({ type: "release", call: this.call, isUnawaited: returnsAtOnce });
+    return returnsAtOnce ? Promise.resolve("released") : this.#ended;
+  }
+
+  #logState(level: "debug" | "warn"): void {
+    const { state, loss, token } = this;
+    const text = () => `${JSON.stringify(this.#name)} is ${state}${loss ? `: ${loss.reason}` : ""} (token ${token})`;
+    this.#parts.log(level, text);
+  }
+
+  #setState(next: LockState): void {
+    if (next === this.state) return;
+    this.state = next;
+    try {
+      if (!isHeld(next)) this.#parts.heldLocks.remove(this.#lease, this);
+      this.#logState(next === "released" ? "debug" : "warn");
+    } finally {
+      for (const follow of this.entries) follow();
+    }
+  }
+
+  #setLost(reason: LossReason, why = ""): void {
+    this.#finish(reason);
+    // Closing has its own warning.
+    const isLate = this.#isUnawaited && reason !== "closed";
+    if (!isHeld(this.state) && !isLate) return;
+    const error = lostError(this.#name, reason, why);
+    if (isLate) this.#parts.warn(`${error.message}; withLock has already returned`);
+    this.#signalLoss(reason, error);
+  }
+
+  /** Unless the call is finished, too, `release` still waits for the service. */
+  #signalLoss(reason: LossReason, error: LockError): void {
+    this.loss = { reason, error };
+    this.#setState("lost");
+  }
+
+  #setOverdue(): void {
+    if (!isHeld(this.state)) return;
+    const [lock, { holdAtMostMs }] = [this.#name, this.spec];
+    const message = `${JSON.stringify(lock)} was lost: it was held for longer than holdAtMostMs (${holdAtMostMs})`;
+    this.#signalLoss("expired", new LockError("LOST", message, { details: { lock, reason: "expired" } }));
+  }
+
+  #finish(ending: Ended): void {
+    this.#parts.link.endCall(this.call);
+    this.#onEnded(this.loss?.reason ?? ending);
+  }
+}
+
+const lossTexts: Readonly<Record<LossReason, string>> = {
+  expired: "its lease was not renewed in time",
+  revoked: "its lease was revoked, or the service no longer has it",
+  forced: "it was force-released",
+  closed: "the client was closed",
+  unreachable: "its lease could not be renewed, because the service did not respond",
+};
+
+/** For the losses with the reason `forced` that the client has found itself. */
+const ownTexts: ReadonlyMap<string, string> = new Map([
+  [grantGone, `${grantGone}; it was force-released, or lost with data`],
+  [unverifiable, unverifiable],
+]);
+
+export function lostError(name: string, reason: LossReason, why = ""): LockError {
+  const [explanation, more] = why === "" ? ["", {}] : [` (${why})`, { why }];
+  const cause = ownTexts.get(why) ?? lossTexts[reason] + explanation;
+  return new LockError("LOST", `${JSON.stringify(name)} was lost: ${cause}`, {
+    details: { lock: name, reason, ...more },
+  });
+}

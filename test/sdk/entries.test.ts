@@ -1,0 +1,130 @@
+// Re-entrance and tickets, where the scripts of the protocol cannot express the case.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
+import { status } from "@grpc/grpc-js";
+import * as assert from "uvu/assert";
+import { type Client, connect, type Held, type WithLockOptions } from "../../src/client/index.ts";
+import { aborted, rejection } from "../support/promises.ts";
+import { error } from "../support/scripted-node/table.ts";
+import { suite } from "../support/suite.ts";
+import { patient } from "./time.ts";
+import { codeOf, type Use, withClient } from "./with-client.ts";
+
+const test = suite("entries and tickets");
+
+const reentrant = { ...patient, reentrant: true, closeTimeoutMs: 3_600_000 };
+const rule = (name: string, use: Use): void => test(name, () => withClient(use, reentrant));
+
+interface Block extends Held {
+  readonly inside: <Result>(run: () => Result) => Result;
+  /** Ends the block, and returns the code of its error. */
+  readonly end: () => Promise<unknown>;
+}
+
+const begin = (client: Client, options: WithLockOptions = {}): Promise<Block> =>
+  new Promise((resolve, reject) => {
+    const stay = (held: Held) =>
+      new Promise<void>((leave) => {
+        const end = () => {
+          leave();
+          return result.catch(codeOf);
+        };
+        resolve({ ...held, inside: AsyncLocalStorage.snapshot(), end });
+      });
+    const result: Promise<void> = client.withLock("a", options, stay);
+    result.catch(reject);
+  });
+
+/** The scripted node grants every request, so one that is sent gets another token. */
+const tokenIn = (block: Block, client: Client, options: WithLockOptions = {}): Promise<number> =>
+  block.inside(() => client.withLock("a", options, ({ token }) => token));
+
+rule(
+  "a block that outlives the outer one keeps the grant, which an ended block does not enter",
+  async (client, node) => {
+    const outer = await begin(client, { waitForRelease: false });
+    const inner = await outer.inside(() => begin(client));
+    await outer.end();
+    assert.equal([outer.lock.state, outer.lock.remainingMs, inner.lock.state], ["released", 0, "held"]);
+    assert.equal([await tokenIn(inner, client), await tokenIn(outer, client)], [1, 2]);
+    await inner.end();
+    assert.equal(
+      node.values("release").map(({ token }) => token),
+      [2n, 1n],
+    );
+  },
+);
+
+rule("an entry counts from its call, and a repeated release ends only its own", (client) =>
+  client.withLock("a", async ({ lock }) => {
+    const [entry] = await Promise.all([client.acquire("a"), lock.release(), lock.release()]);
+    assert.equal([entry.token, entry.state], [1, "held"]);
+    assert.is((await client.acquire("a")).token, 2, "a released block encloses nothing");
+  }),
+);
+
+rule("only the own task of the own client enters, and no campaign or aborted call", async (client, node) => {
+  await using other = await connect(node.endpoint, reentrant);
+  const outer = await begin(client, { context: "x" });
+  const within = [{ leaseId: outer.lock.leaseId, context: "x" }];
+  const tokens: number[] = [];
+  for (const options of [{ context: "x" }, { context: "y", within }, { ttlMs: patient.ttlMs }, { context: "y" }])
+    tokens.push(await tokenIn(outer, client, options));
+  tokens.push(await tokenIn(outer, other), (await outer.inside(() => client.elect("a"))).token);
+  const refused = [{ signal: AbortSignal.abort() }, { ttlMs: 5_000 }];
+  const codes = await Promise.all(refused.map((options) => tokenIn(outer, client, options).catch(codeOf)));
+  await outer.end();
+  assert.equal([...tokens, ...codes], [1, 1, 1, 2, 3, 4, "ABORTED", "INVALID"]);
+});
+
+rule("a close inside an entry waits for the entry beside it, and keeps the grant (E5)", async (client, node) => {
+  const outer = await begin(client);
+  const [closing, beside] = await outer.inside(() => Promise.all([begin(client), begin(client)]));
+  await client.acquire("b");
+  let seen = "";
+  outer.signal.addEventListener("abort", () => {
+    seen = beside.lock.state;
+  });
+  const closed = closing.inside(() => client.close());
+  const early = await Promise.race([closed, node.next("release").then(() => sleep(200, "waits"))]);
+  const code = await tokenIn(beside, client).catch(codeOf);
+  await beside.end();
+  await closed;
+  await outer.end();
+  const { held } = node.table;
+  await closing.end();
+  assert.equal([seen, early, code, held, node.table.held], ["lost", "waits", "CLOSED", ["a"], []]);
+});
+
+rule("an entry that has outlived its block keeps the longest hold, and closing releases it", async (client, node) => {
+  const entry = await client.withLock("a", { holdAtMostMs: 600_000, ttlMs: 3_600_000 }, () => client.acquire("a"));
+  assert.ok(entry.remainingMs > 0 && entry.remainingMs <= 600_000);
+  await client.close();
+  await aborted(entry.signal);
+  assert.equal([await entry.release(), node.table.held], ["closed", []]);
+});
+
+rule("a ticket that a job lacks is INVALID in every call", async (client, node) => {
+  for (const ticket of [undefined, null, "", 7] as unknown as string[]) {
+    const options = { ticket, ttlMs: patient.ttlMs, waitMs: 0 };
+    const calls = [
+      client.acquire("a", options),
+      client.tryAcquire("a", options),
+      client.withLock("a", options, () => undefined),
+      client.elect("a", options),
+      client.acquireDetached("a", options),
+      client.acquireDetached("a", 1_000, options),
+      client.releaseTicket(ticket),
+    ];
+    for (const code of await Promise.all(calls.map((call) => call.catch(codeOf)))) assert.is(code, "INVALID");
+  }
+  assert.equal(node.values("acquire"), []);
+});
+
+rule("a grant that is taken away before its detach is LOST", async (client, node) => {
+  node.on("detach", ({ respond }) => respond(error(status.NOT_FOUND, "not-held")));
+  assert.is(codeOf(await rejection(client.acquireDetached("a", 60_000))), "LOST");
+});
+
+test.run();
