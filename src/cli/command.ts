@@ -66,11 +66,18 @@ export function requiredText(call: Call, name: string, flag: string): string {
   return text;
 }
 
+/** Undefined without `--ticket`. An empty one usually comes from a variable that is not set. */
+export function ticketOf({ options: { ticket } }: Call): string | undefined {
+  if (ticket === "") throw usageError("--ticket must not be empty; pass what acquire --detach has printed");
+  return typeof ticket === "string" ? ticket : undefined;
+}
+
 const waitFlag = "-w/--wait";
 
 /** What the service and the SDK accept, so that errors name the option and the value as they were typed. */
 const durationLimits: Readonly<Record<string, { readonly min?: string; readonly max?: string }>> = {
   "--ttl": { min: "1s" },
+  "--detach": { min: "1s" },
   [waitFlag]: { max: "1d" },
   "--hold-at-least": { max: "1d" },
   "--hold-at-most": { min: "1ms", max: "1d" },

@@ -10,6 +10,8 @@ export const exitCodes = {
   unknownSuccess: 3,
   /** The lock was not acquired, the token is not current, or the object does not exist. */
   notAcquired: 11,
+  /** The ticket was used before, or its lock has ended. */
+  ticketSpent: 12,
   /** A lock was held and then lost. */
   lost: 20,
   usage: 64,
@@ -97,6 +99,8 @@ const flags: ReadonlyMap<string, string> = new Map([
   ["metadata", "--metadata"],
   ["permits", "-n/--permits"],
   ["limit", "--limit"],
+  ["ticket", "--ticket"],
+  ["forMs", "--detach in milliseconds"],
   ["reason", "--reason"],
   ["ttlMs", "--ttl in milliseconds"],
   ["graceMs", "--grace in milliseconds"],
@@ -113,7 +117,8 @@ function inTermsOfFlags(message: string, command: string): string {
   }
   const [side, ofLocks] = bound === "minimum" ? ["least", "LOCK_MIN_TIMEOUT_MS"] : ["most", "LOCK_MAX_TIMEOUT_MS"];
   const setting = command === "acquire" ? ofLocks : "LEASE_MAX_TTL_MS";
-  const problem = `--ttl must be at ${side} ${formatDuration(Number(limit))}, not ${formatDuration(Number(given))}`;
+  const flag = command === "acquire --detach" ? "--detach" : "--ttl";
+  const problem = `${flag} must be at ${side} ${formatDuration(Number(limit))}, not ${formatDuration(Number(given))}`;
   return `${problem} (the node has ${setting}=${limit})`;
 }
 
@@ -135,7 +140,8 @@ export function failureOf(error: unknown, command = ""): Failure {
     const hint = adviceFor(error);
     const text = inTermsOfFlags(error.message, command);
     const message = hint === undefined ? text : `${text}; ${hint}`;
-    return { code: error.code, message, details: error.details, exitCode: exitCodeOf[error.code] };
+    const exitCode = error.details.serviceReason === "ticket-spent" ? exitCodes.ticketSpent : exitCodeOf[error.code];
+    return { code: error.code, message, details: error.details, exitCode };
   }
   return {
     code: "INTERNAL",

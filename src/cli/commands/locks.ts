@@ -1,15 +1,16 @@
 // Commands that acquire and release locks without staying connected, and commands that show locks.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { formatDuration } from "../../client/durations.ts";
 import type { Ending, Holder, LockInfo, WaiterInfo } from "../../client/index.ts";
-import { argument, type Call, durationOf, requiredText, setAction, textOf, wholeNumber } from "../command.ts";
+import { argument, type Call, durationOf, requiredText, setAction, textOf, ticketOf, wholeNumber } from "../command.ts";
 import { withClient } from "../connection.ts";
 import { parseDuration } from "../durations.ts";
-import { CommandError, exitCodes } from "../exit.ts";
+import { CommandError, exitCodes, usageError } from "../exit.ts";
 import { noteCutHolders, writeList } from "../lists.ts";
 import { addModeOptions, modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped, truncated } from "../output.ts";
+import { detach, releaseTicket } from "./tickets.ts";
 
 export function addLockCommands(program: Command): void {
   const acquireCommand = program
@@ -17,13 +18,23 @@ export function addLockCommands(program: Command): void {
     .description("acquire locks without renewing them, for scripts; print token and lease")
     .option("--ttl <duration>", "how long the locks are held unless they are released", "30s")
     .option("--delay <duration>", "how long the locks stay unavailable after they expire", "0")
-    .option("--hold-at-least <duration>", "how long the locks stay unavailable even if they are released earlier", "0");
+    .option("--hold-at-least <duration>", "how long the locks stay unavailable even if they are released earlier", "0")
+    .addOption(
+      new Option(
+        "--detach <duration>",
+        "hold the locks this long for run --ticket, and print only the ticket",
+      ).conflicts(["ttl", "delay", "holdAtLeast"]),
+    );
   setAction(addModeOptions(acquireCommand), acquire);
   const releaseCommand = program
-    .command("release <name>")
+    .command("release [name]")
+    .usage("[options] (NAME --lease ID --token N | --ticket TICKET)")
     .description("release a lock that acquire has taken")
-    .option("--lease <id>", "the lease that acquire has printed (required)")
-    .option("--token <n>", "the token that acquire has printed (required)");
+    .option("--lease <id>", "the lease that acquire has printed (required with a name)")
+    .option("--token <n>", "the token that acquire has printed (required with a name)")
+    .addOption(
+      new Option("--ticket <ticket>", "the ticket that acquire --detach has printed").conflicts(["lease", "token"]),
+    );
   setAction(releaseCommand, release);
   setAction(program.command("check <name>").description("show who holds a lock"), check);
   setAction(
@@ -46,13 +57,14 @@ export function addLockCommands(program: Command): void {
   setAction(waitersCommand, listWaiters);
 }
 
-async function acquire(call: Call): Promise<undefined> {
+async function acquire(call: Call): Promise<number> {
   const { metadata, ...owner } = ownerAndMetadata(call);
   const mode = modeOf(call);
   const ttlMs = durationOf(call, "ttl", "--ttl");
   const lockDelayMs = durationOf(call, "delay", "--delay");
   const holdAtLeastMs = durationOf(call, "holdAtLeast", "--hold-at-least");
   const locks = call.args.map((_, index) => ({ name: argument(call, index, "the lock name"), ...mode }));
+  if (call.options.detach !== undefined) return detach(call, locks);
   const grant = await withClient(call.shared, owner, (client) =>
     client.acquireDetached(locks, {
       ttlMs,
@@ -65,9 +77,13 @@ async function acquire(call: Call): Promise<undefined> {
     call.output.line(`token ${grant.token}`);
     call.output.line(`lease ${grant.leaseId}`);
   });
+  return exitCodes.done;
 }
 
 async function release(call: Call): Promise<undefined> {
+  const ticket = ticketOf(call);
+  if (ticket !== undefined) return releaseTicket(call, ticket);
+  if (call.args.length === 0) throw usageError("missing required argument 'name'; see lockmgr release --help");
   const name = argument(call, 0, "the lock name");
   const leaseId = wholeNumber(requiredText(call, "lease", "--lease"), "--lease", { min: 1 });
   const token = wholeNumber(requiredText(call, "token", "--token"), "--token", { min: 1 });

@@ -15,6 +15,10 @@ export function addRunCommand(program: Command): void {
       "a further lock, in the same mode; can be repeated: all locks are taken at once, or none",
       (name: string, earlier: readonly string[] = []) => [...earlier, name],
     )
+    .option(
+      "--ticket <ticket>",
+      "take over the locks of acquire --detach, without waiting; exit code 12 if it is spent",
+    )
     .option("-w, --wait <duration>", "how long to wait for the lock; a number means seconds (default: no limit)")
     .option(
       "--hold-at-least <duration>",

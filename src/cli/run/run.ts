@@ -6,7 +6,7 @@ import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../client/connect.ts";
 import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../client/index.ts";
-import { argument, type Call, durationOf, textOf, waitOf } from "../command.ts";
+import { argument, type Call, durationOf, textOf, ticketOf, waitOf } from "../command.ts";
 import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
 import { CommandError, exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
@@ -25,6 +25,7 @@ interface Plan {
   /** Identifies this process for deadlock detection. */
   readonly command: readonly string[];
   readonly mode: ModeOptions;
+  readonly ticket: string | undefined;
   readonly waitMs: number;
   readonly ttlMs: number;
   readonly graceMs: number;
@@ -125,6 +126,7 @@ function planOf(call: Call): Plan {
     others: typeof call.options.lock === "object" ? call.options.lock : [],
     command,
     mode: modeOf(call),
+    ticket: ticketOf(call),
     holdAtLeastMs,
     holdAtMostMs: call.options.holdAtMost === undefined ? null : durationOf(call, "holdAtMost", "--hold-at-most"),
     waitMs: holdAtLeastMs > 0 && call.options.wait === undefined ? 0 : waitOf(call),
@@ -170,6 +172,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
     context: runContext,
     within: enclosingRuns(client.clusterUid),
     ...(metadata === undefined ? {} : { metadata }),
+    ...(plan.ticket !== undefined && { ticket: plan.ticket }),
     waitMs: plan.waitMs,
     lockDelayMs: plan.delayMs,
     holdAtLeastMs: plan.holdAtLeastMs,

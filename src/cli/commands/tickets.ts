@@ -1,0 +1,39 @@
+// `acquire --detach` and `release --ticket`: the producer's side of a hand-over.
+
+import type { Wanted } from "../../client/index.ts";
+import { type Call, durationOf } from "../command.ts";
+import { connectTo, withClient } from "../connection.ts";
+import { exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
+import { ownerAndMetadata } from "../mode-options.ts";
+import { catchInterrupts, signalNumbers } from "../signals.ts";
+
+export async function detach(call: Call, locks: readonly Wanted[]): Promise<number> {
+  const { metadata = "", ...owner } = ownerAndMetadata(call);
+  const forMs = durationOf(call, "detach", "--detach");
+  let isClosing = false;
+  // Closing names the locks that are left behind.
+  const warn = (text: string) => isClosing && call.output.note(text.replace(/^lockmgr: /, ""));
+  const client = await connectTo(call.shared, { ...owner, logger: { warn } });
+  // A signal must not leave a lock whose ticket was never printed.
+  const interrupts = catchInterrupts(["SIGINT", "SIGTERM", "SIGHUP"]);
+  try {
+    const ticket = await client.acquireDetached(locks, forMs, { metadata, waitMs: 0, signal: interrupts.signal });
+    call.output.either({ ticket }, () => call.output.line(ticket));
+    return exitCodes.done;
+  } catch (error) {
+    const signal = interrupts.first();
+    if (signal !== null) return signalBase + signalNumbers[signal];
+    const { code, message } = failureOf(error, "acquire --detach");
+    throw code === "INVALID" ? usageError(message) : error;
+  } finally {
+    isClosing = true;
+    await client.close();
+  }
+}
+
+export async function releaseTicket(call: Call, ticket: string): Promise<undefined> {
+  if (call.args.length > 0)
+    throw usageError("--ticket takes no lock name, because it releases all locks of the ticket");
+  await withClient(call.shared, {}, (client) => client.releaseTicket(ticket));
+  call.output.either({ released: true }, () => call.output.line("released"));
+}
