@@ -1,10 +1,12 @@
 // The second step of a detached acquire (H1, H2). Its request stays open, and the program never holds the grant.
 
+import type { DetachRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { LossReason } from "../errors.cts";
 import type { AcquireSpec, ErrorData, ServerPayload } from "../threads/messages.ts";
 import { setCallTimeout, startCall } from "./calls.ts";
 import { failureFrom, unknownResponse } from "./errors.ts";
-import { cancelTimer, type Keeper, newRequestId, type Request, type Sent } from "./state.ts";
+import { cancellation } from "./locks.ts";
+import { cancelTimer, type Keeper, type Lease, newRequestId, type Request, type Sent } from "./state.ts";
 
 export const isDetaching = ({ stage }: Request): boolean => stage.type === "sent" && stage.detach !== undefined;
 
@@ -16,6 +18,15 @@ export function startDetach(keeper: Keeper, request: Request, sent: Sent, token:
   request.stage = { ...sent, call, detach };
   cancelTimer(keeper, "request", request.number);
   setCallTimeout(keeper, call, keeper.config.requestTimeoutMs);
+}
+
+/** Ends both grants, because either of them may exist. */
+export function undoDetach(keeper: Keeper, request: Request, lease: Lease, { requestId, token }: DetachRequest): void {
+  const { spec } = request;
+  keeper.undos.add(spec);
+  startCall(keeper, { type: "undo", spec }, cancellation({ lease, requestId }));
+  const value = { leaseId: lease.id, token, lock: "", requestId: newRequestId(keeper) };
+  startCall(keeper, { type: "cancel", lease, request }, { $case: "release", value });
 }
 
 /** The request is undone, so its outcome is never unknown. */

@@ -6,7 +6,7 @@ import { formatDuration } from "../durations.ts";
 import { demandToWire, waitEnds } from "../enums.ts";
 import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, ServerPayload } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
-import { detachFailure, startDetach } from "./detaching.ts";
+import { detachFailure, startDetach, undoDetach } from "./detaching.ts";
 import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts";
 import { addLock, cancellation, noteEnded } from "./locks.ts";
 import { openLease } from "./openings.ts";
@@ -195,13 +195,11 @@ export function withdrawRequest(keeper: Keeper, request: Request): boolean {
   if (stage.type !== "sent") return false;
   request.stage = { type: "needsLease" };
   dropCall(keeper, stage.call);
-  if (stage.detach !== undefined) {
-    const { spec } = request;
-    keeper.undos.add(spec);
-    startCall(keeper, { type: "undo", spec }, cancellation({ lease: stage.lease, requestId: stage.detach.requestId }));
-  } else if (stage.call.attempts === 0) return false;
-  noteEnded(stage, request.spec);
-  startCall(keeper, { type: "cancel", lease: stage.lease, request }, cancellation(stage));
+  const { lease, call, detach } = stage;
+  if (call.attempts === 0 && detach === undefined) return false;
+  noteEnded(stage, request.spec, detach?.token);
+  if (detach === undefined) startCall(keeper, { type: "cancel", lease, request }, cancellation(stage));
+  else undoDetach(keeper, request, lease, detach);
   return true;
 }
 

@@ -61,7 +61,7 @@ export const keeperMutants: Mutants = {
   "sdk-abort-not-cancelled": {
     bug: "a request that is aborted is not cancelled on the service",
     file: "client/keeper/requests.ts",
-    search: "if (stage.call.attempts === 0) return false;",
+    search: "if (call.attempts === 0 && detach === undefined) return false;",
     replace: "return false;",
     hunts: [{ by: "waitAborted", seeds: 3, says: /no lock is left behind/ }],
   },

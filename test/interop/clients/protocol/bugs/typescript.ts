@@ -124,16 +124,16 @@ export const typescriptBugs: readonly Bug[] = [
   },
   {
     name: "closing does not wait until a detach is undone",
-    file: "src/client/keeper/requests.ts",
+    file: "src/client/keeper/detaching.ts",
     search: "keeper.undos.add(spec);",
     replace: "",
     rule: "H2 the cancellation outlasts",
   },
   {
-    name: "a failed detach cancels only its acquire",
-    file: "src/client/keeper/requests.ts",
-    search: "stage.detach.requestId",
-    replace: "stage.requestId",
+    name: "a failed detach is cancelled with another request id",
+    file: "src/client/keeper/detaching.ts",
+    search: "{ lease, requestId }",
+    replace: "{ lease, requestId: newRequestId(keeper) }",
     rule: "H2 closing",
   },
   {
