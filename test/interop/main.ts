@@ -25,6 +25,7 @@ import { runGuards } from "./guards/main.ts";
 import { runGuardBugs } from "./guards/postgres/planting.ts";
 import { runNodeVersions } from "./node/versions.ts";
 import { runProxies } from "./proxies/rules.ts";
+import { runQueues } from "./queues/main.ts";
 import { runSpring } from "./spring/main.ts";
 
 const report = newReport();
@@ -46,6 +47,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
   guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),
+  queues: () => withNode(({ grpc }) => runQueues(report, grpc)),
   grpcurl: runGrpcurl,
 };
 const allParts: typeof usualParts = {

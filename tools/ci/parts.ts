@@ -201,6 +201,13 @@ export const parts: readonly Part[] = [
       tools: ["java"],
     }),
   ),
+  withLightNodes(
+    interop("queues", ["queues"], {
+      tests: ["test/interop/queues/"],
+      inputs: [...server, ...sdk, ...clients.python.sources, "examples/"],
+      tools: ["python", "stores"],
+    }),
+  ),
   interop("together", ["together"], {
     tests: ["test/interop/clients/"],
     inputs: [...server, ...allClients],

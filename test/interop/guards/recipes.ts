@@ -11,7 +11,7 @@ import { children, root } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
 import type { Environment } from "./packages.ts";
 
-function start([program = "", ...args]: readonly string[], env: Environment) {
+export function start([program = "", ...args]: readonly string[], env: Environment) {
   const child = spawn(program, args, { env: { ...process.env, ...env } });
   let [output, errors, hasEnded] = ["", "", false];
   child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
@@ -26,6 +26,7 @@ function start([program = "", ...args]: readonly string[], env: Environment) {
   return {
     child,
     kill,
+    output: () => output,
     prints: async (text: string) => {
       await until(`the program prints "${text}"`, () => hasEnded || output.includes(text));
       ok(output.includes(text), output + errors);

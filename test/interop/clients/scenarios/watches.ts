@@ -2,12 +2,11 @@
 // begun.
 
 import assert from "node:assert/strict";
-import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../../../src/client/index.ts";
 import { at, until } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { patienceMs } from "../../../support/patience.ts";
-import { brief, type Context, expect, patient, type Reader, replaceNode, type Scenario } from "../scenario.ts";
+import { type Context, expect, patient, type Reader, replaceNode, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents, manyNames } from "./disturbances.ts";
 
 /** Returns a watch of the prefix `name` that has begun, and the lock `name` of the other client. */
@@ -180,8 +179,7 @@ export const watchScenarios: readonly Scenario[] = [
     },
   },
   {
-    rule: "a watch that is not read holds up no renewal, and loses no event",
-    connect: brief,
+    rule: "a watch that is not read holds up no other call, and loses no event",
     run: async (context) => {
       const { name, hold, other } = context;
       const { events } = await beginWatch(context);
@@ -193,8 +191,7 @@ export const watchScenarios: readonly Scenario[] = [
         await using lock = await other.acquire(names, { metadata });
         tokens.push(lock.token);
       }
-      // Only a renewal that is sent and confirmed now keeps the lock for longer than its ttl.
-      await pause(brief.ttlMs);
+      // This response is behind the events on the stream, as that of a renewal would be.
       await expect(kept.unlock());
       for (const token of tokens) {
         for (const kind of ["granted", "released"]) {
