@@ -2,7 +2,7 @@
 
 import { setTimeout as work } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
-import { connect } from "lockmgr";
+import { acquireTicket, connect, releaseTicket } from "lockmgr";
 
 const connection = { url: process.env.REDIS_URL ?? "redis://localhost:6379" };
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
@@ -10,7 +10,7 @@ const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
 async function enqueue(queue, name, seconds) {
   let ticket;
   try {
-    ticket = await client.acquireDetached(`reports/${name}`, 3_600_000, { waitMs: 0 });
+    ticket = await acquireTicket(client, `reports/${name}`, 3_600_000, { waitMs: 0 });
   } catch (error) {
     if (error.code !== "LOCKED") throw error;
     return "already queued or running";
@@ -18,7 +18,7 @@ async function enqueue(queue, name, seconds) {
   try {
     await queue.add("build", { name, seconds, ticket });
   } catch (error) {
-    await client.releaseTicket(ticket);
+    await releaseTicket(client, ticket);
     throw error;
   }
   return "queued";

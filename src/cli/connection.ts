@@ -1,7 +1,7 @@
 // Connects commands to the service through the SDK, which is loaded only when a command needs it.
 
 import { hostname, userInfo } from "node:os";
-import type { ConnectOptions, TicketClient } from "../client/index.ts";
+import type { Client, ConnectOptions } from "../client/index.ts";
 import { usageError } from "./exit.ts";
 
 /** Options that every command has. */
@@ -56,7 +56,7 @@ export const connectArguments = (shared: GlobalOptions, options: ConnectOptions)
   { owner: defaultOwner(), followLeader: false, ...securityOptions(shared), ...options },
 ];
 
-export async function connectTo(shared: GlobalOptions, options: ConnectOptions = {}): Promise<TicketClient> {
+export async function connectTo(shared: GlobalOptions, options: ConnectOptions = {}): Promise<Client> {
   const { connect } = await import("../client/index.ts");
   return connect(...connectArguments(shared, options));
 }
@@ -68,7 +68,7 @@ export async function connectTo(shared: GlobalOptions, options: ConnectOptions =
 export async function withClient<Result>(
   shared: GlobalOptions,
   options: ConnectOptions,
-  use: (client: TicketClient) => Promise<Result>,
+  use: (client: Client) => Promise<Result>,
 ): Promise<Result> {
   const client = await connectTo(shared, { ...options, lease: false });
   try {

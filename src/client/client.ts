@@ -1,16 +1,7 @@
 // The client object: checks the arguments of each call and passes it to the keeper.
 
-import type { Attempt, DetachedGrant, Held, Leadership, Lock, TicketClient } from "./api/interface.ts";
-import type {
-  DetachedOptions,
-  DetachOptions,
-  ElectOptions,
-  EntryOptions,
-  GrantOptions,
-  WaitOptions,
-  Wanted,
-  WithLockOptions,
-} from "./api/options.ts";
+import type { Attempt, DetachedGrant, Held, Leadership, Lock } from "./api/interface.ts";
+import type { ElectOptions, EntryOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./api/options.ts";
 import { optionsIn, watchOptionsIn } from "./arguments/option-checks.ts";
 import {
   booleanIn,
@@ -42,6 +33,7 @@ import { observe, watch } from "./queries/watch.ts";
 import type { Trace } from "./telemetry.ts";
 import type { AcquireSpec, Setting } from "./threads/messages.ts";
 import { abortedError, closedError, toError } from "./threads/worker.ts";
+import type { TicketClient } from "./tickets.ts";
 
 /** What the methods of a client use. */
 export interface Parts extends LockParts {
@@ -107,8 +99,7 @@ type Names = string | readonly Wanted[];
 const isNamed = ({ context }: GivenOptions): boolean => context !== undefined && context !== null;
 
 function specFor({ setting, tasks }: Parts, names: Names, options: GivenOptions): AcquireSpec {
-  if (setting.withoutLease)
-    throw invalid("a client with lease: false holds no locks; use acquireDetached with { ttlMs }");
+  if (setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
   const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
   // H3: a job that lacks its ticket must not run as a plain acquire.
   if ("ticket" in options) Object.assign(spec, { ticket: ticketIn(options.ticket), waitMs: 0 });
@@ -142,7 +133,10 @@ function grantToEnter(parts: Parts, spec: AcquireSpec, options: GivenOptions): G
   return null;
 }
 
-type LockMethods = Pick<TicketClient, "acquire" | "withLock" | "tryAcquire" | "acquireMany" | "acquireDetached">;
+type LockMethods = Pick<
+  TicketClient,
+  "acquire" | "withLock" | "tryAcquire" | "acquireMany" | "acquireDetached" | "acquireTicket"
+>;
 
 function lockMethods(parts: Parts): LockMethods {
   const { tasks, trace } = parts;
@@ -187,10 +181,8 @@ function lockMethods(parts: Parts): LockMethods {
         if (tasks.mustFinishClosing) await close(parts);
       }
     },
-    acquireDetached: (async (names: Names, second: number | DetachedOptions, options?: DetachOptions) =>
-      typeof second === "object" || (second === undefined && options === undefined)
-        ? acquireUnrenewed(parts, names, optionsIn(second))
-        : acquireTicket(parts, names, second, optionsIn(options))) as LockMethods["acquireDetached"],
+    acquireDetached: async (names, options) => acquireUnrenewed(parts, names, optionsIn(options)),
+    acquireTicket: async (names, forMs, options) => acquireTicket(parts, names, forMs, optionsIn(options)),
   };
 }
 

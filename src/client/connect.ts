@@ -1,7 +1,7 @@
 // Creates a client. `connect` returns it when its session is open, and `createClient` before anything has started.
 
 import { warnOfFallback } from "../system/proxy-warning.ts";
-import type { Client, TicketClient } from "./api/interface.ts";
+import type { Client } from "./api/interface.ts";
 import type { ConnectOptions } from "./api/options.ts";
 import { connectOptionsIn } from "./arguments/option-checks.ts";
 import { checkSecrets } from "./arguments/secrets.ts";
@@ -28,9 +28,6 @@ import { abortedError, newLink, toError } from "./threads/worker.ts";
  * `FORBIDDEN`, `QUOTA_EXCEEDED`, `INVALID`, `ABORTED` or `UNSUPPORTED`. If every endpoint refuses the connection or
  * TLS fails, it rejects at once, unless `connectTimeoutMs` is given.
  */
-export function connect(endpoints: string | readonly string[], options?: ConnectOptions): Promise<TicketClient>;
-/** Mocks take their type from the last signature, so they may return any `Client`. */
-export function connect(endpoints: string | readonly string[], options?: ConnectOptions): Promise<Client>;
 export async function connect(endpoints: string | readonly string[], given?: ConnectOptions): Promise<Client> {
   const options = connectOptionsIn(given);
   const outcome = newOutcome();
@@ -63,9 +60,6 @@ export async function connect(endpoints: string | readonly string[], given?: Con
  *
  * Throws a `LockError` with code `INVALID` for wrong arguments, certificates or token files.
  */
-export function createClient(endpoints: string | readonly string[], options?: ConnectOptions): TicketClient;
-/** Mocks take their type from the last signature, so they may return any `Client`. */
-export function createClient(endpoints: string | readonly string[], options?: ConnectOptions): Client;
 export function createClient(endpoints: string | readonly string[], options?: ConnectOptions): Client {
   const parts = newParts(endpoints, connectOptionsIn(options));
   checkSecrets(parts.setting);

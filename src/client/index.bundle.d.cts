@@ -4,3 +4,5 @@ import type * as sdk from "./index.ts" with { "resolution-mode": "import" };
 
 export declare const connect: typeof sdk.connect;
 export declare const createClient: typeof sdk.createClient;
+export declare const acquireTicket: typeof sdk.acquireTicket;
+export declare const releaseTicket: typeof sdk.releaseTicket;

@@ -9,7 +9,6 @@ export type {
   Leadership,
   Lock,
   LockState,
-  TicketClient,
 } from "./api/interface.ts";
 export type {
   AskOptions,
@@ -61,3 +60,4 @@ export type {
 } from "./api/views.ts";
 export { connect, createClient } from "./connect.ts";
 export { LockError, type LockErrorCode, type LockErrorDetails, type LossReason } from "./errors.cts";
+export { acquireTicket, releaseTicket } from "./tickets.ts";

@@ -4,7 +4,14 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { type Client, connect, type Held, type WithLockOptions } from "../../src/client/index.ts";
+import {
+  acquireTicket,
+  type Client,
+  connect,
+  type Held,
+  releaseTicket,
+  type WithLockOptions,
+} from "../../src/client/index.ts";
 import { aborted, rejection } from "../support/promises.ts";
 import { error } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
@@ -114,8 +121,8 @@ rule("a ticket that a job lacks is INVALID in every call", async (client, node) 
       client.withLock("a", options, () => undefined),
       client.elect("a", options),
       client.acquireDetached("a", options),
-      client.acquireDetached("a", 1_000, options),
-      client.releaseTicket(ticket),
+      acquireTicket(client, "a", 1_000, options),
+      releaseTicket(client, ticket),
     ];
     for (const code of await Promise.all(calls.map((call) => call.catch(codeOf)))) assert.is(code, "INVALID");
   }
@@ -124,7 +131,7 @@ rule("a ticket that a job lacks is INVALID in every call", async (client, node) 
 
 rule("a grant that is taken away before its detach is LOST", async (client, node) => {
   node.on("detach", ({ respond }) => respond(error(status.NOT_FOUND, "not-held")));
-  assert.is(codeOf(await rejection(client.acquireDetached("a", 60_000))), "LOST");
+  assert.is(codeOf(await rejection(acquireTicket(client, "a", 60_000))), "LOST");
 });
 
 test.run();

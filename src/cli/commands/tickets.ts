@@ -13,11 +13,16 @@ export async function detach(call: Call, locks: readonly Wanted[]): Promise<numb
   let isClosing = false;
   // Closing names the locks that are left behind.
   const warn = (text: string) => isClosing && call.output.note(text.replace(/^lockmgr: /, ""));
+  const sdk = await import("../../client/index.ts");
   const client = await connectTo(call.shared, { ...owner, logger: { warn } });
   // A signal must not leave a lock whose ticket was never printed.
   const interrupts = catchInterrupts(["SIGINT", "SIGTERM", "SIGHUP"]);
   try {
-    const ticket = await client.acquireDetached(locks, forMs, { metadata, waitMs: 0, signal: interrupts.signal });
+    const ticket = await sdk.acquireTicket(client, locks, forMs, {
+      metadata,
+      waitMs: 0,
+      signal: interrupts.signal,
+    });
     call.output.either({ ticket }, () => call.output.line(ticket));
     return exitCodes.done;
   } catch (error) {
@@ -34,6 +39,7 @@ export async function detach(call: Call, locks: readonly Wanted[]): Promise<numb
 export async function releaseTicket(call: Call, ticket: string): Promise<undefined> {
   if (call.args.length > 0)
     throw usageError("--ticket takes no lock name, because it releases all locks of the ticket");
-  await withClient(call.shared, {}, (client) => client.releaseTicket(ticket));
+  const sdk = await import("../../client/index.ts");
+  await withClient(call.shared, {}, (client) => sdk.releaseTicket(client, ticket));
   call.output.either({ released: true }, () => call.output.line("released"));
 }

@@ -4,7 +4,6 @@ import type { LockError, LossReason } from "../errors.cts";
 import type {
   AskOptions,
   DetachedOptions,
-  DetachOptions,
   ElectOptions,
   ForceOptions,
   LeaseFilter,
@@ -255,17 +254,4 @@ export interface Client extends AsyncDisposable {
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
-}
-
-/** What `connect` and `createClient` return: a client that can also hand locks over to other processes. */
-export interface TicketClient extends Client {
-  /**
-   * Waits for locks like `acquire`, and leaves them held for `forMs`, also after `close`. Returns a ticket, with which
-   * a client of the same principal takes them over (the option `ticket`) or releases them.
-   */
-  acquireDetached(names: string | readonly Wanted[], forMs: number, options?: DetachOptions): Promise<string>;
-  /** Does not wait, and returns a grant for `releaseGrant` instead of a ticket. See `Client.acquireDetached`. */
-  acquireDetached(names: string | readonly Wanted[], options: DetachedOptions): Promise<DetachedGrant>;
-  /** Releases the locks of a ticket. Rejects with `NOT_HELD` if it was used before, or its time is over. */
-  releaseTicket(ticket: string, options?: AskOptions): Promise<void>;
 }

@@ -175,7 +175,7 @@ export interface EntryOptions {
    */
   readonly reentrant?: boolean;
   /**
-   * Takes over the locks of `acquireDetached`, without waiting. A ticket works once, and then gives `NOT_HELD`. If this
+   * Takes over the locks of `acquireTicket`, without waiting. A ticket works once, and then gives `NOT_HELD`. If this
    * property is present but undefined, null or empty, the call is `INVALID`.
    */
   readonly ticket?: string;
@@ -220,12 +220,12 @@ export interface ManyOptions extends GrantOptions, EntryOptions, WaitOptions {
   readonly mode?: "exclusive" | "shared";
 }
 
-/** Options of the `acquireDetached` that returns a ticket. */
+/** Options of `acquireTicket`. */
 export type DetachOptions = ModeOptions &
   WaitOptions &
   Omit<GrantOptions, "ttlMs" | "lockDelayMs" | "holdAtLeastMs" | "holdAtMostMs">;
 
-/** Options of the `acquireDetached` that returns a grant. */
+/** Options of `acquireDetached`. */
 export interface DetachedOptions extends Omit<GrantOptions, "ttlMs" | "holdAtMostMs"> {
   /** How long the locks are held. They are not renewed. */
   readonly ttlMs: number;

@@ -2,7 +2,7 @@
 // kind of message, and converts the response.
 
 import type { CancelRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { Client, TicketClient } from "../api/interface.ts";
+import type { Client } from "../api/interface.ts";
 import type { AskOptions } from "../api/options.ts";
 import { optionsIn } from "../arguments/option-checks.ts";
 import {
@@ -21,6 +21,7 @@ import {
 import { endings } from "../enums.ts";
 import { unknownResponse } from "../keeper/errors.ts";
 import { type Link, toError } from "../threads/worker.ts";
+import type { TicketClient } from "../tickets.ts";
 import { grantOrigins } from "./origins.ts";
 import { holderFrom, leaseFrom, lockFrom, waiterFrom, waitFrom } from "./responses.ts";
 

@@ -3,13 +3,13 @@
 
 import { uptime } from "node:os";
 import { Worker } from "node:worker_threads";
-import { type Client, type ConnectOptions, connect, type TicketClient } from "../index.cts";
+import { type Client, type ConnectOptions, connect } from "../index.cts";
 import { type Relay, startRelay } from "./relay.cts";
 import { call, type HostAndPort, openServer, patienceMs, type Server, setTimeout } from "./server.cts";
 
-export interface TestNode<Connected extends Client = Client> extends AsyncDisposable {
+export interface TestNode extends AsyncDisposable {
   /** Connected to `endpoint`. It has `closeAtOnce`, so `close` does not wait for a block that a test left running. */
-  readonly client: Connected;
+  readonly client: Client;
   /** For further clients. */
   readonly endpoint: string;
   /**
@@ -26,13 +26,13 @@ export interface TestNode<Connected extends Client = Client> extends AsyncDispos
   close(): Promise<void>;
 }
 
-export interface RunningTestNode<Connected extends Client = Client> extends TestNode<Connected> {
+export interface RunningTestNode extends TestNode {
   /** For clients that stay connected during `cutOff`. */
   readonly directEndpoint: string;
 }
 
 /** Starts a node, or uses the one that LOCKMGR_TEST_NODE names. `options` are those of its `client`. */
-export async function startTestNode(options: ConnectOptions = {}): Promise<RunningTestNode<TicketClient>> {
+export async function startTestNode(options: ConnectOptions = {}): Promise<RunningTestNode> {
   const service = await openService();
   return withClient(service, options, () => Promise.all([service.relay.close(), service.server.stop()]));
 }
@@ -45,7 +45,7 @@ const processWide = Worker as { [sharedKey]?: Promise<Service> };
  * Connects a new `client` to the node of this process, which the first call starts. The node keeps its endpoints until
  * the process ends, and does not keep the process alive.
  */
-export async function sharedTestNode(options: ConnectOptions = {}): Promise<RunningTestNode<TicketClient>> {
+export async function sharedTestNode(options: ConnectOptions = {}): Promise<RunningTestNode> {
   processWide[sharedKey] ??= openService().then((service) => {
     service.server.unref();
     service.relay.unref();
@@ -80,7 +80,7 @@ async function withClient(
   { server: { url }, relay: { endpoint, setCutOff }, directEndpoint, isDev }: Service,
   options: ConnectOptions,
   stop: () => Promise<unknown>,
-): Promise<RunningTestNode<TicketClient>> {
+): Promise<RunningTestNode> {
   const defaults = { connectTimeoutMs: patienceMs, closeAtOnce: true };
   const client = await connect(endpoint, { ...defaults, ...options }).catch(async (error) => {
     await stop();

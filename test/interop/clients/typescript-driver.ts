@@ -6,6 +6,8 @@ import { createInterface } from "node:readline";
 import { context, defaultTextMapGetter, ROOT_CONTEXT } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import {
+  acquireTicket,
+  type Client,
   connect,
   createClient,
   type Held,
@@ -13,7 +15,7 @@ import {
   type Lock,
   LockError,
   type LockEvent,
-  type TicketClient,
+  releaseTicket,
   type Wanted,
   type WatchFilter,
   type YieldAsked,
@@ -42,7 +44,7 @@ interface Reader {
   readonly stop: () => Promise<unknown>;
 }
 
-let client: TicketClient;
+let client: Client;
 let disconnections = 0;
 const warnings: string[] = [];
 let tracing: Promise<void> | undefined;
@@ -88,10 +90,10 @@ async function execute(id: number, command: Command): Promise<Response> {
     case "detach": {
       const { op: _op, names, forMs, inside, ...rest } = command;
       const options: object = { ...withMode(rest), signal: cancellable(id) };
-      return { ticket: await inBlock(inside, () => client.acquireDetached(wantedOf(names), forMs, options)) };
+      return { ticket: await inBlock(inside, () => acquireTicket(client, wantedOf(names), forMs, options)) };
     }
     case "releaseTicket":
-      await client.releaseTicket(command.ticket);
+      await releaseTicket(client, command.ticket);
       return {};
     case "unlock":
       await blockOf(command).leave();
@@ -166,7 +168,7 @@ const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared
 const wantedOf = (names: LockFields["names"]) =>
   names.map((name) => (typeof name === "string" ? name : withMode(name))) as Wanted[];
 
-async function open(fields: ConnectFields): Promise<TicketClient> {
+async function open(fields: ConnectFields): Promise<Client> {
   const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
   const logger = { warn: (message: string) => void warnings.push(message) };
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
