@@ -26,7 +26,7 @@ const copyJob = {
 
 export async function runQueues(report: Report, endpoint: string): Promise<void> {
   const programs = await findOrInstall(redis);
-  const celery = await pythonEnvironment("python-celery", ["celery[redis]==5.7.0", "grpcio", "protobuf"]);
+  const celery = await pythonEnvironment("python-celery", ["celery[redis]==5.7.0", "grpcio", "protobuf", "psutil"]);
   const problem = programs.reason || celery.reason || (await installExamples()) || (await buildPythonDriver()).reason;
   if (problem || programs.folder === null || celery.folder === null) return report.skip(rule, problem);
   const python = join(celery.folder, "python");
