@@ -100,7 +100,7 @@ function operation(route: NativeRoute, settings: Settings): JsonSchema {
     ...(headers[route.style] ?? []),
   ];
   return {
-    operationId: route.path === "/v1/locks:acquire" ? "acquireSeveral" : method.localName,
+    operationId: route.path.startsWith("/v1/locks:") ? `${method.localName}Several` : method.localName,
     tags: [tag],
     summary: description.split(/(?<=\.)\s/, 1)[0]?.replace(/\.$/, "") ?? "",
     description,

@@ -960,6 +960,8 @@ export const outcomeRows = {
   ticketDiffers: { number: 54, fields: {}, status: "INVALID_ARGUMENT" },
   /** The ticket belongs to another principal. */
   ticketOfAnother: { number: 55, fields: {}, status: "PERMISSION_DENIED" },
+  /** The request id belongs to another request. */
+  conflict: { number: 56, fields: {}, status: "INVALID_ARGUMENT" },
   proclaimed: { number: 29, fields: { token }, status: "OK" },
   /** `askYield`: the grants whose holders have received the request. */
   yieldAsked: { number: 30, fields: { tokens: list(token) }, status: "OK" },

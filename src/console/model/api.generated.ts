@@ -181,7 +181,7 @@ export interface paths {
      * Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between
      * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
      */
-    post: operations["takeOver"];
+    post: operations["takeOverSeveral"];
   };
   "/v1/tickets:release": {
     /**
@@ -2127,7 +2127,7 @@ export interface components {
         readonly "application/json": components["schemas"]["Refusal"];
       };
     };
-    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `lease-in-use`, `ticket-spent`, `member-rejected`, `history-off`, `conflict`. */
+    /** @description The state of the lock, the lease or the request does not allow it. Reasons: `held`, `grant-ended`, `lease-ended`, `grant-expired`, `stale-token`, `busy`, `wait-timed-out`, `request-cancelled`, `deadlock`, `limit-differs`, `lease-in-use`, `ticket-spent`, `conflict`, `member-rejected`, `history-off`. */
     readonly 409: {
       headers: {
         /** @description When to try again, in seconds. */
@@ -3304,6 +3304,72 @@ export interface operations {
    * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
    */
   takeOver: {
+    parameters: {
+      header?: {
+        /**
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
+         * @example wait=5
+         */
+        Prefer?: string;
+      };
+      path: {
+        /**
+         * @description The lock's name: 1 to 512 bytes of UTF-8. Locks have no hierarchy: a common prefix has no effect.
+         * @example invoices/2026
+         */
+        name: string;
+      };
+    };
+    readonly requestBody: {
+      readonly content: {
+        /**
+         * @example {
+         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL",
+         *   "lease_id": 7
+         * }
+         */
+        readonly "application/json": components["schemas"]["TakeOverOneRequest"];
+      };
+    };
+    responses: {
+      /** @description The locks are held. */
+      200: {
+        content: {
+          readonly "application/json": components["schemas"]["Acquired"];
+        };
+      };
+      /** @description The request keeps waiting. Repeat it with the same `request_id` to get its result; it keeps its position. */
+      202: {
+        headers: {
+          /** @description The path for repeating the request. */
+          readonly Location?: string;
+        };
+        content: {
+          readonly "application/json": components["schemas"]["Waiting"];
+        };
+      };
+      400: components["responses"]["400"];
+      401: components["responses"]["401"];
+      403: components["responses"]["403"];
+      404: components["responses"]["404"];
+      405: components["responses"]["405"];
+      408: components["responses"]["408"];
+      409: components["responses"]["409"];
+      413: components["responses"]["413"];
+      414: components["responses"]["414"];
+      415: components["responses"]["415"];
+      429: components["responses"]["429"];
+      431: components["responses"]["431"];
+      500: components["responses"]["500"];
+      503: components["responses"]["503"];
+      507: components["responses"]["507"];
+    };
+  };
+  /**
+   * Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between
+   * @description Spends a ticket: its locks pass to the caller with a new fencing token, and are never free in between.
+   */
+  takeOverSeveral: {
     parameters: {
       header?: {
         /**

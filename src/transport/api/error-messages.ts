@@ -139,6 +139,8 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
       return `lease ${result.lease} has expired or was revoked; open a new one`;
     case "leaseInUse":
       return `lease ${result.lease} was not revoked, because a lock is held or awaited under it`;
+    case "conflict":
+      return "request_id was already used for a different request";
     case "ticketSpent":
       return "the ticket is spent: its lock was taken over or released, or has expired";
     case "ticketDiffers":

@@ -109,6 +109,7 @@ export function newAudit(
         ...Object.fromEntries(about),
         ...("owner" in operation && isWrite(operation) && operation.owner !== "" && { owner: operation.owner }),
         ...(operation.type === "release" && operation.grant),
+        ...("ticket" in operation && operation.ticket && { ticketToken: operation.ticket.token }),
         ...(!isRejected && namedBy(result)),
         outcome: isRejected ? result : outcomeName(result),
       };
@@ -126,6 +127,7 @@ export function newAudit(
     includes: (operation, result) =>
       level !== "off" &&
       (result.type === "forbidden" ||
+        result.type === "ticketOfAnother" ||
         result.type === "quota" ||
         result.type === "rateLimited" ||
         // For a principal, the leases of others do not exist.

@@ -115,7 +115,8 @@ export function addHold(
   hold.forcedBy = end.forcedBy;
   hold.reason = end.how === "forced" || end.reason !== "" ? end.reason : commandEndIn(record.terms?.metadata ?? "");
   const isLong = hold.endedAt - hold.beganAt >= longHoldMs || hold.waitedMs >= longWaitMs;
-  addRecord(recorder, hold, isLong || end.how !== "released" || record.terms?.hold !== undefined);
+  const isPlainRelease = end.how === "released" && end.reason === "";
+  addRecord(recorder, hold, isLong || !isPlainRelease || record.terms?.hold !== undefined);
 }
 
 /** Adds one failed attempt, to the record of its repeats if there is one. */

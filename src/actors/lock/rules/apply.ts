@@ -43,7 +43,7 @@ import {
   type WriteOf,
 } from "./commands.ts";
 import { countDown } from "./delays.ts";
-import { detach, releaseTicket, takeOver } from "./hand-over.ts";
+import { detach, releaseTicket, reusesRequestId, takeOver } from "./hand-over.ts";
 import { acquire, release } from "./legacy.ts";
 import { runNextStep } from "./tasks.ts";
 import { claimLease, roomRefusal } from "./tenancy.ts";
@@ -156,6 +156,7 @@ function applyWrite(context: ApplyContext, command: Proposed<"write">): Outcome 
   if (waiter !== undefined) return mayWait(write) ? queued(table, waiter) : busy(table, waiter);
   // A grant identifies its request as long as it exists.
   const lock = grantOfRequest(table, requestId);
+  if (lock !== undefined && reusesRequestId(table, write, lock)) return { type: "conflict" };
   if (lock !== undefined) return respondToRetry(context, granted(table, lock));
   // An earlier attempt can only have been applied after `committedAtArrival`. If outcomes since then may have been
   // dropped, it is not safe to execute the request.

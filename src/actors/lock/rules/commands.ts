@@ -264,11 +264,11 @@ function limitOfQueue({ queues }: Table, lock: string): number | null {
   return queue === undefined || queue.semaphores === 0 ? null : queue.limit;
 }
 
-export const overtakes = (table: Table, waiter: WaiterRecord): boolean =>
+const overtakes = (table: Table, waiter: WaiterRecord): boolean =>
   table.waitersBy.has(partyKey(waiter)) && waiter.demands.some(({ lock }) => table.queues.has(lock));
 
 /** Checks the wait-for graph as if the request were waiting. */
-export function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleOf> {
+function cycleWith(table: Table, waiter: WaiterRecord): ReturnType<typeof cycleOf> {
   putWaiter(table, waiter);
   const cycle = cycleOf(table, waiter);
   removeWaiter(table, waiter);

@@ -252,6 +252,23 @@ export function cycleOf(table: Table, waiter: WaiterRecord): readonly WaitEdge[]
   return null;
 }
 
+/** The deadlock that `taker` would cause by getting a detached grant, whose party holds nothing else and never waits. */
+export function cycleOfTakeOver(table: Table, detached: LockRecord, taker: WaiterRecord): readonly WaitEdge[] | null {
+  const requests = table.waitersBy.get(partyKey(taker));
+  if (requests === undefined) return null;
+  const holder = ofHolder(detached);
+  const ahead = searchAhead(table, { ...taker, ...holder }, requests);
+  if (!either(ahead, searchBehind(table, taker, [waitsFor(table, holder)]))) return null;
+  // Lending the requests to the holder gives the same graph as moving the grant to the taker.
+  const key = partyKey(holder);
+  table.waitersBy.set(key, requests);
+  const stuck = stuckWith(table, [holder]);
+  const cycle = stuck.has(key) ? shortestCycle(table, holder, stuck) : null;
+  table.waitersBy.delete(key);
+  const named = (party: Party): Party => (partyKey(party) === key ? ofWaiter(taker) : party);
+  return cycle?.map((edge) => ({ ...edge, waiter: named(edge.waiter), blocker: named(edge.blocker) })) ?? null;
+}
+
 /** A waiting request. Its conditions exist once, however many parties wait for it. */
 interface Pending {
   /** How many of its conditions are not met. */

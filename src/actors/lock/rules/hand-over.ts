@@ -4,13 +4,14 @@
 // The context of a detached grant is its mark. A log that returns from an old copy can repeat a token, but not a mark.
 
 import type { LeaseRecord, LockRecord, WaiterRecord } from "../../core/messages.ts";
-import { implicitLease, millis, type RequestId } from "../../core/scalars.ts";
-import type { Demand, Outcome, Ticket } from "../../formats/operations.ts";
+import { implicitLease, isImplicit, millis, type RequestId } from "../../core/scalars.ts";
+import type { Demand, Outcome, Ticket, Write } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
 import { quotaRefusal } from "../table/quotas.ts";
 import { grantOn, holder, leaseOf, locksOfGrant, type Table } from "../table/table.ts";
 import { type ApplyContext, addLease, endUnusedLease, finishGrant, termsOf } from "./apply-context.ts";
-import { cycleWith, deadlock, leaseRefusal, notGrantedBy, overtakes, type WriteOf, waiterFor } from "./commands.ts";
+import { deadlock, leaseRefusal, notGrantedBy, type WriteOf, waiterFor } from "./commands.ts";
+import { cycleOfTakeOver } from "./deadlock.ts";
 import { grant, nextToken } from "./grant-rules.ts";
 import { requestYield } from "./tasks.ts";
 import { claimLease, mayUseLease } from "./tenancy.ts";
@@ -27,7 +28,7 @@ export function detach(context: ApplyContext, write: WriteOf<"detach">, requestI
   if (overQuota !== null) return overQuota;
   const { owner, grantedAt: requestedAt } = record;
   const { delay, metadata } = termsOf(record);
-  const next = addLease(context, { id: implicitLease(nextToken(table)), owner, ttl, renewals: 0 }, by);
+  const next = leaseAfter(context, record, { owner, ttl }, by);
   const demands = locksOfGrant(table, token).map(demandOf);
   const terms = { context: mark, demands, delay, metadata, wait: millis(0), priority: 0 };
   return replace(context, record, { ...terms, requestId, owner, lease: next.id, requestedAt, index }, next, "detached");
@@ -39,7 +40,7 @@ export function takeOver(
   ticket: Ticket,
   requestId: RequestId,
 ): Outcome {
-  const { table, index } = context;
+  const { table } = context;
   const { under, demands, by } = request;
   const unusable = "lease" in under ? leaseRefusal(table, under.lease, by) : null;
   if (unusable !== null) return unusable;
@@ -51,12 +52,11 @@ export function takeOver(
   const lease =
     "lease" in under
       ? (table.leases.get(under.lease) as LeaseRecord)
-      : addLease(context, { id: implicitLease(nextToken(table)), owner: request.owner, ...under, renewals: 0 }, by);
+      : leaseAfter(context, record, { owner: request.owner, ...under }, by);
   const { id, owner } = lease;
   if (request.owner !== "" && request.owner !== owner) return { type: "leaseOfAnother", owner };
   const grantee = waiterFor(context, request, { requestId, owner, lease: id });
-  // The new holder blocks all waiters, like a request at the head of their queues. Its task may wait for one of them.
-  const cycle = overtakes(table, grantee) ? cycleWith(table, { ...grantee, priority: index + 10 }) : null;
+  const cycle = cycleOfTakeOver(table, record, grantee);
   if (cycle !== null) return deadlock(context, grantee, cycle);
   claimLease(table, by, id);
   return replace(context, record, grantee, lease, "taken over");
@@ -73,8 +73,30 @@ export function releaseTicket(context: ApplyContext, { ticket, by }: WriteOf<"re
 /** One of the locks of a ticket, or why this principal cannot use it. */
 export function grantOfTicket(table: Table, { token, mark }: Ticket, by: Principal | undefined): LockRecord | Outcome {
   const [record] = locksOfGrant(table, token);
-  if (record === undefined || termsOf(record).context !== mark) return { type: "ticketSpent" };
+  if (record === undefined || !isImplicit(record.lease) || termsOf(record).context !== mark)
+    return { type: "ticketSpent" };
   return mayUseLease(table, by, leaseOf(table, record)) ? record : { type: "ticketOfAnother" };
+}
+
+/** Whether a hand-over has the request id of a grant that it cannot have made. Its client must not take that for success. */
+export function reusesRequestId(table: Table, write: Write, made: LockRecord): boolean {
+  if (write.type === "detach") return termsOf(made).context !== write.mark;
+  if (write.type !== "acquireAll" || write.ticket === undefined) return false;
+  const { token } = write.ticket;
+  const isSpent = token < made.token && !table.grants.has(token);
+  return !isSpent || !areSameLocks(write.demands, locksOfGrant(table, made.token).map(demandOf));
+}
+
+/** The implicit lease of the next grant. The locks keep their principal, also through a node without an access file. */
+function leaseAfter(
+  context: ApplyContext,
+  former: LockRecord,
+  terms: Pick<LeaseRecord, "owner" | "ttl">,
+  by: Principal | undefined,
+): LeaseRecord {
+  const { principal } = leaseOf(context.table, former);
+  const lease = { id: implicitLease(nextToken(context.table)), ...terms, renewals: 0 };
+  return addLease(context, principal === undefined ? lease : { ...lease, principal }, by);
 }
 
 /** The locks already count for their principal, unless they were granted before there was an access file. */
@@ -112,7 +134,7 @@ function replace(
     return hold > (demand.hold ?? 0) ? { ...demand, hold: millis(hold) } : demand;
   });
   const outcome = grant(context, { ...grantee, demands }, lease);
-  for (const record of [...locksOfGrant(table, token)]) {
+  for (const record of locksOfGrant(table, token)) {
     const yielding = terms.get(record.lock)?.yielding;
     if (yielding) requestYield(context, record, { yielding, mayWithdraw: false });
   }

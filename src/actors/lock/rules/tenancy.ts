@@ -8,7 +8,7 @@ import { isWithin, mayUse, type Principal } from "../../formats/principals.ts";
 import { bytesRefusal, recordBytesMax } from "../table/accounts.ts";
 import { partyBytes } from "../table/digest.ts";
 import { adoptLease } from "../table/queue-table.ts";
-import type { Table } from "../table/table.ts";
+import { locksOfGrant, type Table } from "../table/table.ts";
 
 /**
  * Whether a request may use a lease. For one without a principal, it needs the right to hold all its locks. Requests
@@ -68,6 +68,7 @@ function growthOf(table: Table, write: Write): number {
     const nesting = (write.within ?? []).reduce((sum, { context }) => sum + 2 * (partyBytes + context.length), 0);
     return write.demands.reduce((sum, { lock }) => sum + each + 2 * lock.length, nesting);
   }
+  if (write.type === "detach") return each * Math.max(1, locksOfGrant(table, write.token).length);
   const sharers = write.type === "askYield" && write.token === null ? table.sharers.get(write.lock) : undefined;
   return each * (1 + (sharers === undefined ? 0 : sizeOf(sharers)));
 }

@@ -4,7 +4,8 @@
 import { type Effect, send } from "../../core/actor.ts";
 import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../core/messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../core/scalars.ts";
-import { chargeLevel, wallTimeLevel } from "../../formats/members.ts";
+import { chargeLevel, leaseTtlLevel, ticketLevel, unusedLeaseLevel, wallTimeLevel } from "../../formats/members.ts";
+import type { Outcome } from "../../formats/operations.ts";
 import { counterAt, headStartUnit, perSecond } from "../../rules/counters.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import type { Table } from "../table/table.ts";
@@ -63,12 +64,23 @@ export function abandonBackup(state: BackupOwner): Effects {
   return backup === null ? [] : [endOf(backup.call)];
 }
 
+/** The stored outcomes that later levels have added. A backup for an older client leaves them out. */
+const outcomeLevels: Partial<Record<Outcome["type"], number>> = {
+  leaseTtlSet: leaseTtlLevel,
+  leaseInUse: unusedLeaseLevel,
+  ticketSpent: ticketLevel,
+  ticketDiffers: ticketLevel,
+  ticketOfAnother: ticketLevel,
+};
+
 /**
  * A slice for a client that reads the formats up to `level`, as the command line does to verify a backup. Below
  * `wallTimeLevel` it lacks how long holders have waited. Below `chargeLevel` it also lacks the marks of elections, the
  * nesting of requests, rejections for memory, and whom the retry memory counts for.
  */
-export function readableAt(level: number, slice: SnapshotSlice): SnapshotSlice {
+export function readableAt(level: number, whole: SnapshotSlice): SnapshotSlice {
+  const readable = whole.records.outcomes.filter(({ outcome }) => (outcomeLevels[outcome.type] ?? level) <= level);
+  const slice = { ...whole, records: { ...whole.records, outcomes: readable } };
   if (level >= wallTimeLevel) return slice;
   const locks = slice.records.locks.map(({ waited: _, ...rest }) => rest);
   if (level >= chargeLevel) return { ...slice, records: { ...slice.records, locks } };
