@@ -51,7 +51,7 @@ const leader = {
 };
 const learner = { ...leader, node_id: "node-2", role: "learner", address: "10.0.0.2:9091", last_contact_ms: 12 };
 const name = "invoices/2026";
-const ticket = "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL";
+const ticket = "lmt1rgvsnp0zxWMAAAAAAAAACZD-njCQKbT0BVyqZLU9";
 const held = { lease_id: 7, token: 42 };
 
 /** The response if the lock is held and the request does not wait. */

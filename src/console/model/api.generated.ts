@@ -3324,7 +3324,7 @@ export interface operations {
       readonly content: {
         /**
          * @example {
-         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL",
+         *   "ticket": "lmt1rgvsnp0zxWMAAAAAAAAACZD-njCQKbT0BVyqZLU9",
          *   "lease_id": 7
          * }
          */
@@ -3383,7 +3383,7 @@ export interface operations {
       readonly content: {
         /**
          * @example {
-         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL",
+         *   "ticket": "lmt1rgvsnp0zxWMAAAAAAAAACZD-njCQKbT0BVyqZLU9",
          *   "demands": [
          *     {
          *       "lock": "invoices/2026"
@@ -3438,7 +3438,7 @@ export interface operations {
       readonly content: {
         /**
          * @example {
-         *   "ticket": "lmt1nB5Kx0Zq8cAAAAAAAAAAK3f1Qw9eJr2mYp4Hs7dL"
+         *   "ticket": "lmt1rgvsnp0zxWMAAAAAAAAACZD-njCQKbT0BVyqZLU9"
          * }
          */
         readonly "application/json": components["schemas"]["ReleaseTicketRequest"];
