@@ -15,6 +15,7 @@ import { ElectionServiceService } from "../../../src/transport/generated/lockmgr
 import { HistoryServiceService } from "../../../src/transport/generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { TicketServiceService } from "../../../src/transport/generated/lockmgr/v1/ticket.ts";
 import { LockServiceService as LeasedService } from "../../../src/transport/generated/lowkey/v1/lock.ts";
 import type { ClientPayload, SessionClient } from "../../server/transport/api/v1/session-client.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
@@ -30,7 +31,7 @@ export interface Row {
   /** "package.Service/Method" */
   readonly call: string;
   readonly need: Need;
-  readonly request: (lock: string, site: Site) => Json;
+  readonly request: (lock: string, site: Site, spentTicket: string) => Json;
 }
 
 /** No such lease or grant exists, so that a permitted call has no effect on others. */
@@ -51,6 +52,9 @@ const native: readonly (readonly [call: string, need: Need, request: Row["reques
   ["LockService/Acquire", "hold", (lock) => ({ demands: [{ lock }], owner, ttl_ms: 5_000 })],
   ["LockService/Acquire", "hold", (lock) => ({ demands: [{ lock, mode: "shared" }], lease_id })],
   ["LockService/Release", "hold", (lock) => ({ lock, lease_id, token })],
+  ["TicketService/Detach", "hold", (lock) => ({ lock, lease_id, token, ttl_ms: 5_000 })],
+  ["TicketService/TakeOver", "hold", (lock, _site, ticket) => ({ demands: [{ lock }], lease_id, ticket })],
+  ["TicketService/ReleaseTicket", "some", (_lock, _site, ticket) => ({ ticket })],
   ["LockService/Cancel", "some", () => ({ request_id: "1", owner })],
   ["LockService/Cancel", "some", () => ({ request_id: "1", listed: true })],
   ["LockService/Verify", "see", (lock) => ({ lock, token })],
@@ -158,6 +162,7 @@ const definitions = new Map<string, Definition>(
   [
     LockServiceService,
     LeaseServiceService,
+    TicketServiceService,
     ElectionServiceService,
     ClusterServiceService,
     HistoryServiceService,

@@ -4,9 +4,10 @@
 import { credentials, Client as GrpcClient, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import type { SessionClient } from "../../server/transport/api/v1/session-client.ts";
-import { type Cluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { suite } from "../../support/suite.ts";
 import { channelOptions, codeOf, health } from "../clients/clients.ts";
+import { ticketCalls } from "../clients/tickets.ts";
 import {
   type Decision,
   inSession,
@@ -49,9 +50,15 @@ function expected(name: string, { need }: Row, prefix: string): Decision {
   return rank >= names.indexOf(first) ? "allowed" : "forbidden";
 }
 
+let spentTicket = "";
+
 const test = suite<{ cluster: Cluster }>("cluster/access");
 test.before(async (context) => {
   context.cluster = await startWithAccess(principals);
+  const { acquire, detach, release } = ticketCalls(at(context.cluster.sites, 0), authorizationOf("operator"));
+  const detached = await detach("job", await acquire("job"));
+  assert.is((await release(detached)).status, 200);
+  spentTicket = detached.ticket ?? "";
 });
 test.after(async ({ cluster }) => void (await cluster?.stop()));
 
@@ -76,7 +83,7 @@ async function surprises(client: Client, session: SessionClient | null): Promise
   const prefixes = session === null ? ["own/"] : ["own/", "other/"];
   for (const row of rows) {
     for (const prefix of prefixes) {
-      const request = { row, json: row.request(`${prefix}${name}`, site) };
+      const request = { row, json: row.request(`${prefix}${name}`, site, spentTicket) };
       const add = (way: string, decision: Promise<Decision>) =>
         decisions.push([
           row,

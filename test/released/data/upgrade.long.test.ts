@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
+import { ticketCalls } from "../../cluster/clients/tickets.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/recording/recording.ts";
@@ -62,10 +63,15 @@ async function upgradeFrom(release: Release): Promise<void> {
 
       const last = await leaderOf(cluster);
       const [first = 0, second = 0] = others(cluster, last);
+      const [early, late] = [ticketCalls(at(sites, first)), ticketCalls(at(sites, last))];
+      const job = await late.acquire("job");
+      assert.is((await late.takeOver("free", { ticket: "any" })).status, 405);
       await restart(first, "new");
       await restart(second, "new");
       // The old leader passes its role to a new node, and follows it.
       await restart(last, "old");
+      assert.is((await early.detach("job", job)).reason, "not-upgraded");
+      assert.is((await late.detach("job", job)).status, 405);
       // The old version reads what the new one has written to its disk.
       await restart(first, "old");
       await restart(first, "new");
@@ -90,6 +96,7 @@ async function upgradeFrom(release: Release): Promise<void> {
       await until("the cluster has today's level", async () =>
         (await (await fetch(revocation, { method: "DELETE" })).text()).includes("lease-in-use"),
       );
+      assert.is((await late.takeOver("job", await early.detach("job", job))).status, 200);
       await post(last, "/v1/locks/final:acquire", { owner: "late", ttl_ms: 300_000 });
       // The node has then stored that entry.
       await eventTimes(at(sites, first), "final", 1);

@@ -19,6 +19,7 @@ SERVICES = [
     "lockmgr.v1.HistoryService",
     "lockmgr.v1.LeaseService",
     "lockmgr.v1.LockService",
+    "lockmgr.v1.TicketService",
     "lowkey.v1.LockService",
 ]
 

@@ -29,7 +29,7 @@ export function granted(
   { lease, token, ttl, attempt }: Acknowledged & { token: FencingToken },
 ): void {
   const { now } = beliefs.timetable;
-  const demands = demandsOf(request.operation);
+  const demands = demandsOf(request.operation, beliefs);
   const floor = beliefs.floors.get(request.id);
   const known = beliefs.grants.get(token);
   const isImplicit = implicitLeaseToken(lease) !== null;
@@ -46,6 +46,10 @@ export function granted(
     if (isImplicit) believe(beliefs, lease, { ttl, until: validUntil(beliefs, request, attempt, ttl) });
     return;
   }
+  const { requestId } = request;
+  const undone = requestId === null ? undefined : beliefs.cancelled.get(requestId);
+  // The cancel of a request also ends its implicit lease.
+  if (isImplicit && undone !== undefined) beliefs.revoked.set(lease, undone);
   const belief = isImplicit
     ? believe(beliefs, lease, { ttl, until: validUntil(beliefs, request, attempt, ttl) })
     : (beliefs.leases.get(lease) ?? { lease, ttl, until: now, promised: now });
@@ -54,8 +58,6 @@ export function granted(
     "a grant has a higher token than earlier grants",
     () => `${token} for ${names}, requested when ${floor?.any} was known`,
   );
-  const { requestId } = request;
-  const undone = requestId === null ? undefined : beliefs.cancelled.get(requestId);
   const releaseSentAt = beliefs.revoked.get(lease) ?? undone ?? null;
   const grant: Grant = { demands, token, requestId, belief, from: now, releaseSentAt, releasedAt: null };
   const committed = requestId === null ? undefined : beliefs.committed.get(requestId);

@@ -96,11 +96,12 @@ export function checkTimely({ tokensOnly }: Beliefs, holds: boolean, rule: strin
 
 export const lockOf = (operation: Operation): string => ("lock" in operation ? operation.lock : "");
 
-/** The locks that a request is for. */
-export const demandsOf = (operation: Operation): readonly Demand[] =>
-  operation.type === "acquireAll"
-    ? operation.demands
-    : [{ lock: lockOf(operation), mode: "exclusive", permits: 1, limit: 0 }];
+/** The locks that a request is for. A detach names only one of them, so it needs `beliefs`. */
+export function demandsOf(operation: Operation, beliefs?: Beliefs): readonly Demand[] {
+  if (operation.type === "acquireAll") return operation.demands;
+  const detached = operation.type === "detach" ? beliefs?.grants.get(operation.token) : undefined;
+  return detached?.demands ?? [{ lock: lockOf(operation), mode: "exclusive", permits: 1, limit: 0 }];
+}
 
 export const holdsLock = ({ demands }: Grant, name: string): boolean => demands.some(({ lock }) => lock === name);
 

@@ -27,8 +27,12 @@ export function noteAsked(beliefs: Beliefs, request: Request): void {
       if (grant !== undefined && holdsLock(grant, operation.lock)) grant.releaseSentAt ??= now;
       return;
     }
+    case "acquireAll":
+    case "detach":
+    case "releaseTicket":
     case "releaseAll": {
-      const grant = beliefs.grants.get(operation.token);
+      const token = "token" in operation ? operation.token : operation.ticket?.token;
+      const grant = token === undefined ? undefined : beliefs.grants.get(token);
       if (grant !== undefined) grant.releaseSentAt ??= now;
       return;
     }

@@ -34,7 +34,7 @@ export function fencedResource(beliefs: Beliefs, random: Random, writes: Writes)
     settled: ({ operation }, result) => {
       if (result?.type !== "granted") return;
       const { token, ttl } = result;
-      for (const { lock, mode } of demandsOf(operation)) {
+      for (const { lock, mode } of demandsOf(operation, beliefs)) {
         if (mode !== "exclusive") continue;
         const span = random.pick([random.between(0, ttl), random.between(0, 2 * ttl)]);
         scheduleIn(beliefs.timetable, span, () => write(lock, token));

@@ -80,5 +80,7 @@ const opensLease = (operation: Operation): boolean =>
   operation.type === "openLease" || ("under" in operation && "ttl" in operation.under);
 
 const usesLease = (operation: Operation): boolean =>
-  ["renewLease", "endLease", "endUnusedLease", "release", "releaseAll", "proclaim"].includes(operation.type) ||
+  ["renewLease", "endLease", "endUnusedLease", "release", "releaseAll", "proclaim", "detach", "releaseTicket"].includes(
+    operation.type,
+  ) ||
   ("under" in operation && "lease" in operation.under);

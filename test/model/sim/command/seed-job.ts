@@ -17,6 +17,7 @@ import {
   regionalPlan,
   restorePlan,
   stormyPlan,
+  ticketPlan,
   wildClockPlan,
   wipePlan,
 } from "../plans/plan.ts";
@@ -31,6 +32,7 @@ export const modes = [
   "liveness",
   "queues",
   "holds",
+  "tickets",
   "regions",
   "members",
   "restores",
@@ -53,6 +55,7 @@ const planners: Readonly<Record<Mode, (seed: number) => Plan>> = {
   liveness: livenessPlan,
   queues: queuePlan,
   holds: holdPlan,
+  tickets: ticketPlan,
   regions: regionalPlan,
   members: memberPlan,
   restores: restorePlan,

@@ -15,6 +15,7 @@ import { principalMutants } from "./principals.ts";
 import { queueMutants } from "./queues.ts";
 import { raftMutants } from "./raft.ts";
 import { regionMutants } from "./regions.ts";
+import { ticketMutants } from "./tickets.ts";
 import { transportMutants } from "./transport.ts";
 
 const groups: readonly Mutants[] = [
@@ -30,6 +31,7 @@ const groups: readonly Mutants[] = [
   leaderTimeMutants,
   lockMutants,
   queueMutants,
+  ticketMutants,
   principalMutants,
   transportMutants,
   keeperMutants,

@@ -131,6 +131,10 @@ export interface QueueWork {
   readonly delayMax: number;
   /** The longest minimum hold. Absent: no request has one. */
   readonly minimumHoldMax?: number;
+  /** How often a holder detaches its grant. Absent: never. */
+  readonly detachChance?: number;
+  /** Whether watchers ask for streamed pages. */
+  readonly isStreamed?: boolean;
   /**
    * How often a request is for several locks, for another mode than exclusive, with a higher priority, with a
    * lock-delay.

@@ -233,6 +233,12 @@ export function holdPlan(seed: number): Plan {
   return { ...plan, queues: plan.queues && { ...plan.queues, minimumHoldMax: seed % 2 === 0 ? 12_000 : 1000 } };
 }
 
+/** Queues in which holders hand their locks over, and watches are streamed. */
+export function ticketPlan(seed: number): Plan {
+  const plan = seed % 2 === 0 ? queuePlan(seed) : holdPlan(seed);
+  return { ...plan, queues: plan.queues && { ...plan.queues, detachChance: 0.4, isStreamed: true } };
+}
+
 /** A log that takes one entry per round trip cannot carry the requests of so many clients. */
 const roomy = ({ node }: Plan): Plan["node"] =>
   node.appendEntriesMax * node.appendsInflightMax > 1 ? node : { ...node, appendsInflightMax: 4 };

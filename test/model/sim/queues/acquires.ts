@@ -44,10 +44,10 @@ export function acquire(turn: Turn, { lock, owner, under, by }: WriteOf<"acquire
 }
 
 /** If the request names no owner, it is the owner of the lease. */
-const ownerOf = ({ leases }: Model, { under }: AcquireAll): string =>
+export const ownerOf = ({ leases }: Model, { under }: AcquireAll): string =>
   leases.find(({ id }) => "lease" in under && id === under.lease)?.owner ?? "";
 
-function ofAnother({ leases }: Model, lease: LeaseId, owner: string): Outcome | null {
+export function ofAnother({ leases }: Model, lease: LeaseId, owner: string): Outcome | null {
   const found = leases.find(({ id }) => id === lease);
   return found === undefined || found.owner === owner ? null : { type: "leaseOfAnother", owner: found.owner };
 }
@@ -121,13 +121,13 @@ function position({ waiting }: Model, who: Waiting): number {
   return Math.max(...places);
 }
 
-type GrantRequest = Pick<AcquireAll, "demands" | "owner" | "under" | "context" | "delay" | "metadata"> & {
+export type GrantRequest = Pick<AcquireAll, "demands" | "owner" | "under" | "context" | "delay" | "metadata"> & {
   readonly requestId: RequestId;
   readonly place: Hold["place"];
   readonly by?: Principal | undefined;
 };
 
-function grant(turn: Turn, request: GrantRequest): Outcome {
+export function grant(turn: Turn, request: GrantRequest): Outcome {
   const { model, did } = turn;
   model.fencingToken += 1;
   const token = fencingToken(model.fencingToken);

@@ -37,6 +37,7 @@ export function remember({ model, index }: Turn, requestId: RequestId, outcome: 
     (asked?.type === "forceRelease" && asked.token === null) ||
     (asked?.type === "askYield" && asked.token === null && asked.force);
   const isHarmful =
+    (asked?.type === "releaseTicket" && outcome.type === "released") ||
     ["granted", "leaseOpened", "leaseTtlSet"].includes(outcome.type) ||
     (["released", "forced", "yieldAsked"].includes(outcome.type) && namesNoToken);
   model.past.push({ requestId, index: logIndex(index), outcome, isLasting: isOfClient(requestId) && isHarmful });

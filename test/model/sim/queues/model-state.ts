@@ -4,7 +4,15 @@
 import type { Retention } from "../../../../src/actors/core/config.ts";
 import type { AlarmId } from "../../../../src/actors/core/messages.ts";
 import type { FencingToken, LeaseId, LogIndex, Millis, RequestId } from "../../../../src/actors/core/scalars.ts";
-import type { Demand, Ending, LockEvent, Mode, Outcome, Yielding } from "../../../../src/actors/formats/operations.ts";
+import type {
+  Demand,
+  Ending,
+  LockEvent,
+  Mode,
+  Outcome,
+  Ticket,
+  Yielding,
+} from "../../../../src/actors/formats/operations.ts";
 
 interface ModelLease {
   readonly id: LeaseId;
@@ -86,6 +94,7 @@ export interface Model {
   waiting: Waiting[];
   past: Past[];
   over: Over[];
+  tickets: Ticket[];
   alarms: AlarmId[];
 }
 
@@ -103,6 +112,7 @@ export const createModel = (retention: Retention): Model => ({
   waiting: [],
   past: [],
   over: [],
+  tickets: [],
   alarms: [],
 });
 

@@ -52,7 +52,7 @@ test("the lock table matches the model for all commands", () => {
   try {
     fc.assert(
       fc.property(
-        steps(120),
+        steps(120, false, true),
         fc.constantFrom(remembering(8, 3), remembering(1000, 1000)),
         fc.constantFrom(7, 1000),
         fc.boolean(),
@@ -71,7 +71,7 @@ test("the lock table matches the model for all commands", () => {
 test("the lock table matches the model under a quota of bytes", () => {
   const by = { name: "tenant", holds: [""], manages: [""], quotas: { bytes: 8_000 } };
   let refusals = 0;
-  for (const history of fc.sample(steps(120), 40)) {
+  for (const history of fc.sample(steps(120, false, true), 40)) {
     const state = replica({ retention: remembering(8, 3) });
     const twin = createTwin(remembering(8, 3), (message) => receive(state, message as LockMessage));
     const apply = (given: Command): void => {

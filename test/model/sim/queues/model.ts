@@ -19,6 +19,7 @@ import {
   releaseAll,
   ring,
 } from "./releases.ts";
+import { detach, mayHaveMade, releaseTicket, takeOver } from "./tickets.ts";
 
 type WriteOf<Type extends Write["type"]> = Extract<Write, { type: Type }>;
 
@@ -76,7 +77,8 @@ function write(turn: Turn, command: Extract<Command, { type: "write" }>, room: R
     return asked.type === "acquireAll" && asked.wait > 0 ? queued(model, waiting) : busy;
   }
   const held = model.holds.find((one) => one.requestId === requestId);
-  if (held !== undefined) return repeat(turn, granted(model, held));
+  if (held !== undefined)
+    return mayHaveMade(model, asked, held) ? repeat(turn, granted(model, held)) : { type: "conflict" };
   if (committedAtArrival < model.forgottenThrough) return { type: "forgotten" };
   const outcome = (room && refusalOfBytes(model, asked, room)) ?? refusalOfForeign(model, asked) ?? done(turn, asked);
   // Where bytes are charged, a request that has found no grant leaves nothing lasting.
@@ -107,8 +109,9 @@ function done(turn: Turn, asked: Write): Outcome {
     case "openLease":
       return openLease(turn, asked);
     case "detach":
+      return withoutLease(turn.model, asked.lease) ?? detach(turn, asked);
     case "releaseTicket":
-      throw new Error("the model has no tickets");
+      return releaseTicket(turn, asked);
     case "setLeaseTtl":
       return withoutLease(turn.model, asked.lease) ?? setLeaseTtl(turn, asked);
     case "endUnusedLease": {
@@ -121,7 +124,7 @@ function done(turn: Turn, asked: Write): Outcome {
     case "acquire":
       return acquire(turn, asked);
     case "acquireAll":
-      return acquireAll(turn, asked);
+      return asked.ticket === undefined ? acquireAll(turn, asked) : takeOver(turn, asked, asked.ticket);
     case "release":
       return release(turn, asked);
     case "releaseAll":

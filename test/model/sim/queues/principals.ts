@@ -18,6 +18,7 @@ export function refusalOfForeign(model: Model, asked: Write): Outcome | null {
       return "lease" in asked.under ? unknown(asked.under.lease) : null;
     case "setLeaseTtl":
     case "releaseAll":
+    case "detach":
     case "proclaim":
       return unknown(asked.lease);
     case "endUnusedLease":
@@ -80,7 +81,8 @@ export function refusalOfBytes({ holds }: Model, asked: Write, { usedBytes, isRe
   if (limit === undefined || !addsState(asked)) return null;
   const records = "demands" in asked ? asked.demands.length : 1;
   const holders = asked.type === "askYield" ? holds.filter(({ lock }) => lock === asked.lock).length : 0;
+  const detached = asked.type === "detach" ? holds.filter(({ token }) => token === asked.token).length : 0;
   const least = records * recordBytesMax;
-  const most = (records + holders) * (recordBytesMax + 2 * JSON.stringify(asked).length);
+  const most = (records + holders + detached) * (recordBytesMax + 2 * JSON.stringify(asked).length);
   return usedBytes + (isRefused ? most : least) > limit ? { type: "quota", quota: "bytes", limit } : null;
 }

@@ -39,6 +39,8 @@ function checkResponse(
   check(result.type !== "queued", "a queued request gets a final response", () => describe(request));
   switch (request.operation.type) {
     case "acquireAll":
+    case "detach":
+    case "releaseTicket":
       return checkOutcome(reference, request, result);
     case "releaseAll":
       return checkRelease(reference, request, result);

@@ -15,6 +15,7 @@ export interface Watching {
   readonly crowd: Crowd;
   readonly reference: Reference;
   readonly random: Random;
+  readonly isStreamed: boolean;
   readonly isOver: () => boolean;
   /** Counts what came of watches. */
   readonly count: (what: string) => void;
@@ -43,7 +44,7 @@ export function watch(watching: Watching, what: WatchOptions["what"]): void {
 }
 
 function connect(watcher: Watcher): void {
-  const { crowd, random, isOver } = watcher.watching;
+  const { crowd, random, isOver, isStreamed } = watcher.watching;
   if (isOver()) return;
   const node = random.pick([...crowd.nodes.keys()]);
   crowd.lastCall += 1;
@@ -54,12 +55,13 @@ function connect(watcher: Watcher): void {
   const host = crowd.nodes.get(node);
   crowd.watches.set(call, (message) => {
     onMessage(watcher, call, message);
+    if (message?.type === "watched" && message.isStreamed) return watcher.watching.count("streamed");
     scheduleIn(crowd.timetable, random.between(0, readingMax), () => {
       if (watcher.call === call && host?.isRunning) post(host, "clients", "gateway", { type: "continueWatch", call });
     });
   });
   if (host?.isRunning && !crowd.unreachable.has(node)) {
-    const options: WatchOptions = { what: watcher.what, after: watcher.revision, hasDeadlocks: true };
+    const options: WatchOptions = { what: watcher.what, after: watcher.revision, hasDeadlocks: true, isStreamed };
     bring(host, "clients", "gateway", { type: "watch", call, options });
   }
   scheduleIn(crowd.timetable, random.between(0, stayMax), () => leave(watcher, call, node));

@@ -8,6 +8,7 @@ import type {
   Demand,
   Operation,
   Result,
+  Ticket,
   ViewQuery,
   WatchOptions,
 } from "../../../../src/actors/formats/operations.ts";
@@ -25,6 +26,7 @@ interface Queueing {
   readonly random: Random;
   readonly ttlMin: number;
   readonly ttlMax: number;
+  readonly workers: Worker[];
 }
 
 /** A lease that is renewed, and the client that works under it. */
@@ -41,7 +43,7 @@ export function beginQueueing(cluster: Cluster, work: Work, shift: number): void
   if (queues === null || reference === null) return;
   const random = createRandom(plan.seed, `queueing ${shift}`);
   const { ttlMin, ttlMax } = workload;
-  const queueing: Queueing = { work, queues, random, ttlMin, ttlMax };
+  const queueing: Queueing = { work, queues, random, ttlMin, ttlMax, workers: [] };
   const begin = (kind: string, count: number, live: (client: Client) => void): void => {
     for (let at = 1; at <= count; at += 1) {
       const client = drawClient(`${kind}${at}`, random, plan);
@@ -55,7 +57,10 @@ export function beginQueueing(cluster: Cluster, work: Work, shift: number): void
   const isOver = (): boolean => work.isOver;
   const watched: readonly WatchOptions["what"][] = [{ prefix: "" }, { lock: lockAt(0) }, { lease: leaseId(1) }];
   for (let at = 0; at < queues.watching; at += 1) {
-    watch({ crowd, reference, random, isOver, count }, watched[at % watched.length] as WatchOptions["what"]);
+    watch(
+      { crowd, reference, random, isOver, count, isStreamed: queues.isStreamed === true },
+      watched[at % watched.length] as WatchOptions["what"],
+    );
   }
 }
 
@@ -98,6 +103,7 @@ function open(queueing: Queueing, client: Client): void {
   perform(queueing, client, { operation }, (result) => {
     if (result?.type !== "leaseOpened") return think(queueing, () => open(queueing, client));
     const worker: Worker = { client, lease: result.lease, ttl, isLost: false };
+    queueing.workers.push(worker);
     renew(queueing, worker);
     workUnder(queueing, worker, "");
     if (queueing.random.chance(0.3)) workUnder(queueing, worker, "aside");
@@ -220,6 +226,8 @@ function hold(
   const release = (): void => {
     const lease = "lease" in operation.under ? operation.under.lease : null;
     if (worker.isLost || lease === null) return task.done();
+    if (queues.detachChance && !work.isClosing && random.chance(queues.detachChance))
+      return detach(queueing, worker, { token, demands: operation.demands, done: task.done });
     perform(queueing, worker.client, { operation: { type: "releaseAll", lease, token } }, task.done);
   };
   if (random.chance(0.1)) proclaim(queueing, worker, { token, lock: operation.demands[0]?.lock ?? "" });
@@ -237,6 +245,46 @@ function proclaim(
 ): void {
   const metadata = queueing.random.pick(["here", "there"]);
   perform(queueing, client, { operation: { type: "proclaim", lock, lease, token, metadata } }, () => undefined);
+}
+
+// Hand-over.
+
+/** Detaches a grant, and delivers its ticket twice, at once or late. */
+function detach(
+  queueing: Queueing,
+  { client, lease }: Worker,
+  { token, demands, done }: { token: FencingToken; demands: readonly Demand[]; done: () => void },
+): void {
+  const { random, ttlMin, queues } = queueing;
+  const [lock, mark] = [demands[0]?.lock ?? "", `mark ${token}`];
+  const operation: Operation = { type: "detach", lock, lease, token, ttl: millis(ttlMin), mark };
+  const request = perform(queueing, client, { operation }, (result) => {
+    if (random.chance(queues.repeatChance)) repeatLater(queueing, request, operation);
+    if (result?.type !== "granted") {
+      perform(queueing, client, { operation: { type: "releaseAll", lease, token } }, done);
+      return;
+    }
+    const deliver = (): void => useTicket(queueing, { token: result.token, mark }, demands);
+    for (const span of [0, random.pick([0, 2 * ttlMin])]) later(queueing, random.between(0, span), deliver);
+    done();
+  });
+  if (request.requestId !== null && random.chance(queues.cancelChance))
+    perform(queueing, client, { operation: { type: "cancel", request: request.requestId, lease } }, () => undefined);
+}
+
+/** The worker may have another principal or have lost its lease, and its task may wait. */
+function useTicket(queueing: Queueing, ticket: Ticket, demands: readonly Demand[]): void {
+  const { random, workers, queues } = queueing;
+  const worker = random.pick(workers.slice(-queues.waiting));
+  const context = random.pick(["", `job ${ticket.token}`]);
+  const taking = { ...drawAcquire(queueing, worker, context), demands, ticket, wait: millis(0), priority: 0 };
+  const operation: Operation = random.chance(0.2) ? { type: "releaseTicket", ticket } : taking;
+  const request = perform(queueing, worker.client, { operation }, (result) => {
+    if (random.chance(queues.repeatChance)) repeatLater(queueing, request, operation);
+    if (result?.type !== "granted") return;
+    bump(queueing.work, "ticket: taken over");
+    hold(queueing, worker, { context, held: 1, done: () => undefined, token: result.token, operation: taking });
+  });
 }
 
 // Operators and observers.

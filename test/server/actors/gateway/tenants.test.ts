@@ -17,6 +17,7 @@ import { backupMark } from "../../../../src/actors/gateway/accounts.ts";
 import { gateway } from "../../../../src/actors/gateway/receive.ts";
 import { configOf } from "../config.ts";
 import * as table from "../lock/build.ts";
+import { detach, releaseTicket } from "../lock/queue-build.ts";
 import { acquireAll, at, forwarded, forwardedRequest, leading, limit, renew, request } from "./builders.ts";
 
 const test = suite("actors/gateway: tenants");
@@ -95,7 +96,7 @@ function holding(name: string) {
 
 test("the cases have every write that passes limits", () => {
   const free = Object.entries(operationRows).filter(([, { kind, cost }]) => kind === "write" && cost === "free");
-  assert.equal([...Object.keys(releases), "endUnusedLease"].sort(), free.map(([name]) => name).sort());
+  assert.equal([...Object.keys(releases), "endUnusedLease", "releaseTicket"].sort(), free.map(([name]) => name).sort());
 });
 
 test("endUnusedLease passes the limits of the node only if its lease is unused", () => {
@@ -105,6 +106,16 @@ test("endUnusedLease passes the limits of the node only if its lease is unused",
   receive(limit("disk-full"));
   assert.is(times(100, () => run("anna", { type: "endUnusedLease", lease })).at(-1), "disk-full");
   assert.is(run("anna", { type: "endUnusedLease", lease: leaseId(2) }), "leaseClosed");
+});
+
+test("releaseTicket passes the limits of the node only if it frees a lock", () => {
+  const { receive, run } = holding("anna");
+  receive({ type: "level", level: 6 });
+  assert.is(run("anna", detach(1, 1, "x1")), "granted");
+  receive(limit("disk-full"));
+  assert.is(times(100, () => run("anna", releaseTicket(1))).at(-1), "disk-full");
+  assert.is(times(100, () => run("bert", releaseTicket(2))).at(-1), "disk-full");
+  assert.is(run("anna", releaseTicket(2)), "released");
 });
 
 test("a backup begins at a limit, however many releases of nothing arrive, and has a limit of its own", () => {

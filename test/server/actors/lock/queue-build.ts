@@ -104,6 +104,26 @@ export const cancel = (request: string, lease: number | null): Write => ({
   lease: lease === null ? null : leaseId(lease),
 });
 
+export const detach = (lease: number, token: number, lock = "x", mark = "mark"): Write => ({
+  type: "detach",
+  lock,
+  lease: leaseId(lease),
+  token: fencingToken(token),
+  ttl: millis(60_000),
+  mark,
+});
+
+export const takeOver = (token: number, request: AcquireAll, mark = "mark"): Write => ({
+  ...request,
+  wait: millis(0),
+  ticket: { token: fencingToken(token), mark },
+});
+
+export const releaseTicket = (token: number, mark = "mark"): Write => ({
+  type: "releaseTicket",
+  ticket: { token: fencingToken(token), mark },
+});
+
 export const endUnusedLease = (lease: number): Write => ({ type: "endUnusedLease", lease: leaseId(lease) });
 export const endLease = (lease: number): Write => ({ type: "endLease", lease: leaseId(lease) });
 

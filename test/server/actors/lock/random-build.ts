@@ -5,6 +5,7 @@
 import type { Command, LockRecord } from "../../../../src/actors/core/messages.ts";
 import { leaseId, millis } from "../../../../src/actors/core/scalars.ts";
 import type { Demand, Write } from "../../../../src/actors/formats/operations.ts";
+import { termsOf } from "../../../../src/actors/lock/rules/apply-context.ts";
 import { alarmsOf } from "../../../../src/actors/lock/rules/commands.ts";
 import type { LockState } from "../../../../src/actors/lock/state.ts";
 import { allOutcomes } from "../../../../src/actors/lock/table/deduplication.ts";
@@ -17,6 +18,7 @@ import {
   askYield,
   cancel,
   countdown,
+  detach,
   endLease,
   endUnusedLease,
   exclusive,
@@ -25,11 +27,13 @@ import {
   permits,
   proclaim,
   releaseAll,
+  releaseTicket,
   shared,
+  takeOver,
 } from "./queue-build.ts";
 
 export interface Step {
-  readonly act: (typeof acts)[number];
+  readonly act: (typeof acts | typeof ticketActs)[number];
   /** Each selects one of the existing things, modulo their number. */
   readonly one: number;
   readonly other: number;
@@ -68,6 +72,8 @@ const acts = [
   "second",
 ] as const;
 
+const ticketActs = ["detach", "detach", "detach", "takeOver", "takeOver", "takeOver", "releaseTicket"] as const;
+
 const locks = ["a", "a/b", "c"] as const;
 const number = fc.integer({ min: 0, max: 1_000 });
 
@@ -77,10 +83,10 @@ const demand = fc
     how < 6 ? exclusive(lock) : how < 10 ? shared(lock) : permits(lock, how % 2 === 0 ? 1 : 2, how === 13 ? 3 : 2),
   );
 
-export const steps = (lengthMax = 60, isNested = false) =>
+export const steps = (lengthMax = 60, isNested = false, hasTickets = false) =>
   fc.array(
     fc.record<Step>({
-      act: fc.constantFrom(...acts),
+      act: fc.constantFrom(...acts, ...(hasTickets ? ticketActs : [])),
       one: number,
       other: number,
       demands: fc.uniqueArray(demand, { minLength: 1, maxLength: 2, selector: ({ lock }) => lock }),
@@ -128,7 +134,8 @@ export function entryOf(state: LockState, step: Step): Command {
   }
   const write = writeOf(state, step);
   if (write === null) return noop;
-  const as = act === "again" ? pick(knownRequests(state), other) : undefined;
+  const isRepeated = act === "again" || (mistake === 4 && (act === "detach" || act === "takeOver"));
+  const as = isRepeated ? pick(knownRequests(state), other) : undefined;
   if (as === undefined) return writeCommand(state, write);
   return writeCommand(state, write, { as, committedAtArrival: Math.max(0, state.table.index - 20) });
 }
@@ -148,6 +155,22 @@ function writeOf(state: LockState, { act, one, other, demands, mistake, ...optio
       const named = mistake === 0 ? "somebody" : mistake < 3 ? "" : owner;
       const within = options.within.filter((id) => id !== lease && leasesOf(state).includes(id));
       return lease === undefined ? null : acquireAll(lease, demands, { ...options, within, owner: named });
+    }
+    case "takeOver": {
+      const all = [...table.grants.values()].flat();
+      const token = pick(
+        all.filter(({ terms }) => mistake === 1 || terms?.context === "mark"),
+        other,
+      )?.token;
+      if (lease === undefined || token === undefined) return null;
+      const held = all
+        .filter((each) => each.token === token)
+        .map((each) => {
+          const { mode, permits, limit } = termsOf(each);
+          return { lock: each.lock, mode, permits, limit };
+        });
+      const terms = { ...options, within: [], priority: 0, owner: mistake === 3 ? "somebody" : owner };
+      return takeOver(token, acquireAll(lease, mistake === 2 ? demands : held, terms));
     }
     case "wantAlone":
       return acquireAll(0, demands, { ...options, wait: 0, ttl: 5_000, owner: ownerOf(1 + (other % 4)) });
@@ -181,6 +204,10 @@ function changeOf(
   switch (act) {
     case "release":
       return releaseAll(lease, token, mistake === 0 ? another : lock);
+    case "detach":
+      return detach(lease, token, mistake === 0 ? another : lock);
+    case "releaseTicket":
+      return releaseTicket(token);
     case "olderRelease": {
       const grants = [{ lease }, { token, owner: "else" }, { token, lease }];
       return release(lock, grants[mistake] ?? { token });

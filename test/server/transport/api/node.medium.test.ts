@@ -43,6 +43,7 @@ const services = [
   "lockmgr.v1.ElectionService",
   "lockmgr.v1.HistoryService",
   "lockmgr.v1.LeaseService",
+  "lockmgr.v1.TicketService",
   "grpc.health.v1.Health",
 ];
 

@@ -18,10 +18,11 @@ import { ElectionServiceService } from "../../../../src/transport/generated/lock
 import { HistoryServiceService } from "../../../../src/transport/generated/lockmgr/v1/history.ts";
 import { LeaseServiceService } from "../../../../src/transport/generated/lockmgr/v1/lease.ts";
 import { LockServiceService } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { TicketServiceService } from "../../../../src/transport/generated/lockmgr/v1/ticket.ts";
 import { suite } from "../../../support/suite.ts";
 import { requestJson } from "./http/builders.ts";
 import { settings, startServer, type TestServer } from "./scripted-gateway.ts";
-import { openContext } from "./v1/context.ts";
+import { openContext, ownCluster } from "./v1/context.ts";
 
 interface Parameter {
   readonly name: string;
@@ -105,12 +106,12 @@ test("the document and the server have the same routes", ({ document }) => {
 });
 
 test("the document has every path in the .proto files, and every call except the session", ({ document }) => {
-  const named = ["lock", "lease", "election", "cluster", "history"]
+  const named = ["lock", "lease", "ticket", "election", "cluster", "history"]
     .map((name) => readFileSync(protoFile(`lockmgr/v1/${name}.proto`), "utf8"))
     .flatMap((text) => [...text.matchAll(/\b(GET|POST|DELETE) (\/v1\/[^\s?,(]+?)(?=[\s?,(]|\.\s)/g)])
     .map(([, verb, path]) => `${verb} ${path}`);
   const isNative = (path: string): boolean =>
-    /^\/v1\/(locks|leases|requests|elections|events|waits|waiters|queues|deadlocks|members|leader|backup|usage|history|ranking|log-level|cluster$)\b/.test(
+    /^\/v1\/(locks|leases|requests|tickets|elections|events|waits|waiters|queues|deadlocks|members|leader|backup|usage|history|ranking|log-level|cluster$)\b/.test(
       path,
     );
   const native = operations(document).filter(({ path }) => isNative(path));
@@ -118,12 +119,15 @@ test("the document has every path in the .proto files, and every call except the
   const services = [
     LockServiceService,
     LeaseServiceService,
+    TicketServiceService,
     ElectionServiceService,
     ClusterServiceService,
     HistoryServiceService,
   ];
   const calls = services.flatMap((service) => Object.keys(service));
-  const ids = native.map(({ operation }) => operation.operationId).filter((id) => id !== "acquireSeveral");
+  const ids = native
+    .map(({ operation }) => operation.operationId)
+    .filter((id) => id !== "acquireSeveral" && id !== "takeOverSeveral");
   assert.equal(ids.sort(), calls.filter((name) => name !== "session").sort());
 });
 
@@ -131,6 +135,7 @@ test("every example is a valid request, and its response has a status of the doc
   server,
   document,
 }) => {
+  server.actor.receive(ownCluster);
   for (const { verb, path, operation } of operations(document)) {
     const { parameters = [], requestBody, responses } = operation;
     if (path.startsWith("/v1/cluster") || "text/event-stream" in contentOf(responses[200])) continue;

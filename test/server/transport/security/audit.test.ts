@@ -128,4 +128,10 @@ test("the lines of a mass expiry are written in slices, and only those beyond th
   assert.is(lines.length, pendingLinesMax);
 });
 
+test("the use of another principal's ticket is a refusal, and its line names the detached grant", () => {
+  const use: Operation = { type: "releaseTicket", ticket: { token: fencingToken(2), mark: "mark" } };
+  const tokens = (result: Result) => linesOf("manage", "worker", use, result).map(({ ticketToken }) => ticketToken);
+  assert.equal([tokens({ type: "ticketOfAnother" }), tokens({ type: "ticketSpent" })], [[2], []]);
+});
+
 test.run();

@@ -71,7 +71,11 @@ test("the gateway receives no operation on a lock for which the client has no ri
         : "by" in received
           ? identity.may.hold
           : identity.may.see;
-      if (received.type === "list" || received.type === "waits") {
+      if (
+        received.type === "list" ||
+        received.type === "waits" ||
+        (received.type === "history" && received.lock === "")
+      ) {
         for (const prefix of received.visible ?? [""]) assert.ok(isWithin(prefix, identity.may.see));
       } else for (const lock of locksOf(received)) assert.ok(isWithin(lock, may), `${received.type} ${lock}`);
       if (received.type === "addMember" || received.type === "removeMember") assert.ok(isWithin("", may));

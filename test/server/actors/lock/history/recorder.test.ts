@@ -6,7 +6,17 @@ import { leaseId, requestId, term, wallTime } from "../../../../../src/actors/co
 import { openHoldsMax } from "../../../../../src/actors/lock/history/lasting-holds.ts";
 import { waitAlarm } from "../../../../../src/actors/rules/alarms.ts";
 import { acquire, acquireUnder, applyWrite, nextEntry, noop, receive, snapshotOf, writeCommand } from "../build.ts";
-import { acquireAll, alarmEntry, cancel, endLease, forceRelease, releaseAll, shared } from "../queue-build.ts";
+import {
+  acquireAll,
+  alarmEntry,
+  cancel,
+  detach,
+  endLease,
+  forceRelease,
+  releaseAll,
+  shared,
+  takeOver,
+} from "../queue-build.ts";
 import { queryOf, RecordingNode, textOf, withStore } from "./build.ts";
 
 const test = suite("the recorder of the history");
@@ -39,6 +49,27 @@ scenario("a hold has its wait, its times, its end and the principal that has end
     "x bert 20-30 waited 9 forced ops stuck",
     "x anna 10-20 released",
   ]);
+});
+
+scenario("each hold of a hand-over names the token of the next one", (node) => {
+  node.write(11, detach(1, 1));
+  node.write(12, takeOver(2, acquireAll(2, "x")));
+  assert.equal(node.lines(), [
+    "x bert 12-",
+    "x anna 11-12 released taken over as token 3",
+    "x anna 10-11 released detached as token 2",
+  ]);
+});
+
+scenario("the hand-over of a busy lock is notable, and its plain release is routine", (node) => {
+  for (let token = 1; token < 200; token += 1) {
+    node.write(11, releaseAll(1, token));
+    node.write(11, acquireAll(1, "x"));
+  }
+  node.write(12, detach(1, 200));
+  const { records } = node.page({ limit: 1000 });
+  const tierOf = (token: number) => records.find((each) => each.type === "hold" && each.token === token)?.tier;
+  assert.equal([199, 200].map(tierOf), ["routine", "notable"]);
 });
 
 scenario("holds and attempts name their principal", (node) => {

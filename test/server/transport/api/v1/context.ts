@@ -23,6 +23,10 @@ import { holder, settings } from "../scripted-gateway.ts";
 
 export const arrivedAt = wallTime(1_700_000_000_000);
 
+export const ownCluster = { type: "cluster", uid: "ours", isMember: true, waitingReason: null } as const;
+/** A ticket of that cluster. Tickets wait in queues during an upgrade, so never change this text. */
+export const recordedTicket = "lmt1rgvsnp0zxWMAAAAAAAAACZD-njCQKbT0BVyqZLU9";
+
 export function openContext(changes: Partial<Settings> = {}) {
   const messages: ClientsToGateway[] = [];
   const post = (message: ClientsToGateway): void => void messages.push(message);

@@ -9,7 +9,7 @@ import { decode, encode } from "../../../../../src/host/codec/schema.ts";
 import { methodNamed } from "../../../../../src/transport/api/descriptors.ts";
 import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { fc } from "../../../../support/fast-check.ts";
-import { arrivedAt, openContext } from "./context.ts";
+import { arrivedAt, openContext, ownCluster, recordedTicket } from "./context.ts";
 
 const test = suite("transport/api/native-forwarding");
 
@@ -30,6 +30,7 @@ const scalars: Readonly<Partial<Record<ScalarType, fc.Arbitrary<unknown>>>> = {
 };
 
 function elementOf({ name, message, enum: type, scalar }: DescField): fc.Arbitrary<unknown> {
+  if (name === "ticket") return fc.constant(recordedTicket);
   if (message !== undefined) return messageOf(message);
   if (type !== undefined) return fc.constantFrom(...type.values.map(({ number }) => number));
   const values = scalar === undefined ? undefined : scalars[scalar];
@@ -56,7 +57,8 @@ function messageOf({ fields, oneofs }: DescMessage): fc.Arbitrary<Record<string,
 }
 
 test("every valid request reaches the leader unchanged", () => {
-  const rows = Object.values(newNativeMethods(openContext().context)) as unknown as NativeMethod<object, object>[];
+  const context = { ...openContext().context, cluster: () => ownCluster };
+  const rows = Object.values(newNativeMethods(context)) as unknown as NativeMethod<object, object>[];
   for (const { name, toOperation } of rows) {
     let sent = 0;
     const forward = (request: object): void => {
