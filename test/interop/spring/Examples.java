@@ -40,6 +40,7 @@ class Examples {
     observer = client;
     lockRegistry(endpoints).close();
     waitForLock(client);
+    lockAgain(client);
     reenter(registry);
     takeOtherModes(client);
     lead(client);
@@ -50,6 +51,15 @@ class Examples {
   private void waitForLock(LockClient client) throws InterruptedException {
     try (HeldLock lock = client.acquire(LockRequest.of("report").waitAtMost(Duration.ofSeconds(30)))) {
       buildReport(lock.token());
+    }
+  }
+
+  private void lockAgain(LockClient client) throws InterruptedException {
+    var order = LockRequest.of("order/7").reentrant(true);
+    try (HeldLock outer = client.acquire(order)) {
+      try (HeldLock inner = client.acquire(order)) {
+        ship(inner.token());
+      }
     }
   }
 
@@ -120,6 +130,10 @@ class Examples {
 
   private void buildReport(long token) {
     work("report", token);
+  }
+
+  private void ship(long token) {
+    work("order/7", token);
   }
 
   private void sendInvoice(long token) {

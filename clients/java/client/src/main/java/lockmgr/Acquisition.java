@@ -11,6 +11,7 @@ import lockmgr.v1.Lock.CancelRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.Queued;
 import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.TakeOverRequest;
 import lockmgr.v1.Lock.WaitEnd;
 
 /**
@@ -23,9 +24,9 @@ final class Acquisition implements Waiters.Waiter {
   private static final long WAIT_MARGIN_MS = 250;
 
   /** How long a failed request waits for the service to confirm its cancellation. */
-  private static final long CANCEL_MS_MAX = 500;
+  static final long CANCEL_MS_MAX = 500;
 
-  final CompletableFuture<Grant> result = new CompletableFuture<>();
+  final CompletableFuture<Entry> result = new CompletableFuture<>();
 
   private final Keeper keeper;
   private final LockRequest request;
@@ -56,6 +57,9 @@ final class Acquisition implements Waiters.Waiter {
   private boolean isOver;
   private Grant grant;
 
+  /** Null unless the request has entered an enclosing grant. */
+  private Entry entered;
+
   /** Runs on the thread of the caller, which has the trace context. */
   Acquisition(Keeper keeper, LockRequest request, Ancestry ancestry) {
     this.keeper = keeper;
@@ -63,6 +67,18 @@ final class Acquisition implements Waiters.Waiter {
     undo = keeper.loop.step(this::undo);
     this.request = request;
     positions = keeper.workers.inOrder();
+  }
+
+  /** Runs on the thread of the caller. If that gives a result, the request is never started. */
+  void enter(Entry outer) {
+    try {
+      entered = outer.grant.enter(outer, request, ancestry);
+      if (entered != null) {
+        result.complete(entered);
+      }
+    } catch (LockException refusal) {
+      result.completeExceptionally(refusal);
+    }
   }
 
   void start() {
@@ -87,6 +103,9 @@ final class Acquisition implements Waiters.Waiter {
    * The program will never see the grant. The future completes when the undoing is done or late.
    */
   CompletableFuture<?> abandon() {
+    if (entered != null) {
+      return entered.leave(true);
+    }
     undo.post();
     return undone;
   }
@@ -144,7 +163,7 @@ final class Acquisition implements Waiters.Waiter {
             .setRequestId(Keeper.newId())
             .setWaitMs(request.hasWaitLimit ? leftMs : LockRequest.WAIT_MS_MAX)
             .build();
-    var message = Calls.traced(ClientMessage.newBuilder().setAcquire(sent), traceparent);
+    var message = Calls.traced(message(), traceparent);
     var next = new Calls.Call(message, lease.cluster, this::onEnd);
     next.claim = sent;
     next.onProgress = progress -> onQueued(progress.getQueued());
@@ -153,6 +172,23 @@ final class Acquisition implements Waiters.Waiter {
     keeper.calls.start(next);
     call = next;
     mayOvertake = !next.staysBehind && keeper.calls.followsRelease(next);
+  }
+
+  private ClientMessage.Builder message() {
+    if (request.options.ticket() == null) {
+      return ClientMessage.newBuilder().setAcquire(sent);
+    }
+    var takeOver =
+        TakeOverRequest.newBuilder()
+            .setTicket(request.options.ticket())
+            .addAllDemands(sent.getDemandsList())
+            .setLeaseId(sent.getLeaseId())
+            .setRequestId(sent.getRequestId())
+            .setContext(sent.getContext())
+            .setMetadata(sent.getMetadata())
+            .setLockDelayMs(sent.getLockDelayMs())
+            .setHoldAtLeastMs(sent.getHoldAtLeastMs());
+    return ClientMessage.newBuilder().setTakeOver(takeOver);
   }
 
   private void onQueued(Queued latest) {
@@ -192,7 +228,7 @@ final class Acquisition implements Waiters.Waiter {
       grant.release.undo = request.isBlock ? this::undo : null;
       grant.register(lease.gaps != gaps);
       end();
-      result.complete(grant);
+      result.complete(grant.first);
     } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT && !request.hasWaitLimit) {
       call = null;
       proceed();

@@ -3,7 +3,7 @@ package lockmgr;
 import java.util.List;
 
 /**
- * Where the program has requested a lock. The grant empties the lists at its end, because a chain
+ * Where the program has requested a lock. The entry empties the lists at its end, because a chain
  * of requests would otherwise keep all earlier grants in memory.
  */
 final class Ancestry {
@@ -11,14 +11,16 @@ final class Ancestry {
   final Thread thread;
 
   /** The locks that it was requested in, innermost first. */
-  volatile List<Grant> enclosing;
+  volatile List<Entry> enclosing = List.of();
 
   /** The blocks that it was requested in, also those with a lost lock or another task. */
-  volatile List<Grant> blocks = Scope.blocks();
+  volatile List<Entry> blocks = Scope.blocks();
+
+  /** What a re-entrant request inside its block may enter besides, also if it is lost. */
+  volatile List<Entry> enterable = List.of();
 
   /** Runs on the thread that makes the request. */
-  Ancestry(List<Grant> enclosing, boolean isBlocking) {
-    this.enclosing = enclosing;
+  Ancestry(boolean isBlocking) {
     thread = isBlocking ? Thread.currentThread() : null;
   }
 }

@@ -65,6 +65,10 @@ final class Checks {
     return text("the lock name", name, 1, 512);
   }
 
+  static String ticket(String ticket) {
+    return text("the ticket", ticket, 1, 512);
+  }
+
   static String metadata(String metadata) {
     return text("the metadata", metadata, 0, 4096);
   }

@@ -14,6 +14,7 @@ import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
 import lockmgr.v1.Lock.CheckRequest;
 import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.ReleaseTicketRequest;
 import lockmgr.v1.Lock.VerifyRequest;
 import lockmgr.v1.Lock.WatchRequest;
 import lockmgr.v1.Types.Mode;
@@ -66,11 +67,14 @@ final class Client implements LockClient, RawCalls {
   }
 
   @Override
-  public Grant acquire(LockRequest request) throws InterruptedException {
-    if (Thread.interrupted()) {
+  public Entry acquire(LockRequest request) throws InterruptedException {
+    var acquisition = assign(request, true);
+    // A loss interrupts its block, and must still be the answer to a request that would enter.
+    if (!acquisition.result.isCompletedExceptionally() && Thread.interrupted()) {
+      acquisition.result.thenRun(acquisition::abandon);
       throw new InterruptedException("interrupted before waiting for " + request);
     }
-    var acquisition = start(request, true);
+    submit(acquisition);
     try {
       return tasks.hold(request, Futures.get(acquisition.result));
     } catch (InterruptedException interrupt) {
@@ -97,7 +101,7 @@ final class Client implements LockClient, RawCalls {
   public Optional<HeldLock> tryAcquire(LockRequest request) {
     var acquisition = start(asTry(request), true);
     try {
-      return Futures.join(attempted(acquisition)).map(grant -> tasks.hold(request, grant));
+      return Futures.join(attempted(acquisition)).map(entry -> tasks.hold(request, entry));
     } catch (Error failure) {
       acquisition.abandon();
       throw failure;
@@ -107,29 +111,30 @@ final class Client implements LockClient, RawCalls {
   @Override
   public CompletableFuture<HeldLock> acquireAsync(LockRequest request) {
     var acquisition = start(request, false);
-    return cancellable(acquisition, acquisition.result);
+    return cancellable(acquisition::abandon, acquisition.result);
   }
 
   @Override
   public CompletableFuture<Optional<HeldLock>> tryAcquireAsync(LockRequest request) {
     var acquisition = start(asTry(request), false);
-    return cancellable(acquisition, attempted(acquisition).thenApply(grant -> grant.map(it -> it)));
+    return cancellable(
+        acquisition::abandon, attempted(acquisition).thenApply(entry -> entry.map(it -> it)));
   }
 
   @Override
   public <T, E extends Exception> T callWithLock(LockRequest request, Call<T, E> call)
       throws E, InterruptedException {
     Checks.present("the function", call);
-    var grant = acquire(asBlock(request));
+    var entry = acquire(asBlock(request));
     T result;
     Scope scope = null;
-    try (var entered = Scope.enter(grant)) {
+    try (var entered = Scope.enter(entry)) {
       scope = entered;
-      grant.enterBlock();
-      grant.interruptOnLoss(scope);
-      result = call.call(grant);
+      entry.enterBlock();
+      entry.interruptOnLoss(scope);
+      result = call.call(entry);
     } catch (Throwable failure) {
-      var lost = lostError(grant, leave(grant, request.waitsForRelease), failure);
+      var lost = lostError(entry, leave(entry, request.waitsForRelease), failure);
       if (lost == null) {
         throw failure;
       }
@@ -138,7 +143,7 @@ final class Client implements LockClient, RawCalls {
       }
       throw lost;
     }
-    var lost = lostError(grant, leave(grant, request.waitsForRelease), null);
+    var lost = lostError(entry, leave(entry, request.waitsForRelease), null);
     if (lost != null) {
       throw lost;
     }
@@ -160,18 +165,51 @@ final class Client implements LockClient, RawCalls {
           }
         });
     acquisition.result.whenCompleteAsync(
-        (grant, failure) -> {
+        (entry, failure) -> {
           if (failure != null) {
             future.completeExceptionally(Futures.unwrap(failure));
           } else if (!isDecided.getAndSet(true)) {
-            apply(function, grant)
+            apply(function, entry)
                 .whenComplete(
                     (value, thrown) ->
-                        releaseAndComplete(grant, request.waitsForRelease, future, value, thrown));
+                        releaseAndComplete(entry, request.waitsForRelease, future, value, thrown));
           }
         },
         callbacks());
     return future;
+  }
+
+  @Override
+  public String acquireDetached(LockRequest request, Duration span) throws InterruptedException {
+    if (Thread.interrupted()) {
+      throw new InterruptedException("interrupted before waiting for " + request);
+    }
+    var detachment = startDetached(request, span, true);
+    try {
+      return Futures.get(detachment.ticket);
+    } catch (InterruptedException interrupt) {
+      detachment.abandon().join();
+      throw interrupt;
+    } catch (Error failure) {
+      detachment.abandon();
+      throw failure;
+    }
+  }
+
+  @Override
+  public CompletableFuture<String> acquireDetachedAsync(LockRequest request, Duration span) {
+    var detachment = startDetached(request, span, false);
+    return cancellable(detachment::abandon, detachment.ticket);
+  }
+
+  @Override
+  public void releaseTicket(String ticket) {
+    Futures.join(startTicketRelease(ticket));
+  }
+
+  @Override
+  public CompletableFuture<Void> releaseTicketAsync(String ticket) {
+    return cancellable(() -> {}, startTicketRelease(ticket).thenRun(() -> {}));
   }
 
   @Override
@@ -182,7 +220,7 @@ final class Client implements LockClient, RawCalls {
   @Override
   public CompletableFuture<Leadership> campaignAsync(LockRequest request) {
     var acquisition = start(asCampaign(request), false);
-    return cancellable(acquisition, acquisition.result);
+    return cancellable(acquisition::abandon, acquisition.result);
   }
 
   @Override
@@ -267,9 +305,9 @@ final class Client implements LockClient, RawCalls {
     }
   }
 
-  private Optional<LossReason> leave(Grant grant, boolean waits) {
-    var loss = grant.leave(waits).join();
-    if (keeper.isLastBlock(grant)) {
+  private Optional<LossReason> leave(Entry entry, boolean waits) {
+    var loss = entry.leave(waits).join();
+    if (keeper.isLastBlock(entry.grant)) {
       finishClosing();
     }
     return loss;
@@ -310,12 +348,42 @@ final class Client implements LockClient, RawCalls {
   }
 
   private Acquisition start(LockRequest request, boolean blocks) {
+    return submit(assign(request, blocks));
+  }
+
+  private Acquisition assign(LockRequest request, boolean blocks) {
     if (!Checks.present("the request", request).waitsForRelease) {
       throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
     }
-    var acquisition = tasks.assign(keeper, request, blocks);
-    keeper.submit(acquisition::start);
+    return tasks.assign(keeper, request, blocks);
+  }
+
+  private Acquisition submit(Acquisition acquisition) {
+    if (!acquisition.result.isDone()) {
+      keeper.submit(acquisition::start);
+    }
     return acquisition;
+  }
+
+  private Detachment startDetached(LockRequest request, Duration span, boolean blocks) {
+    long ttlMs = Checks.span("the time of a detached lock", span, 1000, Integer.MAX_VALUE);
+    var acquisition = start(Checks.present("the request", request).asDetached(), blocks);
+    try {
+      return new Detachment(keeper, acquisition, ttlMs);
+    } catch (Error failure) {
+      acquisition.abandon();
+      throw failure;
+    }
+  }
+
+  private CompletableFuture<Response> startTicketRelease(String ticket) {
+    var release =
+        ReleaseTicketRequest.newBuilder()
+            .setTicket(Checks.ticket(ticket))
+            .setRequestId(Keeper.newId());
+    var query = new Query(keeper, ClientMessage.newBuilder().setReleaseTicket(release));
+    keeper.submit(() -> query.start(null));
+    return query.result;
   }
 
   private CompletableFuture<Response> startCheck(String name) {
@@ -347,13 +415,13 @@ final class Client implements LockClient, RawCalls {
    * undone.
    */
   private <T> CompletableFuture<T> cancellable(
-      Acquisition acquisition, CompletableFuture<? extends T> result) {
+      Runnable abandon, CompletableFuture<? extends T> result) {
     var future = new CompletableFuture<T>();
     var offered = new AtomicReference<T>();
     future.whenComplete(
         (value, failure) -> {
           if (value == null || value != offered.get()) {
-            acquisition.abandon();
+            abandon.run();
           }
         });
     result.whenCompleteAsync(
@@ -388,11 +456,11 @@ final class Client implements LockClient, RawCalls {
     return request.with(request.message.toBuilder().setElection(true));
   }
 
-  private static CompletableFuture<Optional<Grant>> attempted(Acquisition acquisition) {
+  private static CompletableFuture<Optional<Entry>> attempted(Acquisition acquisition) {
     return acquisition.result.handle(
-        (grant, failure) -> {
+        (entry, failure) -> {
           if (failure == null) {
-            return Optional.of(grant);
+            return Optional.of(entry);
           }
           var error = Futures.unwrap(failure);
           if (error.code() == Code.LOCKED || error.code() == Code.LOCK_DELAYED) {
@@ -403,26 +471,26 @@ final class Client implements LockClient, RawCalls {
   }
 
   private static <T> CompletionStage<T> apply(
-      Function<? super HeldLock, ? extends CompletionStage<T>> function, Grant grant) {
-    try (var scope = Scope.enter(grant)) {
-      grant.enterBlock();
-      return Checks.present("the stage of the function", function.apply(grant));
+      Function<? super HeldLock, ? extends CompletionStage<T>> function, Entry entry) {
+    try (var scope = Scope.enter(entry)) {
+      entry.enterBlock();
+      return Checks.present("the stage of the function", function.apply(entry));
     } catch (Throwable failure) {
       return CompletableFuture.failedFuture(failure);
     }
   }
 
   private <T> void releaseAndComplete(
-      Grant grant, boolean waits, CompletableFuture<T> future, T value, Throwable thrown) {
-    grant
+      Entry entry, boolean waits, CompletableFuture<T> future, T value, Throwable thrown) {
+    entry
         .leave(waits)
         .thenAcceptAsync(
             loss -> {
-              if (keeper.isLastBlock(grant)) {
+              if (keeper.isLastBlock(entry.grant)) {
                 finishClosing();
               }
               var failure = Futures.causeOf(thrown);
-              var lost = lostError(grant, loss, failure);
+              var lost = lostError(entry, loss, failure);
               if (lost == null && failure == null) {
                 future.complete(value);
               } else {
@@ -437,11 +505,11 @@ final class Client implements LockClient, RawCalls {
    * null, is probably a consequence of the loss. An {@link Error} is never hidden.
    */
   private static LockException lostError(
-      Grant grant, Optional<LossReason> loss, Throwable failure) {
+      Entry entry, Optional<LossReason> loss, Throwable failure) {
     if (loss.isEmpty()) {
       return null;
     }
-    var lost = grant.lostError(loss.get());
+    var lost = entry.grant.lostError(loss.get());
     if (failure instanceof Error) {
       failure.addSuppressed(lost);
       return null;

@@ -33,7 +33,7 @@ final class Closing {
   private final Set<Grant> kept = new HashSet<>();
 
   /** The blocks that are inside {@code close}, and those calls. */
-  private final Set<Grant> enclosing = new HashSet<>();
+  private final Set<Entry> enclosing = new HashSet<>();
 
   private final Set<CompletableFuture<Void>> innerCalls = new HashSet<>();
 
@@ -49,9 +49,6 @@ final class Closing {
     this.keeper = keeper;
     this.lease = lease;
     leaving.addAll(lease.grants.values());
-    if (!keeper.settings.closesAtOnce()) {
-      leaving.stream().filter(Grant::awaitsItsBlock).forEach(kept::add);
-    }
   }
 
   /** Signals all holders. It is safe to repeat. */
@@ -67,6 +64,10 @@ final class Closing {
     }
     for (var grant : lease.copyOfGrants()) {
       grant.lose(Loss.CLOSED);
+      // Only now can no further block enter.
+      if (!keeper.settings.closesAtOnce() && grant.awaitsItsBlock()) {
+        kept.add(grant);
+      }
       if (!kept.contains(grant)) {
         grant.release.send();
       }
@@ -75,9 +76,12 @@ final class Closing {
   }
 
   /** Completes a call from inside a block when only blocks inside {@code close} are left. */
-  void addCall(Thread thread, List<Grant> blocks, CompletableFuture<Void> call) {
+  void addCall(Thread thread, List<Entry> blocks, CompletableFuture<Void> call) {
     var own =
-        kept.stream().filter(it -> it.ancestry.thread == thread || blocks.contains(it)).toList();
+        kept.stream()
+            .flatMap(grant -> grant.runningBlocks().stream())
+            .filter(it -> it.ancestry.thread == thread || blocks.contains(it))
+            .toList();
     if (!own.isEmpty()) {
       enclosing.addAll(own);
       innerCalls.add(call);
@@ -122,12 +126,17 @@ final class Closing {
       endLease();
     } else if (isOverdue) {
       keeper.stop(Errors.closed());
-    } else if (enclosing.containsAll(kept)) {
+    } else if (kept.stream().allMatch(this::isOnlyInsideClose)) {
       isInBackground = true;
       innerCalls.forEach(call -> call.complete(null));
       innerCalls.clear();
       enclosing.clear();
     }
+  }
+
+  private boolean isOnlyInsideClose(Grant grant) {
+    var blocks = grant.runningBlocks();
+    return !blocks.isEmpty() && enclosing.containsAll(blocks);
   }
 
   private void endLease() {

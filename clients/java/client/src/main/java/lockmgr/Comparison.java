@@ -120,7 +120,7 @@ final class Comparison {
 
   private Map<Claim, Long> openClaims() {
     return keeper.calls.claimsUnder(lease).stream()
-        .filter(call -> call.message.hasAcquire())
+        .filter(call -> call.message.hasAcquire() || call.message.hasTakeOver())
         .collect(Collectors.groupingBy(call -> new Claim(call.claim), Collectors.counting()));
   }
 

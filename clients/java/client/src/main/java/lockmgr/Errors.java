@@ -177,7 +177,8 @@ final class Errors {
     var remedy =
         cycle.size() > 1
             ? ""
-            : ". Locks are not re-entrant: pass the HeldLock on, or name another task with"
+            : ". Locks are not re-entrant by default: use LockRequest.reentrant for a lock that"
+                + " is held in the same mode, pass the HeldLock on, or name another task with"
                 + " LockRequest.task if the holder does not wait for this request";
     return new LockException(
         Code.DEADLOCK, "waiting for " + request + " would cause a deadlock: " + waits + remedy);

@@ -42,7 +42,7 @@ final class Keeper {
   /** Completes with the locks that are left behind, and how long each may stay held. */
   final CompletableFuture<Map<String, Duration>> closed = new CompletableFuture<>();
 
-  private Phase phase = Phase.OPEN;
+  private volatile Phase phase = Phase.OPEN;
   private volatile boolean isStarted;
 
   /** What calls fail with unless the client is open. */
@@ -210,7 +210,7 @@ final class Keeper {
   }
 
   /** Completes the call early if one of these blocks, or one of its thread, delays the end (E5). */
-  void close(Thread thread, List<Grant> blocks, CompletableFuture<Void> call) {
+  void close(Thread thread, List<Entry> blocks, CompletableFuture<Void> call) {
     close();
     if (closing != null) {
       closing.addCall(thread, blocks, call);

@@ -159,10 +159,7 @@ final class Lease {
     if (endedTokens.contains(grant.token())) {
       grant.lose(Loss.FORCED);
     }
-    earlyYields
-        .getOrDefault(grant.token(), Map.of())
-        .values()
-        .forEach(grant.listeners::announceYield);
+    earlyYields.getOrDefault(grant.token(), Map.of()).values().forEach(grant::announceYield);
     earlyYields.remove(grant.token());
   }
 
@@ -180,7 +177,7 @@ final class Lease {
   void onYieldAsked(long token, YieldAsked asked) {
     var grant = grants.get(token);
     if (grant != null) {
-      grant.listeners.announceYield(asked);
+      grant.announceYield(asked);
     } else {
       makeRoom();
       earlyYields.computeIfAbsent(token, unused -> new HashMap<>()).put(asked.lock(), asked);

@@ -185,7 +185,7 @@ final class Leases {
   private void announceRisk() {
     boolean isAtRisk = latest.deadline() - Clock.now() < settings.atRiskMs();
     if (isAtRisk && !latest.isRiskAnnounced) {
-      latest.copyOfGrants().forEach(grant -> grant.listeners.announceRisk());
+      latest.copyOfGrants().forEach(Grant::announceRisk);
     }
     latest.isRiskAnnounced = isAtRisk;
   }

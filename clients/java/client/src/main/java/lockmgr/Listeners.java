@@ -7,11 +7,11 @@ import java.util.Map;
 import java.util.function.Consumer;
 
 /**
- * Calls the listeners of one grant, on the threads of the workers. Telling of a loss needs no
- * memory. Most grants have no listener, so the collections begin with their first element.
+ * Calls the listeners of one entry, on the threads of the workers. Telling of a loss needs no
+ * memory. Most entries have no listener, so the collections begin with their first element.
  */
 final class Listeners {
-  private final Grant grant;
+  private final Entry entry;
   private final Job.Queue ofLoss = new Job.Queue();
   private Job interrupt;
   private List<Consumer<? super YieldAsked>> ofYield = List.of();
@@ -20,8 +20,8 @@ final class Listeners {
   /** Belongs to the loop. */
   private List<Runnable> ofRisk = List.of();
 
-  Listeners(Grant grant) {
-    this.grant = grant;
+  Listeners(Entry entry) {
+    this.entry = entry;
   }
 
   synchronized void addForLoss(Runnable listener) {
@@ -34,7 +34,7 @@ final class Listeners {
 
   /** Calls those that do not know yet, if the lock is lost. */
   void announceLoss() {
-    if (grant.state().loss() == GrantState.Loss.NONE) {
+    if (entry.loss() == GrantState.Loss.NONE) {
       return;
     }
     Job first;
@@ -43,11 +43,11 @@ final class Listeners {
       interrupt = null;
     }
     if (first != null) {
-      grant.keeper.workers.callBackNow(first);
+      entry.keeper.workers.callBackNow(first);
     }
     synchronized (this) {
       while (ofLoss.size > 0) {
-        grant.keeper.workers.callBack(ofLoss.take());
+        entry.keeper.workers.callBack(ofLoss.take());
       }
     }
   }
@@ -59,11 +59,15 @@ final class Listeners {
 
   /** An event and a comparison may report the same request. */
   synchronized void announceYield(YieldAsked asked) {
-    if (grant.state().isHeld() && !asked.equals(yields.get(asked.lock()))) {
+    if (entry.isOpen() && entry.grant.state().isHeld() && !asked.equals(yields.get(asked.lock()))) {
       ofYield.forEach(listener -> callBack(() -> listener.accept(asked)));
       yields = yields.isEmpty() ? new HashMap<>() : yields;
       yields.put(asked.lock(), asked);
     }
+  }
+
+  synchronized void passYieldsTo(Listeners inner) {
+    yields.values().forEach(inner::announceYield);
   }
 
   void addForRisk(Runnable listener, boolean isAtRisk) {
@@ -74,17 +78,17 @@ final class Listeners {
   }
 
   void announceRisk() {
-    if (grant.isHeld()) {
+    if (entry.isHeld()) {
       ofRisk.forEach(this::callBack);
     }
   }
 
   private Job jobOf(Runnable listener) {
-    return new Job(() -> Scope.runListener(grant, listener));
+    return new Job(() -> Scope.runListener(entry, listener));
   }
 
   private void callBack(Runnable listener) {
-    grant.keeper.workers.callBack(jobOf(listener));
+    entry.keeper.workers.callBack(jobOf(listener));
   }
 
   private static <T> List<T> with(List<T> list, T element) {

@@ -1,5 +1,6 @@
 package lockmgr;
 
+import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -15,8 +16,9 @@ import java.util.function.Function;
  * }</pre>
  *
  * <p>Create one client per process and share it. Its threads exclude each other as separate clients
- * do, and locks are not re-entrant. All failures are a {@link LockException}. Methods that do not
- * declare {@link InterruptedException} ignore an interrupt, and leave it set.
+ * do, and locks are {@linkplain LockRequest#reentrant re-entrant} only on request. All failures are
+ * a {@link LockException}. Methods that do not declare {@link InterruptedException} ignore an
+ * interrupt, and leave it set.
  */
 public interface LockClient extends AutoCloseable {
   /** The version of this library. */
@@ -140,6 +142,40 @@ public interface LockClient extends AutoCloseable {
    */
   <T> CompletableFuture<T> withLockAsync(
       LockRequest request, Function<? super HeldLock, ? extends CompletionStage<T>> function);
+
+  /**
+   * Waits for the locks like {@link #acquire(LockRequest)}, and returns a {@linkplain
+   * LockRequest#ticket ticket} for another process. Unless that is used, they stay held for the
+   * span, from 1 second to the longest ttl of a lease, also if this client closes. With {@code
+   * waitAtMost(Duration.ZERO)}, a held lock is {@code LOCKED}. A call that fails leaves no lock.
+   *
+   * <p>The defaults of the methods for tickets are for test doubles, and throw {@code UNSUPPORTED}.
+   */
+  default String acquireDetached(LockRequest request, Duration span) throws InterruptedException {
+    throw noTickets();
+  }
+
+  /** Is {@link #acquireDetached} with a future like that of {@link #acquireAsync(LockRequest)}. */
+  default CompletableFuture<String> acquireDetachedAsync(LockRequest request, Duration span) {
+    throw noTickets();
+  }
+
+  /**
+   * Releases the locks of a ticket. Throws {@code NOT_HELD} if it was used, or its time is over.
+   */
+  default void releaseTicket(String ticket) {
+    throw noTickets();
+  }
+
+  /** Is {@link #releaseTicket} without blocking the thread. */
+  default CompletableFuture<Void> releaseTicketAsync(String ticket) {
+    throw noTickets();
+  }
+
+  private LockException noTickets() {
+    return new LockException(
+        LockException.Code.UNSUPPORTED, getClass().getName() + " does not implement tickets");
+  }
 
   /**
    * Waits without limit until this client is the leader. Observers see the value, such as an

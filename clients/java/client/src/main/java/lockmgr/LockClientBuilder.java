@@ -24,6 +24,7 @@ public final class LockClientBuilder {
   private Boolean closesAtOnce;
   private boolean followsLeader = true;
   private Boolean sharesTask;
+  private boolean isReentrant;
   private boolean usesTls;
   private SSLContext sslContext;
   private Path caFile;
@@ -119,6 +120,12 @@ public final class LockClientBuilder {
     return this;
   }
 
+  /** Sets the default of {@link LockRequest#reentrant}, which is otherwise false. */
+  public LockClientBuilder reentrant(boolean enters) {
+    isReentrant = enters;
+    return this;
+  }
+
   /**
    * Turns on TLS, as do {@link #caFile}, {@link #certificate} and an endpoint with {@code
    * https://}.
@@ -207,7 +214,9 @@ public final class LockClientBuilder {
               closesAtOnce == null ? Checks.flagVariable("LOCKMGR_CLOSE_AT_ONCE") : closesAtOnce);
       return start.apply(
           new Keeper(settings, directory, new Workers()),
-          new Tasks(sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask));
+          new Tasks(
+              sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask,
+              isReentrant));
     } catch (NetException failure) {
       throw Errors.of(failure);
     } catch (LinkageError failure) {

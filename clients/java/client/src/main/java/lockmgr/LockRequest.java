@@ -5,6 +5,8 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.StringJoiner;
+import java.util.TreeMap;
 import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import lockmgr.v1.Lock.AcquireRequest;
@@ -27,7 +29,14 @@ public final class LockRequest {
   static final long WAIT_MS_MAX = 86_400_000;
 
   private static final LockRequest EMPTY =
-      new LockRequest(AcquireRequest.getDefaultInstance(), false, null, true, 0, false);
+      new LockRequest(
+          AcquireRequest.getDefaultInstance(),
+          false,
+          null,
+          true,
+          0,
+          false,
+          new Options(null, null, Map.of()));
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
@@ -40,13 +49,25 @@ public final class LockRequest {
   /** Whether the client sees the end of the work under the locks. */
   final boolean isBlock;
 
+  final Options options;
+
+  /**
+   * What decides whether a request gets a grant that exists already.
+   *
+   * @param isReentrant null for the default of the client
+   * @param ticket null unless the request takes its locks over
+   * @param terms the options of the grant that the program has set, by name
+   */
+  record Options(Boolean isReentrant, String ticket, Map<String, Object> terms) {}
+
   private LockRequest(
       AcquireRequest message,
       boolean hasWaitLimit,
       IntConsumer onQueued,
       boolean waitsForRelease,
       long holdAtMostMs,
-      boolean isBlock) {
+      boolean isBlock,
+      Options options) {
     if (holdAtMostMs > 0 && holdAtMostMs < message.getHoldAtLeastMs()) {
       throw Checks.invalid(
           "holdAtMost (%s ms) must not be less than holdAtLeast (%s ms)"
@@ -58,6 +79,7 @@ public final class LockRequest {
     this.waitsForRelease = waitsForRelease;
     this.holdAtMostMs = holdAtMostMs;
     this.isBlock = isBlock;
+    this.options = options;
   }
 
   /** Requests exclusive locks. */
@@ -119,7 +141,8 @@ public final class LockRequest {
         onQueued,
         waitsForRelease,
         holdAtMostMs,
-        isBlock);
+        isBlock,
+        options);
   }
 
   /** Serves the request before those with a lower priority: 0 (the default) to 9. */
@@ -130,8 +153,8 @@ public final class LockRequest {
 
   /** Keeps the locks unavailable for up to an hour if they are lost rather than released. */
   public LockRequest lockDelay(Duration delay) {
-    return with(
-        message.toBuilder().setLockDelayMs(Checks.span("the lock-delay", delay, 0, 3_600_000)));
+    long delayMs = Checks.span("the lock-delay", delay, 0, 3_600_000);
+    return with(message.toBuilder().setLockDelayMs(delayMs)).withTerm("lockDelay", delayMs);
   }
 
   /**
@@ -139,8 +162,8 @@ public final class LockRequest {
    * 24 hours.
    */
   public LockRequest holdAtLeast(Duration span) {
-    return with(
-        message.toBuilder().setHoldAtLeastMs(Checks.span("the minimum hold", span, 0, 86_400_000)));
+    long spanMs = Checks.span("the minimum hold", span, 0, 86_400_000);
+    return with(message.toBuilder().setHoldAtLeastMs(spanMs)).withTerm("holdAtLeast", spanMs);
   }
 
   /**
@@ -150,12 +173,15 @@ public final class LockRequest {
    */
   public LockRequest holdAtMost(Duration span) {
     long limitMs = Checks.span("holdAtMost", span, 1, 86_400_000);
-    return new LockRequest(message, hasWaitLimit, onQueued, waitsForRelease, limitMs, isBlock);
+    return new LockRequest(
+            message, hasWaitLimit, onQueued, waitsForRelease, limitMs, isBlock, options)
+        .withTerm("holdAtMost", limitMs);
   }
 
   /** Sets what others see with the locks: up to 4096 bytes. */
   public LockRequest metadata(String metadata) {
-    return with(message.toBuilder().setMetadata(Checks.metadata(metadata)));
+    return with(message.toBuilder().setMetadata(Checks.metadata(metadata)))
+        .withTerm("metadata", metadata);
   }
 
   /** Sets the metadata to pairs of strings, numbers and booleans, which others see as JSON. */
@@ -180,7 +206,8 @@ public final class LockRequest {
         Checks.present("the listener", listener),
         waitsForRelease,
         holdAtMostMs,
-        isBlock);
+        isBlock,
+        options);
   }
 
   /**
@@ -193,7 +220,26 @@ public final class LockRequest {
    * calls the listeners of {@link HeldLock#onLost}.
    */
   public LockRequest waitForRelease(boolean waits) {
-    return new LockRequest(message, hasWaitLimit, onQueued, waits, holdAtMostMs, isBlock);
+    return new LockRequest(message, hasWaitLimit, onQueued, waits, holdAtMostMs, isBlock, options);
+  }
+
+  /**
+   * Sets whether the request enters a lock that its thread or an enclosing block holds, instead of
+   * failing with {@code DEADLOCK}. It gets the same token, and the lock is released when all its
+   * holders have ended. Futures that begin inside one {@code withLock} all enter, and do not
+   * exclude each other. The default is that of {@link LockClientBuilder#reentrant}.
+   */
+  public LockRequest reentrant(boolean enters) {
+    return with(new Options(enters, options.ticket, options.terms));
+  }
+
+  /**
+   * Takes over the locks of {@link LockClient#acquireDetached}, with a new token and without
+   * waiting. The request must have the same locks and modes. It fails with {@code NOT_HELD} if the
+   * ticket was used before, or its time is over. A null or empty ticket is {@code INVALID}.
+   */
+  public LockRequest ticket(String ticket) {
+    return with(new Options(options.isReentrant, Checks.ticket(ticket), options.terms));
   }
 
   /** Returns the names of the locks. */
@@ -209,16 +255,76 @@ public final class LockRequest {
 
   /** Also removes the option that concerns the end of the block, and not the acquisition. */
   LockRequest asBlock() {
-    return new LockRequest(message, hasWaitLimit, onQueued, true, holdAtMostMs, true);
+    return new LockRequest(message, hasWaitLimit, onQueued, true, holdAtMostMs, true, options);
   }
 
   boolean isTry() {
-    return hasWaitLimit && message.getWaitMs() == 0;
+    return hasWaitLimit && message.getWaitMs() == 0 || options.ticket != null;
+  }
+
+  boolean mayEnter(boolean byDefault) {
+    return options.ticket == null
+        && !message.getElection()
+        && (options.isReentrant == null ? byDefault : options.isReentrant);
+  }
+
+  /** Whether a grant of this request has all that the inner one needs (N1). */
+  boolean covers(LockRequest inner) {
+    return inner.message.getDemandsList().stream()
+        .allMatch(
+            wanted -> message.getDemandsList().stream().anyMatch(held -> covers(held, wanted)));
+  }
+
+  private static boolean covers(Demand held, Demand wanted) {
+    return held.getLock().equals(wanted.getLock())
+        && (held.getMode() == wanted.getMode()
+            || held.getMode() == Mode.MODE_EXCLUSIVE && wanted.getMode() == Mode.MODE_SHARED)
+        && held.getLimit() == wanted.getLimit()
+        && held.getPermits() >= wanted.getPermits();
+  }
+
+  /** Throws if entering the grant of the outer request would ignore an option (N4). */
+  void requireTermsOf(LockRequest outer) {
+    var changed = new StringJoiner(", ");
+    options.terms.forEach(
+        (name, value) -> {
+          Object unset = value instanceof String ? "" : 0L;
+          if (!value.equals(outer.options.terms.getOrDefault(name, unset))) {
+            changed.add(name);
+          }
+        });
+    if (changed.length() > 0) {
+      throw Checks.invalid(
+          "a request that enters the held lock " + this + " cannot change its " + changed);
+    }
+  }
+
+  LockRequest asDetached() {
+    if (message.getLockDelayMs() > 0
+        || message.getHoldAtLeastMs() > 0
+        || holdAtMostMs > 0
+        || options.ticket != null) {
+      throw Checks.invalid(
+          "acquireDetached takes no lockDelay, holdAtLeast, holdAtMost or ticket:"
+              + " set them in the request that takes the lock over");
+    }
+    return reentrant(false);
+  }
+
+  private LockRequest withTerm(String name, Object value) {
+    var terms = new TreeMap<>(options.terms);
+    terms.put(name, value);
+    return with(new Options(options.isReentrant, options.ticket, terms));
+  }
+
+  private LockRequest with(Options changed) {
+    return new LockRequest(
+        message, hasWaitLimit, onQueued, waitsForRelease, holdAtMostMs, isBlock, changed);
   }
 
   LockRequest with(AcquireRequest.Builder changed) {
     return new LockRequest(
-        changed.build(), hasWaitLimit, onQueued, waitsForRelease, holdAtMostMs, isBlock);
+        changed.build(), hasWaitLimit, onQueued, waitsForRelease, holdAtMostMs, isBlock, options);
   }
 
   private static LockRequest all(Collection<String> names, Mode mode) {

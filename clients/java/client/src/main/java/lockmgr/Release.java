@@ -1,7 +1,6 @@
 package lockmgr;
 
 import java.lang.System.Logger.Level;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import lockmgr.GrantState.Loss;
@@ -20,9 +19,6 @@ import lockmgr.v1.Types.Ending;
 final class Release {
   /** The time between the end of the longest hold and the release, without the lock-delay. */
   private static final long NOTICE_MS = 500;
-
-  /** Completes soon after the loss, or before the release is sent. */
-  final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
 
   /** The result of the release. The service may report a loss that the client did not know of. */
   final CompletableFuture<Optional<LossReason>> outcome = new CompletableFuture<>();
@@ -69,8 +65,7 @@ final class Release {
   }
 
   private void followUp() {
-    grant.ancestry.enclosing = List.of();
-    afterEnd.complete(null);
+    grant.announceEnd();
     if (grant.state().isReleased()) {
       send();
     }
@@ -189,7 +184,7 @@ final class Release {
    */
   private void settle(LossReason taken, boolean isConfirmed) {
     boolean isDetached = grant.state().phase() == Phase.DETACHED;
-    afterEnd.complete(null);
+    grant.announceEnd();
     var ofLease = lease.loss();
     boolean counts =
         ofLease == LossReason.REVOKED || isDetached && !isConfirmed && ofLease != LossReason.CLOSED;

@@ -13,12 +13,12 @@ final class Scope implements AutoCloseable {
   private static final ThreadLocal<Scope> INNERMOST = new ThreadLocal<>();
 
   /** The lock whose listener this thread runs. Its block may wait for that listener. */
-  private static final ThreadLocal<Grant> LISTENED = new ThreadLocal<>();
+  private static final ThreadLocal<Entry> LISTENED = new ThreadLocal<>();
 
   private final Scope outer = INNERMOST.get();
   private final Scope outermost = outer == null ? this : outer.outermost;
   private final Thread thread = Thread.currentThread();
-  private final Grant grant;
+  private final Entry entry;
 
   /** Not a monitor, because an interrupt may block while it closes a channel. */
   private final ReentrantLock guard = outer == null ? new ReentrantLock() : outer.guard;
@@ -32,34 +32,34 @@ final class Scope implements AutoCloseable {
   /** In the outermost scope: whether an interrupt was set before the first of those. */
   private boolean wasInterrupted;
 
-  private Scope(Grant grant) {
-    this.grant = grant;
+  private Scope(Entry entry) {
+    this.entry = entry;
   }
 
-  static Scope enter(Grant grant) {
-    var scope = new Scope(grant);
+  static Scope enter(Entry entry) {
+    var scope = new Scope(entry);
     INNERMOST.set(scope);
     return scope;
   }
 
   /** Returns the lock of the innermost scope of this thread. */
-  static Optional<Grant> grant() {
-    return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.grant);
+  static Optional<Entry> entry() {
+    return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.entry);
   }
 
   /** Returns the running blocks that may wait for this thread, of all clients. */
-  static List<Grant> blocks() {
-    var inner = grant().orElseGet(LISTENED::get);
+  static List<Entry> blocks() {
+    var inner = entry().orElseGet(LISTENED::get);
     return inner == null
         ? List.of()
         : Stream.concat(Stream.of(inner), inner.ancestry.blocks.stream())
-            .filter(Grant::isRunningBlock)
+            .filter(Entry::isRunningBlock)
             .toList();
   }
 
-  static void runListener(Grant grant, Runnable listener) {
+  static void runListener(Entry entry, Runnable listener) {
     try {
-      LISTENED.set(grant);
+      LISTENED.set(entry);
     } catch (OutOfMemoryError full) {
       // The listener must still learn of the loss.
     }

@@ -65,7 +65,7 @@ final class Sessions {
     var hello = resumes ? leases.helloToResume() : leases.helloToOpen(now);
     long countsFrom = resumes ? now : leases.openingSentAt();
     next.start(
-        ClientMessage.newBuilder().setHello(hello).build(),
+        ClientMessage.newBuilder().setHello(hello.setWithoutOwnReleases(true)).build(),
         Math.max(keeper.settings.ttlMs(), keeper.settings.patienceMs()),
         message -> {
           if (message.hasWelcome()) {

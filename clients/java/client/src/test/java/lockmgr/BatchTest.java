@@ -43,7 +43,7 @@ class BatchTest {
   private void connect(int requestBytesMax) throws InterruptedException {
     service.requestBytesMax = requestBytesMax;
     client = NodeTestBase.patient(service.endpoint()).connect();
-    try (var lock = (Grant) client.acquire("first")) {
+    try (var lock = (Entry) client.acquire("first")) {
       loop = lock.keeper.loop;
     }
   }

@@ -83,11 +83,11 @@ class ClosingTest extends NodeTestBase {
 
   @Test
   void closeFromANestedFutureIsFinishedByTheOuterBlock() {
-    var held = new CompletableFuture<Grant>();
+    var held = new CompletableFuture<Entry>();
     var inner = LockRequest.of(name + "-inner").task("another");
     LockClient.Action<RuntimeException> outer =
         lock -> {
-          held.complete((Grant) lock);
+          held.complete((Entry) lock);
           var nested =
               client.withLockAsync(
                   inner,
@@ -105,7 +105,7 @@ class ClosingTest extends NodeTestBase {
 
   @Test
   void lockOfAnAdapterIsABlockOfItsThread() throws Exception {
-    var lock = (Grant) client.acquire(Nesting.asBlock(LockRequest.of(name)));
+    var lock = (Entry) client.acquire(Nesting.asBlock(LockRequest.of(name)));
     client.close();
     assertTrue(isGranted());
     lock.release();
@@ -114,7 +114,7 @@ class ClosingTest extends NodeTestBase {
 
   @Test
   void grantWhoseBlockTheCloseOvertakesLeavesNoMinimumHold() throws Exception {
-    var grant = (Grant) client.acquire(LockRequest.of(name).holdAtLeast(LONG).asBlock());
+    var grant = (Entry) client.acquire(LockRequest.of(name).holdAtLeast(LONG).asBlock());
     var closing = startClosing();
     assertTrue(grant.awaitEnd(LONG));
     assertThrows(LockException.class, grant::enterBlock);

@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -67,9 +66,7 @@ class FutureTest extends NodeTestBase {
     try {
       var acquisition =
           new Acquisition(
-              keeper,
-              LockRequest.of(name).holdAtLeast(Duration.ofHours(1)),
-              new Ancestry(List.of(), false));
+              keeper, LockRequest.of(name).holdAtLeast(Duration.ofHours(1)), new Ancestry(false));
       keeper.loop.post(acquisition::start);
       acquisition.result.get();
       acquisition.abandon();

@@ -113,7 +113,7 @@ class InterruptionTest extends NodeTestBase {
 
   @Test
   void interruptOfTheProgramOutlastsThatOfTheLoss() throws Exception {
-    var scope = Scope.enter((Grant) client.acquire(name));
+    var scope = Scope.enter((Entry) client.acquire(name));
     Thread.currentThread().interrupt();
     scope.interrupt();
     scope.close();
@@ -125,7 +125,7 @@ class InterruptionTest extends NodeTestBase {
     LockClient.Action<RuntimeException> action =
         lock -> {
           // The loss comes after the action, so it interrupts nothing.
-          ((Grant) lock).onEnd(() -> forceRelease(name));
+          ((Entry) lock).onEnd(() -> forceRelease(name));
           throw new InterruptedException();
         };
     assertFails(Code.LOST, () -> client.withLock(name, action));

@@ -26,7 +26,7 @@ class LongestHoldTest extends NodeTestBase {
 
   @Test
   void holderReadsTheClockWhileTheLoopStandsStill() throws Exception {
-    var lock = (Grant) client.acquire(LockRequest.of(name).holdAtMost(Duration.ofMillis(200)));
+    var lock = (Entry) client.acquire(LockRequest.of(name).holdAtMost(Duration.ofMillis(200)));
     var resumed = new CompletableFuture<Void>();
     lock.keeper.loop.post(resumed::join);
     Thread.sleep(201);

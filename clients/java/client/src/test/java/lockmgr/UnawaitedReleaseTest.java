@@ -85,7 +85,7 @@ class UnawaitedReleaseTest {
   void lossBeforeTheEndOfTheScopeIsStillThrown() {
     assertFails(
         Code.LOST,
-        () -> client.withLock(REQUEST, lock -> ((Grant) lock).lose(GrantState.Loss.FORCED)));
+        () -> client.withLock(REQUEST, lock -> ((Entry) lock).grant.lose(GrantState.Loss.FORCED)));
   }
 
   @Test

@@ -58,6 +58,7 @@ record Command(JsonObject fields) {
     field("followLeader").map(JsonElement::getAsBoolean).ifPresent(builder::followLeader);
     span("closeTimeoutMs").ifPresent(builder::closeTimeout);
     field("closeAtOnce").map(JsonElement::getAsBoolean).ifPresent(builder::closeAtOnce);
+    field("reentrant").map(JsonElement::getAsBoolean).ifPresent(builder::reentrant);
     path("caFile").ifPresent(builder::caFile);
     path("certFile").ifPresent(file -> builder.certificate(file, path("keyFile").orElse(null)));
     path("tokenFile").ifPresent(builder::tokenFile);
@@ -109,6 +110,9 @@ record Command(JsonObject fields) {
     request = span("holdAtLeastMs").map(request::holdAtLeast).orElse(request);
     request = span("holdAtMostMs").map(request::holdAtMost).orElse(request);
     request = field("priority").map(JsonElement::getAsInt).map(request::priority).orElse(request);
+    request =
+        field("reentrant").map(JsonElement::getAsBoolean).map(request::reentrant).orElse(request);
+    request = field("ticket").map(JsonElement::getAsString).map(request::ticket).orElse(request);
     if (fields.has("waitForRelease")) {
       request = request.waitForRelease(fields.get("waitForRelease").getAsBoolean());
     }

@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
@@ -80,6 +81,17 @@ public final class Driver {
   }
 
   private void start(Command command) {
+    if (command.field("inside").isPresent() && command.field("names").isPresent()) {
+      blocks
+          .get(command.number("inside"))
+          .steps()
+          .add(
+              () -> {
+                threads.put(command.number("id"), Thread.currentThread());
+                run(command);
+              });
+      return;
+    }
     var thread = new Thread(() -> run(command));
     threads.put(command.number("id"), thread);
     thread.start();
@@ -123,6 +135,11 @@ public final class Driver {
         }
         enter(command);
       }
+      case "detach" -> {
+        var span = Duration.ofMillis(command.number("forMs"));
+        return object("ticket", client.acquireDetached(command.locks(), span));
+      }
+      case "releaseTicket" -> client.releaseTicket(command.text("ticket"));
       case "unlock" -> {
         var block = blocks.get(command.number("lock"));
         if (block == null) {

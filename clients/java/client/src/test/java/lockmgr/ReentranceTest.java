@@ -1,0 +1,133 @@
+package lockmgr;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import lockmgr.LockException.Code;
+import org.junit.jupiter.api.Test;
+
+class ReentranceTest extends NodeTestBase {
+  private final LockRequest request = LockRequest.of(name).reentrant(true);
+  private final LockRequest between = LockRequest.of(name + "/between");
+
+  private boolean isGranted() {
+    return !other.check(name).holders().isEmpty();
+  }
+
+  @Test
+  void pairsOfOneThreadEnterAndEachEndsOnce() throws Exception {
+    for (var each : new LockRequest[] {request, request.task("named")}) {
+      var outer = client.acquire(each);
+      var inner = client.acquireUninterruptibly(each);
+      outer.close();
+      outer.close();
+      assertFails(Code.NOT_HELD, outer::throwIfLost);
+      client.tryAcquire(each).orElseThrow().close();
+      client.withLock(
+          between, lock -> client.withLock(each.waitForRelease(false), HeldLock::throwIfLost));
+      assertTrue(isGranted());
+      inner.close();
+      assertFalse(isGranted());
+    }
+  }
+
+  @Test
+  void otherThreadsTasksAndClientsDoNotEnter() throws Exception {
+    try (var held = client.acquire(request)) {
+      assertEquals(Optional.empty(), client.tryAcquireAsync(request).get());
+      client.withLock(
+          request,
+          lock -> {
+            assertTrue(
+                CompletableFuture.supplyAsync(() -> client.tryAcquire(request)).join().isEmpty());
+            assertEquals(Optional.empty(), client.tryAcquire(request.task("another")));
+            assertEquals(Optional.empty(), other.tryAcquire(request));
+            other.withLock(between, foreign -> client.acquire(request).close());
+          });
+    }
+    var permit = LockRequest.semaphore(name, 1, 1).reentrant(true);
+    client.acquire(permit);
+    assertEquals(Optional.empty(), client.tryAcquire(permit));
+  }
+
+  @Test
+  void workerOutlivesTheOuterBlockWhichNoLongerEnters() throws Exception {
+    var work = new CompletableFuture<Void>();
+    var worker =
+        client.callWithLock(
+            request,
+            lock -> {
+              var started = client.withLockAsync(request, inner -> work);
+              lock.release();
+              assertEquals(Optional.empty(), client.tryAcquire(request));
+              return started;
+            });
+    assertTrue(isGranted());
+    work.complete(null);
+    worker.get();
+    assertFalse(isGranted());
+  }
+
+  @Test
+  void workersThatHaveEnteredStillExcludeEachOtherAtAnInnerLock() throws Exception {
+    var inner = between.reentrant(true);
+    client.withLock(
+        request,
+        lock -> {
+          for (boolean isFirst : new boolean[] {true, false}) {
+            var attempt =
+                client.withLockAsync(request, it -> completedFuture(client.tryAcquire(inner)));
+            assertEquals(isFirst, attempt.join().isPresent());
+          }
+        });
+  }
+
+  @Test
+  void lossSparesEndedEntriesAndRefusesNewOnesUntilTheRelease() throws Exception {
+    var outer = client.acquire(request);
+    var ended = client.acquire(request);
+    ended.close();
+    forceRelease(name);
+    outer.awaitEnd(LONG);
+    client.check(name);
+    assertEquals(Optional.empty(), ended.lossReason());
+    assertFails(Code.LOST, () -> client.acquire(request));
+    outer.release();
+    client.acquire(request.holdAtMost(Duration.ofMillis(1))).awaitEnd(LONG);
+    assertFails(Code.LOST, () -> client.acquire(request));
+  }
+
+  @Test
+  void closeInsideAnEntryWaitsOnlyForTheParallelOne() {
+    var work = new CompletableFuture<Void>();
+    var begun = new CompletableFuture<HeldLock>();
+    LockClient.Action<RuntimeException> outer =
+        lock -> {
+          client.acquire(request);
+          client.withLockAsync(
+              request,
+              inner -> {
+                begun.complete(inner);
+                return work;
+              });
+          begun
+              .join()
+              .onLost(
+                  reason -> {
+                    other.check(name);
+                    work.complete(null);
+                  });
+          assertFails(Code.LOST, () -> client.withLock(request, inner -> client.close()));
+          assertTrue(work.isDone() && isGranted());
+          assertFails(Code.CLOSED, () -> client.tryAcquire(request));
+        };
+    assertEquals(
+        0, assertFails(Code.LOST, () -> client.withLock(request, outer)).getSuppressed().length);
+    assertFalse(isGranted());
+  }
+}
