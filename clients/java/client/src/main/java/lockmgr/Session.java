@@ -33,6 +33,9 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   /** The lowest REQUEST_BYTES_MAX that a node can have. */
   private static final int SAFE_BYTES = 1024;
 
+  /** How many responses are requested from gRPC at once. Each request wakes the network thread. */
+  private static final int READ_AHEAD = 16;
+
   final String node;
   final Attempt attempt;
 
@@ -44,6 +47,7 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   private final BiConsumer<Session, LockException> onEnd;
   private final Map<Long, Consumer<ServerMessage>> receivers = new HashMap<>();
   private long lastId;
+  private long responses;
   private boolean hasEnded;
 
   /** What waits for the flush or for flow control. The limits of open calls bound it. */
@@ -69,7 +73,7 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   /** The session ends unless its welcome comes within the limit. */
   void start(ClientMessage hello, long limitMs, Consumer<ServerMessage> receiver) {
     stream.start(this, new Metadata());
-    stream.request(1);
+    stream.request(READ_AHEAD);
     welcomeTimer = loop.schedule(limitMs, () -> end(attempt.noWelcome()));
     send(
         hello,
@@ -153,10 +157,16 @@ final class Session extends ClientCall.Listener<SessionResponse> {
         (isFinal(message) ? receivers.remove(id) : receivers.get(id)).accept(message);
       }
     }
-    // One at a time, so that a busy watch lets the loop renew in between. After the end, the thread
-    // of the connection may be gone.
+    // In a step of its own, so that a busy watch lets the loop renew in between.
+    if (++responses % READ_AHEAD == 0) {
+      loop.post(this::readAhead);
+    }
+  }
+
+  private void readAhead() {
+    // After the end, the thread of the connection may be gone.
     if (!hasEnded) {
-      stream.request(1);
+      stream.request(READ_AHEAD);
     }
   }
 

@@ -99,6 +99,8 @@ public final class Network {
         .channelType(NioSocketChannel.class)
         .directExecutor()
         .offloadExecutor(Runnable::run)
+        // A fixed window turns off the pings with which gRPC measures the bandwidth.
+        .flowControlWindow(NettyChannelBuilder.DEFAULT_FLOW_CONTROL_WINDOW)
         .disableRetry()
         .maxInboundMessageSize(Integer.MAX_VALUE);
   }
