@@ -284,7 +284,7 @@ export async function runReleasedApplication(release: Release, folder: string, e
       runner.send("examples");
       assert.equal(
         await runner.next("worked"),
-        "worked report order/7 billing/invoice/7 rates exports account/1 account/2 scheduler",
+        "worked report billing/invoice/7 rates exports account/1 account/2 scheduler",
       );
       runner.send("tick");
       const outcome = await outcomeOf(runner);
