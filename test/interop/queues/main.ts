@@ -20,7 +20,8 @@ const rule = "a job is queued once, and runs once although it is delivered twice
 
 /** Scripts for Redis that copy the one waiting job, as a producer does that repeats a message. */
 const copyJob = {
-  celery: 'redis.call("LPUSH", "celery", redis.call("LINDEX", "celery", 0))',
+  celery: `local job = redis.call("LINDEX", "celery", 0):gsub('"delivery_tag": *"', "%0copy-")
+    redis.call("LPUSH", "celery", job)`,
   bullmq: 'redis.call("COPY", "bull:reports:1", "bull:reports:copy") redis.call("LPUSH", "bull:reports:wait", "copy")',
 };
 
