@@ -225,8 +225,8 @@ function applyNew(context: ApplyContext, write: Write, requestId: RequestId): Ou
       return openLease(context, write);
     case "setLeaseTtl":
       return setLeaseTtl(context, write);
-    case "endUnusedLease":
     case "endLease":
+    case "endUnusedLease":
       return endLease(context, write);
     case "acquire":
       return acquire(context, write, requestId);
