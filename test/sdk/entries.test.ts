@@ -112,6 +112,20 @@ rule("an entry that has outlived its block keeps the longest hold, and closing r
   assert.equal([await entry.release(), node.table.held], ["closed", []]);
 });
 
+rule("a listener does not enter the block that happens to deliver its event", async (client, node) => {
+  const other = await connect(node.endpoint, reentrant);
+  const block = await begin(client);
+  const lock = await other.acquire("b");
+  const tokens: Promise<number>[] = [];
+  const listener = () => void tokens.push(client.withLock("a", ({ token }) => token));
+  lock.on("state", listener);
+  lock.signal.addEventListener("abort", listener);
+  await block.inside(() => other.close());
+  const seen = await Promise.all([...tokens, tokenIn(block, client)]);
+  await block.end();
+  assert.equal(seen, [3, 4, 1]);
+});
+
 rule("a ticket that a job lacks is INVALID in every call", async (client, node) => {
   for (const ticket of [undefined, null, "", 7] as unknown as string[]) {
     const options = { ticket, ttlMs: patient.ttlMs, waitMs: 0 };

@@ -7,6 +7,7 @@ import { abortedError, type CallMessage, closedError, type Link, toError } from 
 import { onAbort } from "./abort.ts";
 import { Grant, type LockParts } from "./grant.ts";
 import { refusalFrom, withHolder } from "./refusals.ts";
+import { Tasks } from "./tasks.ts";
 
 /** How long a call whose wait is over waits for the name of the holder, for its error message. */
 const holderMsMax = 500;
@@ -29,7 +30,7 @@ export function acquire<Result extends Grant | string = Grant>(
       if (message.type === "queued") {
         blocker = message.queued.lock;
         // Called separately, so that an exception in it does not affect other messages of this batch.
-        return queueMicrotask(() => onQueued?.(message.queued));
+        return queueMicrotask(() => Tasks.outside(() => onQueued?.(message.queued)));
       }
       for (const stop of stopListening) stop();
       if (message.type === "granted" && !closed.signal.aborted) {

@@ -2,6 +2,7 @@
 // not reach the code that has caused the event.
 
 import { invalid } from "../arguments/validation.ts";
+import { Tasks } from "./tasks.ts";
 
 type Listener = (...args: never[]) => void;
 
@@ -39,4 +40,5 @@ export class Listeners<Events extends Record<string, unknown[]>> {
   }
 }
 
-const callLater = (listener: Listener, args: unknown[]): void => queueMicrotask(() => listener(...(args as never[])));
+const callLater = (listener: Listener, args: unknown[]): void =>
+  queueMicrotask(() => Tasks.outside(() => listener(...(args as never[]))));

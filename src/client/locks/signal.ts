@@ -2,6 +2,7 @@
 // abort at once, before any event is delivered.
 
 import { gettersFor } from "./getters.ts";
+import { Tasks } from "./tasks.ts";
 
 export interface CheckedSignal {
   /** Creates the signal when it is first needed, which for many locks is never. */
@@ -18,7 +19,7 @@ const dueAborts: (() => void)[] = [];
 function dispatch(abort: () => void): void {
   if (dueAborts.push(abort) > 1) return;
   try {
-    for (const due of dueAborts) due();
+    for (const due of dueAborts) Tasks.outside(due);
   } finally {
     dueAborts.length = 0;
   }

@@ -24,6 +24,8 @@ interface Scope extends Entry {
 }
 
 export class Tasks {
+  /** Those of all clients that have a running block. */
+  static readonly #busy = new Set<Tasks>();
   readonly #current = new AsyncLocalStorage<Scope>();
   readonly #isShared: boolean;
   #started = 0;
@@ -33,6 +35,19 @@ export class Tasks {
 
   constructor(isShared: boolean) {
     this.#isShared = isShared;
+  }
+
+  /**
+   * Runs a callback of the program like work that has outlived its block. Any block that reads a lock may deliver the
+   * events of all others, and their callbacks must not enter its locks.
+   */
+  static outside(callback: () => void): void {
+    let run = callback;
+    for (const tasks of Tasks.#busy) {
+      const [outer, inner] = [tasks.#current.getStore(), run];
+      if (outer?.hasEnded === false) run = () => tasks.#current.run({ ...outer, outer, hasEnded: true }, inner);
+    }
+    run();
   }
 
   /** The `#` avoids conflicts with names that programs choose. */
@@ -107,11 +122,13 @@ export class Tasks {
     const parent = isNamed || around?.hasEnded ? undefined : around;
     const scope: Scope = { lock, grant, block, parent, outer: running(around), hasEnded: false };
     this.#running += 1;
+    Tasks.#busy.add(this);
     try {
       return await this.#current.run(scope, run);
     } finally {
       scope.hasEnded = true;
       this.#running -= 1;
+      if (this.#running === 0) Tasks.#busy.delete(this);
     }
   }
 }

@@ -6,6 +6,7 @@ import type { WatchFilter, WatchOptions } from "../api/options.ts";
 import type { Leader, LockEvent } from "../api/views.ts";
 import { LockError } from "../errors.cts";
 import { onAbort } from "../locks/abort.ts";
+import { Tasks } from "../locks/tasks.ts";
 import { type CallNumber, otherCluster } from "../threads/messages.ts";
 import { abortedError, type CallMessage, type Link, toError } from "../threads/worker.ts";
 import { eventsFrom } from "./responses.ts";
@@ -84,7 +85,7 @@ async function* batches(link: Link, filter: WatchFilter, options: IteratorOption
     if (!hasStarted && after > 0) {
       hasStarted = true;
       const revision = after;
-      queueMicrotask(() => onBegun?.(revision));
+      queueMicrotask(() => Tasks.outside(() => onBegun?.(revision)));
     }
     // `after` is 0 until all present holders have arrived. A watch that stops before that would have to start again.
     // One that stops inside a revision would repeat its first events.
