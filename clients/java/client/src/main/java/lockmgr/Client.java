@@ -78,7 +78,7 @@ final class Client implements LockClient, RawCalls {
     try {
       return tasks.hold(request, Futures.get(acquisition.result));
     } catch (InterruptedException interrupt) {
-      acquisition.abandon().join();
+      Futures.await(acquisition.abandon());
       throw interrupt;
     } catch (Error failure) {
       acquisition.abandon();
@@ -188,7 +188,7 @@ final class Client implements LockClient, RawCalls {
     try {
       return Futures.get(detachment.ticket);
     } catch (InterruptedException interrupt) {
-      detachment.abandon().join();
+      Futures.await(detachment.abandon());
       throw interrupt;
     } catch (Error failure) {
       detachment.abandon();
@@ -280,7 +280,7 @@ final class Client implements LockClient, RawCalls {
     if (!keeper.closed.isDone()) {
       loop.post(() -> keeper.close(thread, blocks, early));
     }
-    CompletableFuture.anyOf(early, keeper.closed).join();
+    Futures.await(CompletableFuture.anyOf(early, keeper.closed));
     if (early.isDone()) {
       keeper.closed.thenRunAsync(this::finishClosing, workers::callBack);
     } else {
@@ -291,7 +291,7 @@ final class Client implements LockClient, RawCalls {
 
   /** Returns only after the warnings, because the process may end directly afterwards. */
   private void finishClosing() {
-    var leftovers = keeper.closed.join();
+    var leftovers = Futures.await(keeper.closed);
     synchronized (hasWarned) {
       if (hasWarned.getAndSet(true)) {
         return;
@@ -306,7 +306,7 @@ final class Client implements LockClient, RawCalls {
   }
 
   private Optional<LossReason> leave(Entry entry, boolean waits) {
-    var loss = entry.leave(waits).join();
+    var loss = Futures.await(entry.leave(waits));
     if (keeper.isLastBlock(entry.grant)) {
       finishClosing();
     }
@@ -452,6 +452,9 @@ final class Client implements LockClient, RawCalls {
     var demands = Checks.present("the request", request).message.getDemandsList();
     if (demands.size() != 1 || demands.get(0).getMode() != Mode.MODE_EXCLUSIVE) {
       throw Checks.invalid("an election is one exclusive lock");
+    }
+    if (request.options.ticket() != null) {
+      throw Checks.invalid("a campaign takes no ticket: use withLock or acquire");
     }
     return request.with(request.message.toBuilder().setElection(true));
   }

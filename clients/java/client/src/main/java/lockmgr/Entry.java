@@ -174,9 +174,9 @@ final class Entry implements Leadership {
   }
 
   private Optional<LossReason> awaitOutcome() {
-    var result = ifLast(grant.release.outcome).join();
+    var result = Futures.await(ifLast(grant.release.outcome));
     if (keeper.isLastBlock(grant)) {
-      keeper.closed.join();
+      Futures.await(keeper.closed);
     }
     return result;
   }

@@ -4,6 +4,8 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ForkJoinTask;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.TimeUnit;
 
 /** Waits for the futures of the loop. Each caller gets an exception with its own stack. */
@@ -11,6 +13,9 @@ final class Futures {
   private Futures() {}
 
   static <T> T get(CompletableFuture<T> future) throws InterruptedException {
+    if (mayRunOtherTasks(future)) {
+      endOf(future).awaitAdvanceInterruptibly(0);
+    }
     try {
       return future.get();
     } catch (ExecutionException failure) {
@@ -21,10 +26,30 @@ final class Futures {
   /** Leaves an interrupt set. */
   static <T> T join(CompletableFuture<T> future) {
     try {
-      return future.join();
+      return await(future);
     } catch (CompletionException failure) {
       throw unwrap(failure);
     }
+  }
+
+  /** Is {@code future.join()}, but runs no other task on this thread. */
+  static <T> T await(CompletableFuture<T> future) {
+    if (mayRunOtherTasks(future)) {
+      endOf(future).awaitAdvance(0);
+    }
+    return future.join();
+  }
+
+  /** A pool's thread runs queued tasks while it waits for a future. They would enter its locks. */
+  private static boolean mayRunOtherTasks(CompletableFuture<?> future) {
+    return ForkJoinTask.inForkJoinPool() && !future.isDone();
+  }
+
+  /** Unlike a latch, a phaser lets the pool start a spare thread. */
+  private static Phaser endOf(CompletableFuture<?> future) {
+    var end = new Phaser(1);
+    future.whenComplete((value, failure) -> end.arrive());
+    return end;
   }
 
   static LockException unwrap(Throwable failure) {

@@ -11,6 +11,7 @@ class HandOverTest extends NodeTestBase {
   @Test
   void ticketWorksOnceWithFutures() throws Exception {
     var ticket = client.acquireDetachedAsync(request, LONG).get();
+    assertFails(Code.INVALID, () -> other.campaign(request.ticket(ticket)));
     other.acquireAsync(request.ticket(ticket)).get().close();
     assertFails(Code.NOT_HELD, () -> other.tryAcquire(request.ticket(ticket)));
     other.releaseTicketAsync(client.acquireDetached(request, LONG)).get();

@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
 
@@ -53,6 +55,31 @@ class ReentranceTest extends NodeTestBase {
     var permit = LockRequest.semaphore(name, 1, 1).reentrant(true);
     client.acquire(permit);
     assertEquals(Optional.empty(), client.tryAcquire(permit));
+  }
+
+  @Test
+  void threadOfPoolRunsNoOtherTaskWhileTheClientWaits() throws Exception {
+    for (boolean isInterruptible : new boolean[] {true, false}) {
+      // It stands for the common pool, which futures do not use on a small machine.
+      var pool = new ForkJoinPool(1);
+      var response =
+          new CompletableFuture<Boolean>() {
+            @Override
+            public Executor defaultExecutor() {
+              return pool;
+            }
+          };
+      var hasEntered =
+          pool.submit(
+              () -> {
+                try (var held = client.acquire(request)) {
+                  response.completeAsync(() -> client.tryAcquire(request).isPresent());
+                  return isInterruptible ? Futures.get(response) : Futures.join(response);
+                }
+              });
+      assertFalse(hasEntered.get());
+      pool.shutdown();
+    }
   }
 
   @Test
