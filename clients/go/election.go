@@ -27,11 +27,14 @@ type Leader struct {
 
 // Campaign waits until this client leads the election, and publishes the value, which has the form of [Metadata]. The
 // context only limits the wait: the client leads until [Leadership.Resign] or a loss. The options are those of
-// [Client.Acquire], except for the modes and Metadata.
+// [Client.Acquire], except for the modes, Metadata and Ticket.
 func (c *Client) Campaign(ctx context.Context, name string, value any, options ...Option) (*Leadership, error) {
 	asCandidate := func(r *request) *Error {
 		if mode := r.demandFor(name).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {
 			return newError(ErrInvalid, "Campaign cannot be combined with Shared, Semaphore or Metadata")
+		}
+		if r.ticket != "" {
+			return newError(ErrInvalid, "Campaign takes no Ticket: use WithLock or Acquire")
 		}
 		r.isCampaign = true
 		return Metadata(value)(r)

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"reflect"
 	"testing"
+	"time"
 
 	pb "lockmgr/generated/lockmgrv1"
 )
@@ -244,4 +245,13 @@ func TestOwnNumberKeepsItsCluster(t *testing.T) {
 	}
 	equal(t, []int{o.of(tokenID(1), 2), o.of(revisionID(2*rememberedMin), 2), o.of(leaseID(1), 2)}, []int{0, 1, 2})
 	equal(t, len(o.reported.newer)+len(o.reported.older) <= 2*rememberedMin, true)
+}
+
+func TestCampaignSpendsNoTicket(t *testing.T) {
+	c := connect(t)
+	ticket, err := c.AcquireDetached(t.Context(), []string{t.Name()}, time.Hour)
+	want(t, err, nil)
+	_, err = c.Campaign(t.Context(), t.Name(), "", Ticket(ticket))
+	want(t, err, ErrInvalid)
+	want(t, c.ReleaseTicket(t.Context(), ticket), nil)
 }
