@@ -226,7 +226,7 @@ export const parts: readonly Part[] = [
   night("searches", [
     "npm run explore -- --quiet --max-states 100000",
     "npm run sim -- --seeds 30 --from 2000",
-    ...["regions", "liveness", "queues", "members", "restores", "sdk"].map((mode) => seeds(10, mode)),
+    ...["regions", "liveness", "queues", "members", "restores", "sdk", "tickets"].map((mode) => seeds(10, mode)),
     seeds(60, "wipes"),
   ]),
   night(

@@ -6,7 +6,8 @@ import { passingWithLeaderTime } from "./plans/leader-time.ts";
 
 const test = suite("sim/leader-time nightly");
 
-for (const mode of modes) {
+// Tickets need a later level.
+for (const mode of modes.filter((each) => each !== "tickets")) {
   test(`mode ${mode}: every rule holds`, () => {
     for (let seed = 1; seed <= 4; seed += 1) passingWithLeaderTime(mode, seed);
   });

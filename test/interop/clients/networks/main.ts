@@ -10,10 +10,9 @@ import { proxyRules } from "./proxies.ts";
 import { newUser, type Rule } from "./rule.ts";
 import { startWorld } from "./world.ts";
 
-/** Rules mostly wait, so several run at a time. */
-const concurrency = 6;
-
 const plan: Plan = JSON.parse(process.argv[2] ?? "");
+/** Rules mostly wait, so several run at a time. But a new JVM computes for seconds while its timeouts run. */
+const concurrency = "java" in plan.drivers ? 2 : 6;
 const world = await startWorld(plan);
 const queue = Object.entries({ ...nameRules, ...proxyRules })
   .flatMap(([name, rule]) =>

@@ -38,7 +38,7 @@ async function untilOnlyAt(leader: number, context: Context, before: unknown): P
     assert.equal(await leaderOf(cluster), leader, "another node leads");
     return proxies.every((each) => each.connections().open > 0 === (each === proxy));
   });
-  assert.equal(await disconnectionsOf(context), before);
+  assert.equal(await disconnectionsOf(context), before, JSON.stringify(context.driver.stderr().slice(-600)));
 }
 
 export const moveScenarios: readonly Scenario[] = [
