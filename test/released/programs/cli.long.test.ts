@@ -46,6 +46,8 @@ async function factsOf(help: Help, command: readonly string[] = []): Promise<str
     const [name = "", ...rest] = entry.split("  ")[0]?.split(" ") ?? [];
     const kinds = rest.filter((word) => word !== "[options]").map((word) => word.replace(/[\w-]+/, ""));
     facts.push([...command, name].join(" "), ...kinds.map((kind, index) => [...command, name, index, kind].join(" ")));
+    // An optional argument accepts every call that a required one does.
+    if (kinds.includes("[]")) facts.push([...command, name, kinds.indexOf("[]"), "<>"].join(" "));
     // The flags of `serve` are the settings.
     if (name !== "serve" && name !== "help") facts.push(...(await factsOf(help, [...command, name])));
   }
