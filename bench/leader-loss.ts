@@ -37,8 +37,10 @@ export async function loseLeader(system: System): Promise<LeaderLoss> {
   // On a busy machine, another node can become the leader earlier.
   if (!isLeader) return loseLeader(system);
   const ends = ended.map(({ endedAt }) => endedAt).sort((one, other) => one - other);
+  // After the last start, a gap shows only that some request waits for its timeout, and not that the service is away.
+  const lastStart = Math.max(...ended.map(({ startedAt }) => startedAt));
   return {
-    outageMs: Math.max(...ends.slice(1).map((end, place) => end - (ends[place] ?? end))),
+    outageMs: Math.max(...ends.filter((end) => end < lastStart).map((end, place) => (ends[place + 1] ?? end) - end)),
     slowestMs: Math.max(...ended.map(({ startedAt, endedAt }) => endedAt - startedAt)),
   };
 }
