@@ -55,7 +55,7 @@ class Examples {
   }
 
   private void lockAgain(LockClient client) throws InterruptedException {
-    var order = LockRequest.of("order/7").reentrant(true);
+    var order = LockRequest.of("order/7").reentrant(true).threadBound(true);
     try (HeldLock outer = client.acquire(order)) {
       try (HeldLock inner = client.acquire(order)) {
         ship(inner.token());

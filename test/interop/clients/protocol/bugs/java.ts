@@ -111,6 +111,13 @@ export const javaBugs: readonly Bug[] = [
     rule: "N1 a request enters only",
   },
   {
+    name: "a thread enters every lock that it has acquired",
+    file: `${folder}/Tasks.java`,
+    search: "if (request.options.isThreadBound()) {",
+    replace: "if (true) {",
+    rule: "N1 a lock without a block",
+  },
+  {
     name: "the first end of an entry releases",
     file: `${folder}/Grant.java`,
     search: "if (isLast) {",

@@ -52,6 +52,17 @@ export const reentranceScripts: readonly Script[] = [
     },
   },
   {
+    rule: "N1 a lock without a block is not entered by the thread that has acquired it",
+    run: async ({ hold }) => {
+      // The block only makes one thread run both requests.
+      const outer = await hold("b");
+      const passedOn = await hold("a", into(outer, { isPlain: true }));
+      const next = await hold("a", into(outer, { isPlain: true }));
+      assert.deepEqual([await passedOn.token(), await next.token()], [2, 3]);
+      for (const lock of [next, passedOn, outer]) await expect(lock.unlock());
+    },
+  },
+  {
     rule: "N1 the option of the client is a default, which does not apply to a ticket",
     connect: { reentrant: true },
     run: async ({ hold }) => {

@@ -132,7 +132,7 @@ final class Client implements LockClient, RawCalls {
       scope = entered;
       entry.enterBlock();
       entry.interruptOnLoss(scope);
-      result = call.call(entry);
+      result = scope.run(call);
     } catch (Throwable failure) {
       var lost = lostError(entry, leave(entry, request.waitsForRelease), failure);
       if (lost == null) {
@@ -355,6 +355,9 @@ final class Client implements LockClient, RawCalls {
     if (!Checks.present("the request", request).waitsForRelease) {
       throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
     }
+    if (request.options.isThreadBound() && !blocks) {
+      throw Checks.invalid("threadBound is only for blocking calls: a future has no thread");
+    }
     return tasks.assign(keeper, request, blocks);
   }
 
@@ -477,7 +480,7 @@ final class Client implements LockClient, RawCalls {
       Function<? super HeldLock, ? extends CompletionStage<T>> function, Entry entry) {
     try (var scope = Scope.enter(entry)) {
       entry.enterBlock();
-      return Checks.present("the stage of the function", function.apply(entry));
+      return Checks.present("the stage of the function", scope.run(function::apply));
     } catch (Throwable failure) {
       return CompletableFuture.failedFuture(failure);
     }

@@ -37,7 +37,7 @@ final class Entry implements Leadership {
   /** That of its own request. A future that enters has another task than the grant. */
   final String task;
 
-  /** The open entries of the thread that has waited for this one, or null. */
+  /** The open entries of the thread that this one is bound to, or null. */
   volatile Map<Entry, ?> ofThread;
 
   private final Lease lease;

@@ -178,7 +178,8 @@ final class Errors {
         cycle.size() > 1
             ? ""
             : ". Locks are not re-entrant by default: use LockRequest.reentrant for a lock that"
-                + " is held in the same mode, pass the HeldLock on, or name another task with"
+                + " withLock or a threadBound request holds in the same mode,"
+                + " pass the HeldLock on, or name another task with"
                 + " LockRequest.task if the holder does not wait for this request";
     return new LockException(
         Code.DEADLOCK, "waiting for " + request + " would cause a deadlock: " + waits + remedy);

@@ -36,7 +36,7 @@ public final class LockRequest {
           true,
           0,
           false,
-          new Options(null, null, Map.of()));
+          new Options(null, false, null, Map.of()));
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
@@ -55,10 +55,12 @@ public final class LockRequest {
    * What decides whether a request gets a grant that exists already.
    *
    * @param isReentrant null for the default of the client
+   * @param isThreadBound whether the thread may enter the grant without {@code withLock}
    * @param ticket null unless the request takes its locks over
    * @param terms the options of the grant that the program has set, by name
    */
-  record Options(Boolean isReentrant, String ticket, Map<String, Object> terms) {}
+  record Options(
+      Boolean isReentrant, boolean isThreadBound, String ticket, Map<String, Object> terms) {}
 
   private LockRequest(
       AcquireRequest message,
@@ -224,13 +226,23 @@ public final class LockRequest {
   }
 
   /**
-   * Sets whether the request enters a lock that its thread or an enclosing block holds, instead of
-   * failing with {@code DEADLOCK}. It gets the same token, and the lock is released when all its
-   * holders have ended. Futures that begin inside one {@code withLock} all enter, and do not
-   * exclude each other. The default is that of {@link LockClientBuilder#reentrant}.
+   * Sets whether the request enters the lock of an enclosing {@code withLock}, or a {@link
+   * #threadBound} one, instead of failing with {@code DEADLOCK}. It gets the same token, and the
+   * lock is released when all its holders have ended. Futures that begin inside one {@code
+   * withLock} all enter, and do not exclude each other. The default is that of {@link
+   * LockClientBuilder#reentrant}.
    */
   public LockRequest reentrant(boolean enters) {
-    return with(new Options(enters, options.ticket, options.terms));
+    return with(new Options(enters, options.isThreadBound, options.ticket, options.terms));
+  }
+
+  /**
+   * Declares that the calling thread works under this lock until it releases it, as in a {@code
+   * try} block. Its {@link #reentrant} requests then enter the lock. Do not set this in a
+   * coroutine, or for a lock that you pass on. A call with a future refuses it as {@code INVALID}.
+   */
+  public LockRequest threadBound(boolean isBound) {
+    return with(new Options(options.isReentrant, isBound, options.ticket, options.terms));
   }
 
   /**
@@ -239,7 +251,8 @@ public final class LockRequest {
    * ticket was used before, or its time is over. A null or empty ticket is {@code INVALID}.
    */
   public LockRequest ticket(String ticket) {
-    return with(new Options(options.isReentrant, Checks.ticket(ticket), options.terms));
+    var checked = Checks.ticket(ticket);
+    return with(new Options(options.isReentrant, options.isThreadBound, checked, options.terms));
   }
 
   /** Returns the names of the locks. */
@@ -314,7 +327,7 @@ public final class LockRequest {
   private LockRequest withTerm(String name, Object value) {
     var terms = new TreeMap<>(options.terms);
     terms.put(name, value);
-    return with(new Options(options.isReentrant, options.ticket, terms));
+    return with(new Options(options.isReentrant, options.isThreadBound, options.ticket, terms));
   }
 
   private LockRequest with(Options changed) {

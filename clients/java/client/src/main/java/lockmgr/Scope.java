@@ -70,6 +70,11 @@ final class Scope implements AutoCloseable {
     }
   }
 
+  /** Runs the function of the block. {@link CallStack} looks for this method by its name. */
+  <T, E extends Exception> T run(LockClient.Call<T, E> function) throws E, InterruptedException {
+    return function.call(entry);
+  }
+
   /** Interrupts the thread, unless it has left the scope. */
   void interrupt() {
     guard.lock();

@@ -15,7 +15,8 @@ import lockmgr.v1.Types.Mode;
  * Chooses the task of a request for deadlock detection. A library cannot see a {@code try} block,
  * so the blocking requests of a thread are one task for as long as one of their grants lasts. A
  * request with a future may run beside others, so it is a task of its own, also inside a lock. The
- * same tasks decide which locks a re-entrant request enters.
+ * same tasks decide which blocks a re-entrant request enters. A plain lock may have been passed to
+ * another thread, so it counts as a block only if it is {@link LockRequest#threadBound}.
  */
 final class Tasks {
   /** The longest list of enclosing tasks that the service accepts. */
@@ -35,8 +36,11 @@ final class Tasks {
 
   private final boolean isReentrant;
 
-  /** The open entries that a thread has waited for, and whether each began in its own task. */
-  private final ThreadLocal<Map<Entry, Boolean>> entries =
+  /** Where a thread has acquired a lock, and whether it did so in its own task. */
+  private record Binding(long jobDepth, boolean isOfThread) {}
+
+  /** The open entries that are bound to a thread. */
+  private final ThreadLocal<Map<Entry, Binding>> entries =
       ThreadLocal.withInitial(ConcurrentHashMap::new);
 
   Tasks(boolean isShared, boolean isReentrant) {
@@ -78,21 +82,22 @@ final class Tasks {
     assigned.message.getWithin().getPartiesList().forEach(party -> tasks.add(party.getContext()));
     boolean isNamed = !request.message.getContext().isEmpty();
     var own = new LinkedHashSet<Entry>();
-    if (parent != null) {
+    if (parent != null && CallStack.isInJobOfScope()) {
       own.add(parent);
       own.addAll(parent.ancestry.enterable);
       own.removeIf(entry -> !entry.isOpen() || isNamed && !tasks.contains(entry.task));
     }
     // The task of a thread ends with the loss of its locks, which must still refuse an entry.
     boolean isOfThread = blocks && belongsToThread(request);
-    entries
-        .get()
-        .forEach(
-            (entry, wasOfThread) -> {
-              if (tasks.contains(entry.task) || isOfThread && wasOfThread && !entry.isHeld()) {
-                own.add(entry);
-              }
-            });
+    var bound = entries.get();
+    long jobDepth = bound.isEmpty() ? 0 : CallStack.jobDepth();
+    bound.forEach(
+        (entry, binding) -> {
+          boolean isOwnLoss = isOfThread && binding.isOfThread() && !entry.isHeld();
+          if (binding.jobDepth() == jobDepth && (tasks.contains(entry.task) || isOwnLoss)) {
+            own.add(entry);
+          }
+        });
     return List.copyOf(own);
   }
 
@@ -143,8 +148,11 @@ final class Tasks {
       byThread.merge(thread, new Task(entry.task, 1), (task, unused) -> task.plus(1));
       entry.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.plus(-1)));
     }
-    entry.ofThread = entries.get();
-    entries.get().put(entry, isOfThread && Scope.entry().isEmpty());
+    if (request.options.isThreadBound()) {
+      var binding = new Binding(CallStack.jobDepth(), isOfThread && Scope.entry().isEmpty());
+      entry.ofThread = entries.get();
+      entries.get().put(entry, binding);
+    }
     return entry;
   }
 

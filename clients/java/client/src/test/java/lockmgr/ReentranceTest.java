@@ -1,6 +1,7 @@
 package lockmgr;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -10,11 +11,13 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
 
 class ReentranceTest extends NodeTestBase {
   private final LockRequest request = LockRequest.of(name).reentrant(true);
+  private final LockRequest bound = request.threadBound(true);
   private final LockRequest between = LockRequest.of(name + "/between");
 
   private boolean isGranted() {
@@ -23,7 +26,7 @@ class ReentranceTest extends NodeTestBase {
 
   @Test
   void pairsOfOneThreadEnterAndEachEndsOnce() throws Exception {
-    for (var each : new LockRequest[] {request, request.task("named")}) {
+    for (var each : new LockRequest[] {bound, bound.task("named")}) {
       var outer = client.acquire(each);
       var inner = client.acquireUninterruptibly(each);
       outer.close();
@@ -40,7 +43,8 @@ class ReentranceTest extends NodeTestBase {
 
   @Test
   void otherThreadsTasksAndClientsDoNotEnter() throws Exception {
-    try (var held = client.acquire(request)) {
+    try (var held = client.acquire(bound)) {
+      assertFails(Code.INVALID, () -> client.acquireAsync(bound));
       assertEquals(Optional.empty(), client.tryAcquireAsync(request).get());
       client.withLock(
           request,
@@ -52,9 +56,54 @@ class ReentranceTest extends NodeTestBase {
             other.withLock(between, foreign -> client.acquire(request).close());
           });
     }
-    var permit = LockRequest.semaphore(name, 1, 1).reentrant(true);
+    var permit = LockRequest.semaphore(name, 1, 1).reentrant(true).threadBound(true);
     client.acquire(permit);
     assertEquals(Optional.empty(), client.tryAcquire(permit));
+  }
+
+  @Test
+  void threadDoesNotEnterLockThatItMayHavePassedOn() throws Exception {
+    try (var passedOn = client.acquire(request)) {
+      var refusal = assertFails(Code.DEADLOCK, () -> client.acquire(bound));
+      assertTrue(refusal.getMessage().contains("threadBound"));
+    }
+  }
+
+  @Test
+  void jobsThatRunOnTheThreadOfTheHolderDoNotEnter() throws Exception {
+    Runnable work =
+        () -> {
+          var task = ForkJoinTask.adapt(this::enters);
+          // The pool has one thread, so the join runs the task.
+          assertFalse(task.fork().join());
+          var signal = new CompletableFuture<Void>();
+          var stage = signal.thenApply(none -> enters());
+          signal.complete(null);
+          assertFalse(stage.join());
+          assertTrue(enters());
+        };
+    var pool = new ForkJoinPool(1);
+    pool.submit(
+            () -> {
+              client.withLock(request, lock -> work.run());
+              try (var held = client.acquire(bound)) {
+                work.run();
+              }
+              return null;
+            })
+        .get();
+    pool.shutdown();
+  }
+
+  /** Tries it directly, and from the block of another lock. */
+  private boolean enters() {
+    var direct = client.tryAcquire(request);
+    var nested =
+        assertDoesNotThrow(() -> client.callWithLock(between, it -> client.tryAcquire(request)));
+    assertEquals(direct.isPresent(), nested.isPresent());
+    direct.ifPresent(HeldLock::close);
+    nested.ifPresent(HeldLock::close);
+    return direct.isPresent();
   }
 
   @Test
@@ -69,15 +118,14 @@ class ReentranceTest extends NodeTestBase {
               return pool;
             }
           };
-      var hasEntered =
+      var isSameThread =
           pool.submit(
               () -> {
-                try (var held = client.acquire(request)) {
-                  response.completeAsync(() -> client.tryAcquire(request).isPresent());
-                  return isInterruptible ? Futures.get(response) : Futures.join(response);
-                }
+                var waiting = Thread.currentThread();
+                response.completeAsync(() -> Thread.currentThread() == waiting);
+                return isInterruptible ? Futures.get(response) : Futures.join(response);
               });
-      assertFalse(hasEntered.get());
+      assertFalse(isSameThread.get());
       pool.shutdown();
     }
   }
@@ -116,7 +164,7 @@ class ReentranceTest extends NodeTestBase {
 
   @Test
   void lossSparesEndedEntriesAndRefusesNewOnesUntilTheRelease() throws Exception {
-    var outer = client.acquire(request);
+    var outer = client.acquire(bound);
     var ended = client.acquire(request);
     ended.close();
     forceRelease(name);
@@ -125,7 +173,7 @@ class ReentranceTest extends NodeTestBase {
     assertEquals(Optional.empty(), ended.lossReason());
     assertFails(Code.LOST, () -> client.acquire(request));
     outer.release();
-    client.acquire(request.holdAtMost(Duration.ofMillis(1))).awaitEnd(LONG);
+    client.acquire(bound.holdAtMost(Duration.ofMillis(1))).awaitEnd(LONG);
     assertFails(Code.LOST, () -> client.acquire(request));
   }
 
