@@ -14,7 +14,8 @@ import { onAbort } from "./locks/abort.ts";
 import { HeldLocks } from "./locks/held-locks.ts";
 import { Listeners } from "./locks/listeners.ts";
 import { Tasks } from "./locks/tasks.ts";
-import { newLog, newWarn, trace, traceparent } from "./telemetry.ts";
+import { newLog, newWarn } from "./log.ts";
+import { trace, traceparent } from "./telemetry.ts";
 import type { ErrorData, LeftLock } from "./threads/messages.ts";
 import { abortedError, newLink, toError } from "./threads/worker.ts";
 

@@ -8,21 +8,6 @@ import { version } from "./version.ts";
 /** The message is only made if the logger has this level. */
 export type Log = (level: keyof Logger, message: () => string) => void;
 
-/** The logger is called later, so that an exception in it cannot interrupt the client. */
-export const newLog =
-  (logger: Logger | undefined): Log =>
-  (level, message) => {
-    if (logger?.[level] !== undefined) queueMicrotask(() => logger[level]?.(`lockmgr: ${message()}`));
-  };
-
-/** For warnings about the program itself, which must also be seen without a logger. */
-export const newWarn =
-  (logger: Logger | undefined) =>
-  (message: string): void => {
-    if (logger?.warn === undefined) process.emitWarning(`lockmgr: ${message}`);
-    else newLog(logger)("warn", () => message);
-  };
-
 /** Calls `run` in a new span, which is the active one until `run` has ended. */
 export type Trace = <Result>(
   name: string,

@@ -12,6 +12,7 @@ import {
   releaseTicket,
   type WithLockOptions,
 } from "../../src/client/index.ts";
+import { newLog } from "../../src/client/log.ts";
 import { aborted, rejection } from "../support/promises.ts";
 import { error } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
@@ -124,6 +125,16 @@ rule("a listener does not enter the block that happens to deliver its event", as
   const seen = await Promise.all([...tokens, tokenIn(block, client)]);
   await block.end();
   assert.equal(seen, [3, 4, 1]);
+});
+
+rule("a logger does not enter the block that happens to cause its line", async (client, node) => {
+  const block = await begin(client);
+  const token = await new Promise((resolve) => {
+    const log = newLog({ warn: () => resolve(client.withLock("a", ({ token }) => token)) });
+    block.inside(() => log("warn", () => "a line"));
+  });
+  await block.end();
+  assert.equal([token, node.values("acquire").length], [2, 2]);
 });
 
 rule("a ticket that a job lacks is INVALID in every call", async (client, node) => {
