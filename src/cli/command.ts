@@ -44,12 +44,19 @@ export const addGlobalOptions = (program: Command): Command =>
 
 export function setAction(command: Command, action: Action): Command {
   return command.action(async () => {
-    const options = {
-      ...command.optsWithGlobals<Call["options"] & GlobalOptions>(),
-      ...profileOptions(command, process.env),
+    const options = command.optsWithGlobals<Call["options"] & GlobalOptions>();
+    let shared: GlobalOptions | undefined;
+    const call: Call = {
+      // Only commands that connect read the profile, because the others may be about to create it.
+      get shared() {
+        shared ??= { ...options, ...profileOptions(command, process.env) };
+        return shared;
+      },
+      output: newOutput({ isJson: options.json === true }),
+      args: command.args,
+      options,
     };
-    const output = newOutput({ isJson: options.json === true });
-    process.exitCode = (await action({ shared: options, output, args: command.args, options })) ?? 0;
+    process.exitCode = (await action(call)) ?? 0;
   });
 }
 

@@ -1,6 +1,6 @@
 // The warnings of `lockmgr health`, with real nodes.
 
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
@@ -57,6 +57,31 @@ test("one node knows the warnings of all members, and a backup still counts afte
     await untilListed("");
     deepEqual(await health("--strict"), { code: 0, stdout: healthy, stderr: "" });
   });
+});
+
+test("endpoints of two clusters with the same names cause a warning, and those of one cluster do not", async () => {
+  const env = { THREADS: "shared" };
+  await withCluster({ size: 2, env }, (one) =>
+    withCluster({ size: 1, env }, async (other) => {
+      const splits = async (endpoints: string[]): Promise<{ message: string }[]> => {
+        const { stdout } = await command(["health", "--strict", "--json", "--timeout=1h", `--endpoints=${endpoints}`]);
+        return JSON.parse(stdout).warnings.filter(({ kind }: { kind: string }) => kind === "several-clusters");
+      };
+      const [own, foreign] = [one.sites.map(({ grpc }) => grpc), at(other.sites, 0).grpc];
+      deepEqual(await Promise.all([splits(own), splits([foreign])]), [[], []]);
+      ok(at(await splits([...own, foreign]), 0).message.includes(`[${foreign}]`));
+    }),
+  );
+});
+
+test("a missing profile stops a command that connects, but not the one that creates it", async () => {
+  const folder = join(temporaryDirectory(), "cluster");
+  const env = { LOCKMGR_PROFILE: join(folder, "operator") };
+  const refused = await command(["health"], env);
+  deepEqual([refused.code, refused.stderr.includes(env.LOCKMGR_PROFILE)], [64, true]);
+  const created = await command(["init", folder, "--nodes", "n1=localhost"], env);
+  equal(created.code, 0, created.stderr);
+  ok(existsSync(env.LOCKMGR_PROFILE));
 });
 
 test.run();

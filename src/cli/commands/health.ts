@@ -1,6 +1,7 @@
-// `lockmgr health`: whether the cluster has a leader, and the warnings about its members. A node decides the warnings.
+// `lockmgr health`: whether the cluster has a leader, and the warnings about its members. A node decides those.
 // They go to standard error, and change the exit code only with --strict.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { ClusterServiceService, type HealthWarning } from "../../transport/generated/lockmgr/v1/cluster.ts";
 import { LockServiceService } from "../../transport/generated/lowkey/v1/lock.ts";
@@ -11,6 +12,8 @@ import { callNode, callProblem } from "../node-client.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
+/** How long a silent endpoint may delay the result without --strict. */
+const stragglerMs = 1_000;
 const warningsMsDefault = 10_000;
 
 export function addHealthCommand(program: Command): void {
@@ -28,7 +31,7 @@ async function health(call: Call): Promise<number> {
   const { shared, options, output } = call;
   const timeoutMs = options.timeout === undefined ? undefined : durationOf(call, "timeout", "--timeout");
   await checkLeader(shared, timeoutMs);
-  const warnings = await firstWarnings(shared, timeoutMs);
+  const warnings = await warningsOf(shared, options.strict === true, timeoutMs);
   output.either({ healthy: true, warnings }, () => {
     output.line("healthy: the cluster has a leader");
     for (const { nodeIds, message, remedy } of warnings)
@@ -63,17 +66,35 @@ async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
   });
 }
 
-/** The first list of a node that has a leader. A node that is cut off would call all others unknown. */
-function firstWarnings(shared: GlobalOptions, timeoutMs = warningsMsDefault): Promise<readonly HealthWarning[]> {
+/** Takes the first list of a node that has a leader. A node that is cut off would call all others unknown. */
+async function warningsOf(
+  shared: GlobalOptions,
+  isStrict: boolean,
+  timeoutMs = warningsMsDefault,
+): Promise<HealthWarning[]> {
+  const endpointsByCluster = new Map<string, string[]>();
   const lists = endpointsOf(shared).map(async (endpoint) => {
     const fail = (problem: string): Promise<never> => Promise.reject(new Error(`${endpoint}: ${problem}`));
     const call = callNode(shared, endpoint, ClusterServiceService.getCluster, { request: {}, timeoutMs });
     const response = await call.catch((error) => fail(callProblem(error)));
+    const uid = response.clusterUid;
+    if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
     if (response.leader === "") return fail("no leader");
     return response.health?.warnings ?? fail("this version reports none");
   });
-  return Promise.any(lists).catch(({ errors }: AggregateError) => {
+  const warnings = await Promise.any(lists).catch(({ errors }: AggregateError) => {
     const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
     return [{ kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" }];
   });
+  const all = Promise.allSettled(lists);
+  await (isStrict ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
+  return [...splitWarnings([...endpointsByCluster.values()]), ...warnings];
+}
+
+/** Only a client can see two clusters that never meet. */
+function splitWarnings(clusters: readonly (readonly string[])[]): HealthWarning[] {
+  if (clusters.length < 2) return [];
+  const groups = clusters.map((endpoints) => `[${endpoints.join(", ")}]`).sort();
+  const message = `the endpoints ${groups.join(" and ")} belong to different clusters, which can grant the same lock`;
+  return [{ kind: "several-clusters", nodeIds: [], message, remedy: "correct the endpoints, or end the split brain" }];
 }

@@ -832,6 +832,8 @@ export interface components {
       readonly strangers?: readonly components["schemas"]["Stranger"][];
       /** @description What needs the attention of an operator. Absent if the node has an earlier version. */
       readonly health?: components["schemas"]["Health"];
+      /** @description The id of its cluster. Empty while it has none, and absent if the node has an earlier version. */
+      readonly cluster_uid?: string;
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {

@@ -127,6 +127,7 @@ async function clusterState(context: RequestContext, listed: readonly Member[]):
     links: links.map((link) => toLink(link, reporters.find((each) => each.node === link.node)?.report)),
     strangers,
     health,
+    clusterUid: String(node.raft?.clusterUid ?? ""),
   };
 }
 

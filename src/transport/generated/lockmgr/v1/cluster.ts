@@ -98,6 +98,8 @@ export interface GetClusterResponse {
   strangers: Stranger[];
   /** What needs the attention of an operator. Absent if the node has an earlier version. */
   health: Health | undefined;
+  /** The id of its cluster. Empty while it has none, and absent if the node has an earlier version. */
+  clusterUid?: string | undefined;
 }
 
 /** The health of all members, from the reports that they send each other every five seconds. */
@@ -377,7 +379,15 @@ export const GetClusterRequest: MessageFns<GetClusterRequest> = {
 };
 
 function createBaseGetClusterResponse(): GetClusterResponse {
-  return { node: undefined, leader: "", members: [], links: [], strangers: [], health: undefined };
+  return {
+    node: undefined,
+    leader: "",
+    members: [],
+    links: [],
+    strangers: [],
+    health: undefined,
+    clusterUid: undefined,
+  };
 }
 
 export const GetClusterResponse: MessageFns<GetClusterResponse> = {
@@ -399,6 +409,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.health !== undefined) {
       Health.encode(message.health, writer.uint32(50).fork()).join();
+    }
+    if (message.clusterUid !== undefined) {
+      writer.uint32(58).string(message.clusterUid);
     }
     return writer;
   },
@@ -462,6 +475,14 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.health = Health.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.clusterUid = reader.string();
             continue;
           }
         }
