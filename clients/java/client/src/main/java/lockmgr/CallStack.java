@@ -1,6 +1,7 @@
 package lockmgr;
 
 import java.lang.StackWalker.StackFrame;
+import java.util.Set;
 
 /**
  * Tells the code of a holder from other jobs on its thread. A thread that joins a ForkJoinTask, or
@@ -9,6 +10,13 @@ import java.lang.StackWalker.StackFrame;
  */
 final class CallStack {
   private static final StackWalker WALKER = StackWalker.getInstance();
+
+  /** The last one resumes every coroutine of Kotlin. */
+  private static final Set<String> RUNNERS =
+      Set.of(
+          "java.util.concurrent.ForkJoinTask",
+          "java.util.concurrent.FutureTask",
+          "kotlin.coroutines.jvm.internal.BaseContinuationImpl");
 
   private CallStack() {}
 
@@ -24,7 +32,7 @@ final class CallStack {
   }
 
   private static boolean runsJob(StackFrame frame) {
-    return frame.getClassName().equals("java.util.concurrent.ForkJoinTask")
+    return RUNNERS.contains(frame.getClassName())
         || frame.getClassName().startsWith("java.util.concurrent.CompletableFuture$");
   }
 

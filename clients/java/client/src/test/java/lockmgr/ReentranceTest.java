@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinTask;
+import java.util.concurrent.FutureTask;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
 
@@ -80,6 +81,9 @@ class ReentranceTest extends NodeTestBase {
           var stage = signal.thenApply(none -> enters());
           signal.complete(null);
           assertFalse(stage.join());
+          var queued = new FutureTask<>(this::enters);
+          queued.run();
+          assertEquals(Boolean.FALSE, assertDoesNotThrow(() -> queued.get()));
           assertTrue(enters());
         };
     var pool = new ForkJoinPool(1);
