@@ -55,12 +55,19 @@ export async function despiteStalls<Result>(
       const stall = meter.read();
       if (stall === null || ++failures > repeatsMax) throw error;
       passesLeft = passesAfterStall;
-      noteRepeat(`\nagain ${name} (${stall}): ${String(error).split("\n")[0]}`);
+      noteRepeat(`\nagain ${name} (${stall}): ${inOneLine(error)}`);
     } finally {
       meter.stop();
     }
   }
 }
+
+/** Only this line is left of a failure that was repeated, so it has the compared values, but not the stack. */
+const inOneLine = (error: unknown): string =>
+  String(error)
+    .replace(/^\s+at .*$/gm, "")
+    .replace(/\s+/g, " ")
+    .slice(0, 1_000);
 
 class StallMeter {
   readonly #pids: () => readonly number[];
@@ -70,30 +77,34 @@ class StallMeter {
   #watched: readonly number[] = [];
   /** How long each thread has waited for a core since it has started. */
   #waitedMs = new Map<string, number>();
-  #stall: string | null = null;
+  #longest: { readonly ms: number; readonly text: string } | null = null;
 
   constructor(pids: () => readonly number[]) {
     this.#pids = pids;
     this.#readThreads();
   }
 
-  /** The first stall so far. A check can fail before the late timer runs, so this measures once more. */
+  /** The longest stall so far. A check can fail before the late timer runs, so this measures once more. */
   read(): string | null {
     this.#tick();
     this.#readThreads();
-    return this.#stall;
+    return this.#longest?.text ?? null;
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
+  #note(ms: number, text: string): void {
+    if (ms >= (this.#longest?.ms ?? stallMs)) this.#longest = { ms, text };
+  }
+
   #tick(): void {
     const pauseMs = performance.now() - this.#tickAt - tickMs;
     this.#tickAt = performance.now();
-    if (pauseMs >= stallMs) this.#stall ??= `the test has paused for ${pauseMs.toFixed(0)} ms`;
+    this.#note(pauseMs, `the test has paused for ${pauseMs.toFixed(0)} ms`);
     const stopped = this.#watched.find((pid) => statusOf(pid)[0] === "T" && !pausedOnPurpose.has(pid));
-    if (stopped !== undefined) this.#stall ??= `process ${stopped} was stopped`;
+    if (stopped !== undefined) this.#note(Number.POSITIVE_INFINITY, `process ${stopped} was stopped`);
     if (++this.#ticks % ticksPerWindow === 0) this.#readThreads();
   }
 
@@ -106,7 +117,7 @@ class StallMeter {
         const waitedMs = Number(textOf(`/proc/${pid}/task/${thread}/schedstat`).split(" ")[1]) / 1e6;
         this.#waitedMs.set(thread, waitedMs);
         const lostMs = waitedMs - (before.get(thread) ?? waitedMs);
-        if (lostMs >= stallMs) this.#stall ??= `process ${pid} has waited ${lostMs.toFixed(0)} ms for a core`;
+        this.#note(lostMs, `process ${pid} has waited ${lostMs.toFixed(0)} ms for a core`);
       }
     }
   }

@@ -83,7 +83,10 @@ async function execute(id: number, command: Command): Promise<Response> {
     case "connect":
       client = await open(fields as ConnectFields);
       disconnections = 0;
-      client.on("disconnected", () => void disconnections++);
+      client.on("disconnected", ({ message }) => {
+        disconnections += 1;
+        console.error(`disconnected: ${message}`);
+      });
       return {};
     case "lock":
       return inBlock(command.inside, () => enter(id, fields as LockFields));

@@ -52,6 +52,17 @@ test("a check that fails in a stall must pass twice, and the repeat is printed",
   assert.match(repeats.join(), /^\nagain check \(the test has paused for \d+ ms\): AssertionError[^,]*$/);
 });
 
+test("a repeat names the longest stall, and the values that differ", async () => {
+  const expected = [1, 2, 2].values();
+  const check = async () => {
+    const count = expected.next().value;
+    for (const ms of count === 1 ? [450, 1_200, 450] : []) await pause(1).then(() => block(ms));
+    assert.deepEqual({ count }, { count: 2 });
+  };
+  await despiteStalls("check", check, { pids: () => [] });
+  assert.match(repeats.join(), /^\nagain check \(the test has paused for \d{4,} ms\): .*count: 1 .*count: 2 }\s*$/);
+});
+
 test("a fault in every second run fails, however often the machine stalls", async () => {
   assert.deepEqual(await outcomeOf("S.S.S.S.S.S.S."), [false, 11]);
 });
