@@ -74,6 +74,26 @@ test("endpoints of two clusters with the same names cause a warning, and those o
   );
 });
 
+test("an endpoint that rejects the token causes a warning, and one that is down does not", async () => {
+  const nodeOf = (principal: string) => {
+    const file = join(temporaryDirectory(), "access.json");
+    writeFileSync(file, accessFileOf({ [principal]: { manage: [""] } }));
+    return { size: 1, env: { ACCESS_FILE: file, THREADS: "shared" } };
+  };
+  await withCluster(nodeOf("operator"), (own) =>
+    withCluster(nodeOf("predecessor"), async (old) => {
+      const foreign = at(old.sites, 0).grpc;
+      const args = ["health", "--strict", "--json", "--timeout=1h", `--endpoints=${foreign},${at(own.sites, 0).grpc}`];
+      const warnings = async (): Promise<{ kind: string; message: string }[]> =>
+        JSON.parse((await command(args, { LOCKMGR_TOKEN: "token-of-operator" })).stdout).warnings;
+      const [rejected, ...others] = await warnings();
+      deepEqual([rejected?.kind, rejected?.message.includes(foreign)], ["credentials-rejected", true]);
+      await old.kill(0);
+      deepEqual(await warnings(), others);
+    }),
+  );
+});
+
 test("a missing profile stops a command that connects, but not the one that creates it", async () => {
   const folder = join(temporaryDirectory(), "cluster");
   const env = { LOCKMGR_PROFILE: join(folder, "operator") };

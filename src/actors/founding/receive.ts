@@ -198,7 +198,8 @@ function waitingReason({ config, phase }: FoundingState): string | null {
   if (phase.type === "joining")
     return "this node has no data, and waits until the cluster in JOIN adds it. If that takes long, see the log of this node";
   if (phase.type !== "waiting") return null;
-  const remedy = "If it is a member, start a quorum of the others. If it is new, start it with JOIN";
+  const remedy =
+    "If it is a member, start a quorum of the others; if most have lost their data, see docs/operate/ACCIDENTS.md. If it is new, start it with JOIN";
   const data = config.node.isRestored ? "only a backup" : "no data";
   if (phase.hasFoundCluster) return `this node has ${data}, and waits for the cluster that it has found. ${remedy}`;
   return `this node has no data, and waits for a call of its cluster. ${remedy}. Only if no cluster exists yet, start it without CREATE_CLUSTER=false, and delete its CREATED_FILE if it has one`;

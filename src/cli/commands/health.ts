@@ -1,14 +1,18 @@
-// `lockmgr health`: whether the cluster has a leader, and the warnings about its members. A node decides those.
-// They go to standard error, and change the exit code only with --strict.
+// `lockmgr health`: whether the cluster has a leader, and the warnings. A node decides those about its members, and this
+// command those about other clusters. They go to standard error, and change the exit code only with --strict.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { ClusterServiceService, type HealthWarning } from "../../transport/generated/lockmgr/v1/cluster.ts";
+import {
+  ClusterServiceService,
+  type HealthWarning,
+  type Stranger,
+} from "../../transport/generated/lockmgr/v1/cluster.ts";
 import { LockServiceService } from "../../transport/generated/lowkey/v1/lock.ts";
 import { type Call, durationOf, setAction } from "../command.ts";
 import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf } from "../exit.ts";
-import { callNode, callProblem } from "../node-client.ts";
+import { accessError, callNode, callProblem } from "../node-client.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
@@ -73,14 +77,19 @@ async function warningsOf(
   timeoutMs = warningsMsDefault,
 ): Promise<HealthWarning[]> {
   const endpointsByCluster = new Map<string, string[]>();
+  const rejecting: string[] = [];
   const lists = endpointsOf(shared).map(async (endpoint) => {
     const fail = (problem: string): Promise<never> => Promise.reject(new Error(`${endpoint}: ${problem}`));
     const call = callNode(shared, endpoint, ClusterServiceService.getCluster, { request: {}, timeoutMs });
-    const response = await call.catch((error) => fail(callProblem(error)));
+    const response = await call.catch((error) => {
+      if (accessError(error)?.code === "UNAUTHENTICATED") rejecting.push(endpoint);
+      return fail(callProblem(error));
+    });
     const uid = response.clusterUid;
     if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
     if (response.leader === "") return fail("no leader");
-    return response.health?.warnings ?? fail("this version reports none");
+    if (response.health === undefined) return fail("this version reports none");
+    return [...response.strangers.map(strangerWarning), ...response.health.warnings];
   });
   const warnings = await Promise.any(lists).catch(({ errors }: AggregateError) => {
     const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
@@ -88,8 +97,23 @@ async function warningsOf(
   });
   const all = Promise.allSettled(lists);
   await (isStrict ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
-  return [...splitWarnings([...endpointsByCluster.values()]), ...warnings];
+  return [...splitWarnings([...endpointsByCluster.values()]), ...rejecting.sort().map(rejectionWarning), ...warnings];
 }
+
+const strangerWarning = ({ nodeId, address }: Stranger): HealthWarning => ({
+  kind: "other-cluster",
+  nodeIds: [],
+  message: `${nodeId} at ${address} belongs to another cluster, and was met in the last minute`,
+  remedy: "stop that node, or correct the addresses. If clients use both clusters, this is a split brain",
+});
+
+/** A cluster that returns after a restore lacks the tokens that were made since then. */
+const rejectionWarning = (endpoint: string): HealthWarning => ({
+  kind: "credentials-rejected",
+  nodeIds: [],
+  message: `the endpoint ${endpoint} rejects credentials that another one accepts`,
+  remedy: "copy the current ACCESS_FILE to that node, or check whether it belongs to another cluster",
+});
 
 /** Only a client can see two clusters that never meet. */
 function splitWarnings(clusters: readonly (readonly string[])[]): HealthWarning[] {

@@ -70,11 +70,14 @@ test("all members report a drill and raise their tokens, and a restored member d
   await acquire(first, "job", "alice");
   await snapshot("restore", backup, "--data-dir", spare.dataDir);
 
+  const health = async () => (await command(["health", "--timeout=1h", "--endpoints", first.grpc])).stderr;
+  assert.not.match(await health(), "another cluster");
   const clock = counterAt(wallTime(Date.now()));
   start(spare, { RAFT_PEERS: `node-2:127.0.0.1:${second.regionPort}` });
   const metric = /^lockmgr_peers_stranger\{stranger="node-4",address="127\.0\.0\.1[:\d]*",cluster_uid="\w+"\} 1$/m;
   for (const site of production) await until("it is reported", async () => metric.test(await read(site, "/metrics")));
   assert.match(await read(first, "/v1/cluster"), /"strangers":\[\{"node_id":"node-4","address":"127\.0\.0\.1/);
+  assert.match(await health(), /warning: all nodes: node-4 at 127\.0\.0\.1[:\d]* belongs to another cluster/);
   await until("it is logged", () => /"node-4".*"metBy":"node-2".*split brain/.test(at(nodes, 0).stdout()));
   assert.ok((await acquire(first, "later", "alice")).token > clock);
 

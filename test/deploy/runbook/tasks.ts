@@ -132,6 +132,7 @@ async function revokeTokens(): Promise<void> {
   await type([remove, 'nodes="n1 n2" send access.json']);
   await until("lockmgr health --strict", 70, /n3: the access file differs/);
   deepEqual(await statuses(bearer("cluster/ci/token")), ["401", "401", "200"]);
+  equal((await attempt(asOperator(rest.at(-1) ?? fail()))).code, 0, "the last check must notice n3");
   await checkConsole("n2", "overview", "the access file differs");
   await type(rest);
   await untilRejected(bearer("cluster/ci/token"));
