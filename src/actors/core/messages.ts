@@ -454,7 +454,7 @@ export type GatewayToPeers = KindOf<typeof gatewayToPeers>;
 const peersToGateway = {
   forwarded: { from: node, requests: list(forwardedRequest) },
   replied: { from: node, results: list(attemptResult) },
-  /** A connection to another node was established, or lost (`clientAddress` is null). */
+  /** A connection to another node was established, has another address, or was lost (`clientAddress` is null). */
   link: { node, clientAddress: nullable(text) },
 };
 export type PeersToGateway = KindOf<typeof peersToGateway>;
@@ -565,7 +565,7 @@ export type RegionToPeers = KindOf<typeof regionToPeers>;
 
 const peersToRegion = {
   received: { from: node, message: regionMessage },
-  /** A connection to another node was established or lost. */
+  /** A connection to another node was established, has another address, or was lost. */
   link: { node, isUp: flag, httpUrl: optional(text) },
 };
 

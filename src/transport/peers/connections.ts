@@ -78,6 +78,8 @@ export function openConnections(options: ConnectionsOptions): Connections {
   const { timeouts, log, helloTo, certificates, check, onItems, onUp, onDown, onConnected, onAsked } = options;
   /** All open streams to each node, the preferred one first. */
   const ways = new Map<NodeId, readonly Way[]>();
+  /** The host that was last reported for each of these nodes. */
+  const reportedHosts = new Map<NodeId, string>();
   let routes: readonly Route[] = [];
   let droppedByClosed = 0;
 
@@ -85,9 +87,11 @@ export function openConnections(options: ConnectionsOptions): Connections {
     const { nodeId, clientPort } = theirs;
     const others = (ways.get(nodeId) ?? []).filter((other) => other !== way);
     ways.set(nodeId, isOwn ? [way, ...others] : [...others, way]);
-    if (others.length > 0) return;
+    // A node that joins may be called before it knows the name of the caller.
+    if (others.length > 0 && (!isOwn || reportedHosts.get(nodeId) === host)) return;
     // An accepted stream comes from an IP address, but browsers and clients need the name in the certificate.
     const named = isOwn ? host : routes.find(({ node, target }) => (node ?? target.nodeId) === nodeId)?.target.host;
+    reportedHosts.set(nodeId, named ?? host);
     onUp(nodeId, addressText({ host: named ?? host, port: clientPort }), httpUrlOf(theirs, named ?? host));
   }
 
@@ -97,6 +101,7 @@ export function openConnections(options: ConnectionsOptions): Connections {
     if (others.length === known.length) return;
     if (others.length > 0) return void ways.set(node, others);
     ways.delete(node);
+    reportedHosts.delete(node);
     onDown(node);
   }
 

@@ -92,6 +92,19 @@ test("two nodes communicate if the log has the address of one of them", async ()
   await Promise.all([a.peers.stop(), b.peers.stop()]);
 });
 
+test("a node that has called first is known by its name as soon as the log has its address", async () => {
+  const [a, b] = [await startMember("a"), await startMember("b")];
+  const call = foreignClient(a.port, helloOfB());
+  assert.match((await a.room.message("gateway", "link")).clientAddress, /^127\.0\.0\.1:/);
+  const members = membership().members.map((each) =>
+    each.node === "b" ? { ...each, address: `localhost:${b.port}` } : each,
+  );
+  a.peers.receive({ type: "members", membership: membership({ members }), since, directory: "of a" });
+  assert.match((await a.room.message("gateway", "link")).clientAddress, /^localhost:/);
+  call.close();
+  await Promise.all([a.peers.stop(), b.peers.stop()]);
+});
+
 test("connections are rejected until raft has loaded the log", async () => {
   const a = await start(settings("a"), undefined, { isLoaded: false });
   const early = foreignClient(a.port, helloOfB());
