@@ -83,13 +83,13 @@ test("an endpoint that rejects the token causes a warning, and one that is down 
   await withCluster(nodeOf("operator"), (own) =>
     withCluster(nodeOf("predecessor"), async (old) => {
       const foreign = at(old.sites, 0).grpc;
-      const args = ["health", "--strict", "--json", "--timeout=1h", `--endpoints=${foreign},${at(own.sites, 0).grpc}`];
-      const warnings = async (): Promise<{ kind: string; message: string }[]> =>
-        JSON.parse((await command(args, { LOCKMGR_TOKEN: "token-of-operator" })).stdout).warnings;
-      const [rejected, ...others] = await warnings();
-      deepEqual([rejected?.kind, rejected?.message.includes(foreign)], ["credentials-rejected", true]);
+      const args = ["health", "--strict", "--timeout=1h", `--endpoints=${foreign},${at(own.sites, 0).grpc}`];
+      const health = () => command(args, { LOCKMGR_TOKEN: "token-of-operator" });
+      const { code, stderr } = await health();
+      const [rejected = "", ...others] = stderr.split("\n");
+      deepEqual([code, rejected.startsWith(`lockmgr: warning: the endpoint ${foreign} rejects`)], [70, true]);
       await old.kill(0);
-      deepEqual(await warnings(), others);
+      deepEqual((await health()).stderr.split("\n"), others);
     }),
   );
 });

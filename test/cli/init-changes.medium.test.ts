@@ -113,7 +113,10 @@ test("the last principal that may manage the cluster stays, and the hints name a
   await run("removePrincipal", ["web"]);
   await run("addPrincipal", ["admin"], { manage: [""] });
   await run("removePrincipal", ["operator"]);
-  match(printed(), /admin health --strict\nIt only compares the nodes.*exit code 77:\n.* FILE status$/m);
+  match(
+    printed(),
+    /admin health --strict\nIt only compares the nodes.*each row must say unauthenticated:\n.* FILE status$/m,
+  );
   await run("replaceToken", ["admin"]);
   match(printed(), /admin has the new token, and works again once the nodes have access.json/);
 });

@@ -39,7 +39,7 @@ async function health(call: Call): Promise<number> {
   output.either({ healthy: true, warnings }, () => {
     output.line("healthy: the cluster has a leader");
     for (const { nodeIds, message, remedy } of warnings)
-      output.note(`warning: ${nodeIds.join(", ") || "all nodes"}: ${message}; ${remedy}`);
+      output.note(`warning: ${nodeIds.length > 0 ? `${nodeIds.join(", ")}: ` : ""}${message}; ${remedy}`);
   });
   return options.strict === true && warnings.length > 0 ? exitCodes.server : exitCodes.done;
 }
@@ -78,6 +78,7 @@ async function warningsOf(
 ): Promise<HealthWarning[]> {
   const endpointsByCluster = new Map<string, string[]>();
   const rejecting: string[] = [];
+  const strangers = new Map<string, Stranger>();
   const lists = endpointsOf(shared).map(async (endpoint) => {
     const fail = (problem: string): Promise<never> => Promise.reject(new Error(`${endpoint}: ${problem}`));
     const call = callNode(shared, endpoint, ClusterServiceService.getCluster, { request: {}, timeoutMs });
@@ -87,9 +88,9 @@ async function warningsOf(
     });
     const uid = response.clusterUid;
     if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
+    for (const stranger of response.strangers) strangers.set(`${stranger.clusterUid} ${stranger.nodeId}`, stranger);
     if (response.leader === "") return fail("no leader");
-    if (response.health === undefined) return fail("this version reports none");
-    return [...response.strangers.map(strangerWarning), ...response.health.warnings];
+    return response.health?.warnings ?? fail("this version reports none");
   });
   const warnings = await Promise.any(lists).catch(({ errors }: AggregateError) => {
     const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
@@ -97,14 +98,19 @@ async function warningsOf(
   });
   const all = Promise.allSettled(lists);
   await (isStrict ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
-  return [...splitWarnings([...endpointsByCluster.values()]), ...rejecting.sort().map(rejectionWarning), ...warnings];
+  return [
+    ...splitWarnings([...endpointsByCluster.values()]),
+    ...[...strangers.values()].map(strangerWarning),
+    ...rejecting.sort().map(rejectionWarning),
+    ...warnings,
+  ];
 }
 
 const strangerWarning = ({ nodeId, address }: Stranger): HealthWarning => ({
   kind: "other-cluster",
   nodeIds: [],
-  message: `${nodeId} at ${address} belongs to another cluster, and was met in the last minute`,
-  remedy: "stop that node, or correct the addresses. If clients use both clusters, this is a split brain",
+  message: `${nodeId} of another cluster was met at ${address} in the last minute`,
+  remedy: "if clients use both clusters, this is a split brain: see docs/operate/ACCIDENTS.md",
 });
 
 /** A cluster that returns after a restore lacks the tokens that were made since then. */

@@ -77,7 +77,7 @@ test("all members report a drill and raise their tokens, and a restored member d
   const metric = /^lockmgr_peers_stranger\{stranger="node-4",address="127\.0\.0\.1[:\d]*",cluster_uid="\w+"\} 1$/m;
   for (const site of production) await until("it is reported", async () => metric.test(await read(site, "/metrics")));
   assert.match(await read(first, "/v1/cluster"), /"strangers":\[\{"node_id":"node-4","address":"127\.0\.0\.1/);
-  assert.match(await health(), /warning: all nodes: node-4 at 127\.0\.0\.1[:\d]* belongs to another cluster/);
+  assert.match(await health(), /warning: node-4 of another cluster was met at 127\.0\.0\.1/);
   await until("it is logged", () => /"node-4".*"metBy":"node-2".*split brain/.test(at(nodes, 0).stdout()));
   assert.ok((await acquire(first, "later", "alice")).token > clock);
 

@@ -81,7 +81,7 @@ const restore: Action = changing(async (call, directory) => {
       ...(nodes === former.nodes
         ? []
         : [
-            "Then also bring back the former description, and this line in the lockmgr.env of each profile:",
+            "Then also bring back the former description, and this line in the lockmgr.env of each profile and of ca/clients:",
             `  mv ${shellPath(directory, copy)} ${shellPath(directory, "ca", "cluster.json")}`,
             `  LOCKMGR_ENDPOINTS=${former.nodes.map(endpointOf).join()}`,
           ]),

@@ -186,6 +186,6 @@ const checkInstructions = (
 ): string[] => [
   `A node without the new file still accepts ${revoked}. This command warns if the files of the nodes differ:`,
   `  lockmgr --profile ${shellPath(directory, manager)} health --strict`,
-  "It only compares the nodes, so it is silent if none has the file. Also try the revoked token, and expect exit code 77:",
+  "It only compares the nodes, so it is silent if none has the file. Also try the revoked token; each row must say unauthenticated:",
   `  lockmgr --profile ${shellPath(directory, manager)} --token-file FILE status`,
 ];
