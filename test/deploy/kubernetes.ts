@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { newAuthority } from "../support/certificates.ts";
+import { newAuthority, newRsaKeys } from "../support/certificates.ts";
 import { freePort } from "../support/nodes/ports.ts";
 import { patienceMs } from "../support/patience.ts";
 import { type RunResult, root, run } from "../support/run.ts";
@@ -61,7 +61,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
   const etcd = `http://127.0.0.1:${etcdPort}`;
   const token = randomUUID();
   const authority = newAuthority();
-  const { cert, key } = authority.issue({ ips: ["127.0.0.1"], isRsa: true });
+  const { cert, key } = authority.issue({ ips: ["127.0.0.1"], keys: await newRsaKeys() });
   const keyFile = file("server.key", key);
   const kubeconfig = file(
     "kubeconfig",

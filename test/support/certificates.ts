@@ -1,8 +1,9 @@
 // Certificates for tests: an authority signs any number of them, and `writeCertificates` stores them as files.
 
-import { generateKeyPairSync, sign as signBytes } from "node:crypto";
+import { generateKeyPair, generateKeyPairSync, type KeyPairKeyObjectResult, sign as signBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import forge from "node-forge";
 import type { TlsFiles } from "../../src/config/settings.ts";
 
@@ -19,8 +20,8 @@ interface Content {
   readonly ips?: readonly string[];
   readonly uris?: readonly string[];
   readonly isServerOnly?: boolean;
-  /** By default, its key is on the curve P-256, because creating an RSA key takes long. */
-  readonly isRsa?: boolean;
+  /** By default, new ones on the curve P-256. */
+  readonly keys?: KeyPairKeyObjectResult | undefined;
   /** By default, it is valid from an hour ago until in an hour. */
   readonly validFrom?: Date;
   readonly validTo?: Date;
@@ -38,6 +39,10 @@ const hourMs = 3_600_000;
 /** The types of alternative names (RFC 5280 §4.2.1.6). */
 const nameTypes = { dns: 2, uri: 6, ip: 7 } as const;
 let serial = 0;
+
+/** This can take seconds. It must not block the process, whose proxies carry the renewals of other checks. */
+export const newRsaKeys = (): Promise<KeyPairKeyObjectResult> =>
+  promisify(generateKeyPair)("rsa", { modulusLength: 2048 });
 
 export const newAuthority = (name = "authority", validTo?: Date): Authority => authorityOf(name, null, validTo);
 
@@ -72,10 +77,8 @@ function authorityOf(name: string, issuer: Issuer | null, validTo?: Date): Autho
 }
 
 /** `issuer` is null for a certificate that signs itself. */
-function sign({ name, validFrom, validTo, isRsa }: Content, extensions: object[], issuer: Issuer | null): Certificate {
-  const { publicKey, privateKey } = isRsa
-    ? generateKeyPairSync("rsa", { modulusLength: 2048 })
-    : generateKeyPairSync("ec", { namedCurve: "P-256" });
+function sign({ name, validFrom, validTo, keys }: Content, extensions: object[], issuer: Issuer | null): Certificate {
+  const { publicKey, privateKey } = keys ?? generateKeyPairSync("ec", { namedCurve: "P-256" });
   const subjectOf = (common = "") => (common === "" ? [] : [{ name: "commonName", value: common }]);
   const certificate = forge.pki.createCertificate();
   certificate.serialNumber = `01${(serial++).toString(16).padStart(8, "0")}`;

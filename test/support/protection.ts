@@ -1,6 +1,6 @@
 // A node with TLS and an access file, and two ways in which clients can prove who they are.
 
-import { createHash } from "node:crypto";
+import { createHash, type KeyPairKeyObjectResult } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newAuthority, writeCertificates } from "./certificates.ts";
@@ -11,13 +11,14 @@ type Env = Readonly<Record<string, string>>;
 export function protect(
   directory: string,
   token = "lockmgr_secret",
+  clientKeys?: KeyPairKeyObjectResult,
 ): { readonly node: Env; readonly token: Env; readonly certificate: Env } {
   const authority = newAuthority();
   const names = { ips: ["127.0.0.1"], dns: ["locks.example.com"] };
   const node = writeCertificates(join(directory, "node"), authority.issue(names), authority);
   const client = writeCertificates(
     join(directory, "client"),
-    authority.issue({ dns: ["client"], isRsa: true }),
+    authority.issue({ dns: ["client"], keys: clientKeys }),
     authority,
   );
   const tokens = [`sha256:${createHash("sha256").update(token).digest("hex")}`];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { newAuthority, writeCertificates } from "../../support/certificates.ts";
+import { newAuthority, newRsaKeys, writeCertificates } from "../../support/certificates.ts";
 import { at, until } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
@@ -31,7 +31,8 @@ test("nodes with mutual TLS grant locks, and a node joins them with its token", 
   writeFileSync(files.access, JSON.stringify(access));
   writeFileSync(files.token, `${token}\n`);
   const names = { ips: ["127.0.0.1"], dns: [serverName] };
-  const { cert, key, ca } = writeCertificates(directory, authority.issue({ ...names, isRsa: true }), authority);
+  const certificate = authority.issue({ ...names, keys: await newRsaKeys() });
+  const { cert, key, ca } = writeCertificates(directory, certificate, authority);
   const secure = { THREADS: "shared", TLS_CERT: cert, TLS_KEY: key, TLS_CA: String(ca), ACCESS_FILE: files.access };
 
   const sites = await planSites(4, directory);

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectOther } from "../../../../src/client/index.ts";
 import { secureCluster } from "../../../deploy/secure-cluster.ts";
-import { newAuthority } from "../../../support/certificates.ts";
+import { newAuthority, newRsaKeys } from "../../../support/certificates.ts";
 import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
@@ -65,7 +65,7 @@ export const connectionScenarios: readonly Scenario[] = [
     connect: null,
     run: async ({ driver, connect, hold }) => {
       const directory = temporaryDirectory();
-      const { node: env, certificate, token } = protect(directory);
+      const { node: env, certificate, token } = protect(directory, undefined, await newRsaKeys());
       const [tokenFile, secret] = [join(directory, "token"), String(token.LOCKMGR_TOKEN)];
       await withCluster({ size: 1, env }, async (cluster) => {
         const tls = { endpoints: at(cluster.sites, 0).grpc, caFile: String(token.LOCKMGR_CA) };

@@ -11,14 +11,14 @@ import type { TlsFiles } from "../../../../src/config/settings.ts";
 import { StartError } from "../../../../src/host/io-actor.ts";
 import { clientSettingNames, openCertificates } from "../../../../src/transport/security/certificates.ts";
 import { forClients, newServer, openConnection } from "../../../../src/transport/security/tls.ts";
-import { newAuthority, writeCertificates } from "../../../support/certificates.ts";
+import { newAuthority, newRsaKeys, writeCertificates } from "../../../support/certificates.ts";
 import { freshDirectory } from "../actor-context.ts";
 import { host, until } from "../streams.ts";
 
 const test = suite("transport/security certificates");
 
 const [first, second] = [newAuthority("first"), newAuthority("second")];
-const ofServer = first.issue({ ips: [host], isRsa: true });
+const ofServer = first.issue({ ips: [host], keys: await newRsaKeys() });
 const ofClient = first.issue({ name: "client" });
 
 /** A server that sends everything back, and closes with `stop`. */
