@@ -126,7 +126,7 @@ function partsOf(language: keyof typeof clients): Part[] {
   const withNodes = [...server, ...sources, "src/cli/"];
   const hasOwnChecks = language !== "typescript";
   const parts = [
-    interop(language, [language, `networks ${language}:`, `proxies ${language}`, `guards ${language}`], {
+    interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
       inputs: [...withNodes, "deploy/proxies/", "examples/", "bench/libraries/", "packages/wheel/"],
       tools: [...tools, "proxies", "stores"],
@@ -134,6 +134,14 @@ function partsOf(language: keyof typeof clients): Part[] {
     // Its node is scripted.
     {
       ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
+      isTimed: true as const,
+    },
+    {
+      ...interop(`${language}-networks`, [`networks ${language}:`], {
+        tests,
+        inputs: [...server, ...sources],
+        tools: [...tools, "proxies"],
+      }),
       isTimed: true as const,
     },
   ];

@@ -32,7 +32,7 @@ for (const [index, part] of remembered.entries()) {
 }
 
 const effects: Readonly<Record<string, readonly string[]>> = {
-  "clients/go/lock.go": ["go", "go-protocol", "go-pages", "go-released", "versions", "together"],
+  "clients/go/lock.go": ["go", "go-protocol", "go-networks", "go-pages", "go-released", "versions", "together"],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/storage/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
   "test/cli/terminal.ts": ["cli"],

@@ -11,8 +11,8 @@ import { newUser, type Rule } from "./rule.ts";
 import { startWorld } from "./world.ts";
 
 const plan: Plan = JSON.parse(process.argv[2] ?? "");
-/** Rules mostly wait, so several run at a time. But a new JVM computes for seconds while its timeouts run. */
-const concurrency = "java" in plan.drivers ? 2 : 6;
+/** Rules mostly wait, but each starts new clients, which load their code while their timeouts run. */
+const concurrency = 2;
 const world = await startWorld(plan);
 const queue = Object.entries({ ...nameRules, ...proxyRules })
   .flatMap(([name, rule]) =>
