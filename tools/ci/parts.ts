@@ -229,14 +229,6 @@ export const parts: readonly Part[] = [
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
 
-  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
-  night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
-  night("searches", [
-    "npm run explore -- --quiet --max-states 100000",
-    "npm run sim -- --seeds 30 --from 2000",
-    ...["regions", "liveness", "queues", "members", "restores", "sdk", "tickets"].map((mode) => seeds(10, mode)),
-    seeds(60, "wipes"),
-  ]),
   night(
     "releases",
     [
@@ -246,5 +238,13 @@ export const parts: readonly Part[] = [
       "npm run charts",
     ].map((command) => `RELEASES=all ${command}`),
   ),
+  night("searches", [
+    "npm run explore -- --quiet --max-states 100000",
+    "npm run sim -- --seeds 30 --from 2000",
+    ...["regions", "liveness", "queues", "members", "restores", "sdk", "tickets"].map((mode) => seeds(10, mode)),
+    seeds(60, "wipes"),
+  ]),
+  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
+  night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("containers", ["npm run containers"]),
 ];
