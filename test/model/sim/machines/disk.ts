@@ -18,7 +18,7 @@ import {
 } from "./disk-contents.ts";
 import { bring, post, type SimNode } from "./node.ts";
 import type { IoActor } from "./node-shape.ts";
-import { type Moment, schedule, scheduleIn } from "./schedule.ts";
+import { scheduleIn } from "./schedule.ts";
 
 /** How long a flush takes, in milliseconds; may be changed at any time. */
 export interface DiskPace {
@@ -66,8 +66,8 @@ export interface Disk extends DiskContents {
   speed: DiskSpeed;
   flushing: Write[];
   queued: Write[];
-  /** When the last slice or chunk will have been compressed or verified. The next one begins after it. */
-  compressedAt: Moment;
+  /** The slices and chunks to compress or verify, and the share of `flushMax` that each takes. */
+  compressing: { readonly message: Write; readonly share: number }[];
 }
 
 export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness" | "wallClock" | "electionMsMin">): Disk => ({
@@ -78,7 +78,7 @@ export const createDisk = (parts: Pick<Disk, "pace" | "random" | "witness" | "wa
   ...blank(),
 });
 
-const blank = (directory?: string) => ({ ...emptyContents(directory), flushing: [], queued: [], compressedAt: 0 });
+const blank = (directory?: string) => ({ ...emptyContents(directory), flushing: [], queued: [], compressing: [] });
 
 /** Replaces the disk by an empty one. */
 export const replaceDisk = (disk: Disk, directory = disk.directory): void => void Object.assign(disk, blank(directory));
@@ -88,6 +88,7 @@ export function loseUnflushed(disk: Disk): void {
   const group = disk.flushing;
   disk.flushing = [];
   disk.queued = [];
+  disk.compressing = [];
   disk.speed = newDiskSpeed();
   const { random } = disk;
   const whole = random.pick([0, group.length, random.below(group.length + 1)]);
@@ -135,11 +136,20 @@ function enqueue(disk: Disk, node: SimNode, message: Write): void {
  * the node took and one that it received may become durable in one flush, in either order.
  */
 function compress(disk: Disk, node: SimNode, message: Write): void {
-  const { pace, random } = disk;
-  const { timetable, epoch } = node;
-  disk.compressedAt = Math.max(disk.compressedAt, timetable.now) + random.between(0, pace.flushMax);
-  schedule(timetable, disk.compressedAt, () => {
-    if (node.epoch === epoch) enqueue(disk, node, message);
+  disk.compressing.push({ message, share: disk.random.next() });
+  if (disk.compressing.length === 1) compressFirst(disk, node);
+}
+
+/** Each takes its time at the pace that the disk has by then, so a backlog does not prolong a fault. */
+function compressFirst(disk: Disk, node: SimNode): void {
+  const [first] = disk.compressing;
+  if (first === undefined) return;
+  scheduleIn(node.timetable, Math.round(first.share * disk.pace.flushMax * 1000) / 1000, () => {
+    // The node has crashed.
+    if (disk.compressing[0] !== first) return;
+    disk.compressing.shift();
+    compressFirst(disk, node);
+    enqueue(disk, node, first.message);
   });
 }
 
