@@ -37,6 +37,14 @@ test("seed 20033 of sdk: a leader commits an entry under a change of the members
   passing("sdk", 20_033);
 });
 
+test("seed 3000 of tickets: a leader keeps the entries that a follower with a slow disk needs", () => {
+  passing("tickets", 3_000);
+});
+
+test("seed 3008 of tickets: chunks that wait for a slow disk delay no transfer after a crash", () => {
+  passing("tickets", 3_008);
+});
+
 test("seed 20422: a response to an abandoned attempt does not count for the next one", () => {
   assert.is(simulate(20_422).violation, null);
 });

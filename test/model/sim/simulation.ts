@@ -215,10 +215,12 @@ function conclude(cluster: Cluster, late: readonly Request[]): void {
     const { entries, snapshot } = diskOf(cluster, id);
     checkRetention(snapshot?.slices ?? [], plan.cluster.retention);
     const { snapshotEntries, trailingEntries } = configOf(cluster, nodeOf(cluster, id)).node;
+    // A leader keeps the entries that a slow follower still needs, until its next snapshot.
+    const kept = Math.max(trailingEntries, cluster.ledger.lagAtSnapshot.get(id) ?? 0);
     // A snapshot may wait for transfers in progress until the log is four times as long. For a new member, which needs
     // the whole log, only its size in bytes is limited.
     check(
-      plan.members !== null || plan.losses !== null || entries.length <= 4 * snapshotEntries + trailingEntries + 64,
+      plan.members !== null || plan.losses !== null || entries.length <= 4 * snapshotEntries + kept + 64,
       "a log stays bounded",
       () => `${id}: ${entries.length}`,
     );

@@ -11,6 +11,7 @@ import type {
   RaftToLease,
   RaftToLock,
   RaftToStorage,
+  StorageToRaft,
 } from "../../../../src/actors/core/messages.ts";
 import { type NodeId, type Term, term } from "../../../../src/actors/core/scalars.ts";
 import { type Beliefs, noteAnswer, noteAsked, noteCommitted, noteEnded } from "../clients/client-view.ts";
@@ -47,6 +48,8 @@ export interface Ledger {
   readonly handed: Map<NodeId, number>;
   /** The last term that each node has announced since its process started. */
   readonly terms: Map<NodeId, number>;
+  /** If a node saved its last snapshot as the leader: how many of its entries the slowest node lacked then. */
+  readonly lagAtSnapshot: Map<NodeId, number>;
   /** Called for each entry when it is first known to be committed. */
   onCommitted: ((entry: Entry, node: NodeId) => void) | null;
 }
@@ -63,6 +66,7 @@ export const createLedger = (parts: Pick<Ledger, "disks" | "electorate" | "membe
   digests: new Map(),
   handed: new Map(),
   terms: new Map(),
+  lagAtSnapshot: new Map(),
   onCommitted: null,
 });
 
@@ -89,7 +93,7 @@ export function checkersOf(ledger: Ledger): Witness {
     } else if (from === "lock") {
       if (to === "lease") noteLeases(ledger, message as LockToLease);
       else if (to === "raft") noteTable(ledger, node, message as LockToRaft);
-    }
+    } else if (from === "storage" && to === "raft") noteSnapshot(ledger, node, message as StorageToRaft);
   };
   const transmitted = (from: NodeId, to: NodeId, cargo: Cargo): void => {
     if (cargo.type === "raft") notePromise(ledger, from, to, cargo.message);
@@ -169,6 +173,13 @@ function noteWritten(ledger: Ledger, message: RaftToStorage): void {
       () => `${entry.index}/${entry.term}: ${says(former)}; ${says(entry)}`,
     );
   }
+}
+
+function noteSnapshot({ leaders, terms, disks, lagAtSnapshot }: Ledger, node: NodeId, message: StorageToRaft): void {
+  if (message.type !== "snapshotSaved") return;
+  const isLeader = leaders.get(term(terms.get(node) ?? 0)) === node;
+  const lags = [...disks.values()].map((disk) => message.position.index - lastDurable(disk).index);
+  lagAtSnapshot.set(node, isLeader ? Math.max(0, ...lags) : 0);
 }
 
 function noteHanded(ledger: Ledger, node: NodeId, message: RaftToLock): void {
