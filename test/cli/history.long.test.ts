@@ -15,10 +15,18 @@ async function lockmgr(line: string, exitCode = 0): Promise<string> {
   return stdout;
 }
 
+/** `history` asks further nodes, but a ranking comes from the first one alone. */
+const untilFirstNodeHas = (lock: string, text: string) =>
+  until(`the first node has recorded "${text}"`, async () =>
+    (await lockmgr(`history ${lock} --endpoints ${at(cluster.sites, 0).grpc}`)).includes(text),
+  );
+
 test.before(async () => {
   cluster = await startCluster({ size: 3, env: { LOCK_MAX_TIMEOUT_MS: "3600000" } });
   await lockmgr("acquire jobs/nightly --ttl 1h --owner stuck");
   for (const _ of [1, 2]) await lockmgr("run jobs/nightly -w 0 --ttl 5m --owner cron -- true", 11);
+  // If a node stops with only one of two attempts of a second in its file, the other becomes a gap.
+  await untilFirstNodeHas("jobs/nightly", "refused 2 times");
   await lockmgr("force-release jobs/nightly --reason hangs");
   for (const node of [0, 1, 2]) {
     at(cluster.nodes, node).signal("SIGTERM");
@@ -28,7 +36,7 @@ test.before(async () => {
   }
   await lockmgr("acquire jobs/other --ttl 1h --owner lasting");
   await lockmgr("run jobs/other -w 1 --ttl 5m --owner patient -- true", 11);
-  await until("the first node has caught up", async () => (await lockmgr("history jobs/other")).includes("patient"));
+  await untilFirstNodeHas("jobs/other", "patient");
 });
 test.after(() => cluster.stop());
 
@@ -51,7 +59,8 @@ test("the time before the history began is a gap", async () => {
 });
 
 test("top --since ranks by the time waited, or by the figure of --by", async () => {
-  assert.match(await lockmgr("top --since 24h"), /\njobs\/other +\w+ +1 +0\njobs\/nightly +0ms +2 +1\n/);
+  const text = await lockmgr("top --since 24h");
+  assert.match(text, /\njobs\/other +\w+ +1 +0\njobs\/nightly +0ms +2 +1\n/, text);
   const { locks, truncated } = JSON.parse(await lockmgr("top jobs/ --since 24h --by refusals --limit 1 --json"));
   assert.equal([locks, truncated], [[{ lock: "jobs/nightly", waited_ms: 0, refusals: 2, losses: 1 }], true]);
 });
