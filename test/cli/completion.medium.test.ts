@@ -52,8 +52,12 @@ for (const shell of ["zsh", "fish"]) {
     console.log(`NOT TESTED: ${shell} is not installed, so its completion script was not checked`);
   else {
     test(`${shell} can parse its script`, async () => {
-      const { status, stderr } = spawnSync(shell, ["-n"], { input: await scriptOf(shell), encoding: "utf8" });
+      // Node.js passes input through a socket, which fish 3.6 cannot read.
+      const parse = (text: string) => spawnSync(shell, ["-n", "-c", text], { encoding: "utf8" });
+      const script = await scriptOf(shell);
+      const { status, stderr } = parse(script);
       assert.equal([status, stderr], [0, ""]);
+      assert.is.not(parse(`${script}\n'`).stderr, "");
     });
   }
 }
