@@ -13,7 +13,7 @@ import { openLog } from "./logger.ts";
 import { type SupervisorMessage, spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
 import { now } from "./timers.ts";
 
-/** How long a clean stop waits for requests in progress. */
+/** How long a clean stop waits for requests in progress, and then for their records. */
 const drainMsMax = 5_000;
 /** How long an I/O actor may take to stop. */
 const stopMsMax = 10_000;
@@ -96,6 +96,7 @@ export async function runNode(options: NodeOptions): Promise<StartedNode> {
     switch (message.type) {
       case "transferSettled":
       case "drained":
+      case "flush":
         return awaited.get(message.type)?.();
       case "otherCluster":
       case "stillMember":
@@ -189,7 +190,7 @@ const discoveryMessages: Readonly<Record<Discovery["type"], string>> = {
 };
 
 /** What to call when a response arrives. */
-type AwaitedResponses = Map<"transferSettled" | "drained", () => void>;
+type AwaitedResponses = Map<"transferSettled" | "drained" | "flush", () => void>;
 
 interface Stop {
   readonly threads: Threads;
@@ -208,6 +209,9 @@ async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): 
     threads.post("gateway", { type: "drain" });
     const drained = new Promise<void>((resolve) => awaited.set("drained", resolve));
     if (!(await within(drainMsMax, drained))) log.warn("some requests were still in progress when the node stopped");
+    threads.post("lock", { type: "flush" });
+    const flushed = new Promise<void>((resolve) => awaited.set("flush", resolve));
+    if (!(await within(drainMsMax, flushed))) log.warn("flush of the history timed out");
   }
   for (const actor of ["clients", "peers", "history", "storage"] as const) {
     const stopped = await within(stopMsMax, threads.stop(actor));

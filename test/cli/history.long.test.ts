@@ -25,8 +25,6 @@ test.before(async () => {
   cluster = await startCluster({ size: 3, env: { LOCK_MAX_TIMEOUT_MS: "3600000" } });
   await lockmgr("acquire jobs/nightly --ttl 1h --owner stuck");
   for (const _ of [1, 2]) await lockmgr("run jobs/nightly -w 0 --ttl 5m --owner cron -- true", 11);
-  // If a node stops with only one of two attempts of a second in its file, the other becomes a gap.
-  await untilFirstNodeHas("jobs/nightly", "refused 2 times");
   await lockmgr("force-release jobs/nightly --reason hangs");
   for (const node of [0, 1, 2]) {
     at(cluster.nodes, node).signal("SIGTERM");

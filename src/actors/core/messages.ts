@@ -727,7 +727,7 @@ const lockToHistory = {
   },
 };
 
-// Supervisor ↔ raft, gateway.
+// Supervisor ↔ raft, gateway. Supervisor → lock → history → supervisor.
 
 /** Sent before a clean stop: transfer the leadership if this node has it. */
 const transferLeadership = { transferLeadership: {} };
@@ -741,11 +741,14 @@ const drain = { drain: {} };
 /** The response, as soon as no request is in progress. Requests that wait for a lock do not count. */
 const drained = { drained: {} };
 
+/** Sent before the history actor stops. It follows the last batch, so its return shows that the batch has arrived. */
+const flush = { flush: {} };
+
 // Channels.
 
 /** Sender → receiver → messages. Sending any other message does not compile. */
 export const channelMessages = {
-  supervisor: { raft: transferLeadership, gateway: drain },
+  supervisor: { raft: transferLeadership, gateway: drain, lock: flush },
   clients: { gateway: clientsToGateway, region: listLinks },
   gateway: {
     clients: gatewayToClients,
@@ -778,7 +781,7 @@ export const channelMessages = {
     lease: lockToLease,
     gateway: { ...lockToGateway, ...limitChanged },
     storage: lockToStorage,
-    history: lockToHistory,
+    history: { ...lockToHistory, ...flush },
   },
   lease: { raft: leaseToRaft, gateway: results },
   region: {
@@ -788,7 +791,7 @@ export const channelMessages = {
     clients: { ...regionToClients, ...links },
   },
   founding: { raft: foundingToRaft, peers: foundingToPeers, clients: ownCluster, supervisor: discoveries },
-  history: { gateway: responded },
+  history: { gateway: responded, supervisor: flush },
 };
 type Rows = typeof channelMessages;
 export type Channels = { [From in keyof Rows]: { [To in keyof Rows[From]]: KindOf<Rows[From][To]> } };

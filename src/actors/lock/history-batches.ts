@@ -1,5 +1,5 @@
 // Decides when the lock actor sends a batch to the history actor. It never waits for that actor, and an idle node sends
-// nothing. Entries whose batch was not sent before a stop are still in the log, and are recorded after the restart.
+// nothing. Entries whose batch was not sent before a crash are still in the log, and are recorded after the restart.
 
 import { type Effect, send, setTimer } from "../core/actor.ts";
 import type { CallId } from "../core/messages.ts";
@@ -33,7 +33,7 @@ export function onBatchTimeout(state: LockState): Effects {
   return sendBatch(state);
 }
 
-/** Also precedes a snapshot, whose entries are never applied again. */
+/** Also precedes a snapshot, whose entries are never applied again, and a clean stop. */
 export const sendBatch = ({ recorder, table }: LockState): Effects =>
   recorder === null || recorder.since === null
     ? []

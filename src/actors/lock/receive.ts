@@ -107,6 +107,8 @@ function handle(state: LockState, message: LockMessage, slice: Slice): Effects {
       return serveWatch(state.watching, state.table, message);
     case "timeout":
       return message.timer === "history" ? onBatchTimeout(state) : nextWatchTurn(state.watching, state.table);
+    case "flush":
+      return [...sendBatch(state), send("history", message)];
     case "backUp":
       return backUp(state, message);
     case "continueWatch":

@@ -86,6 +86,7 @@ export class HistoryActor implements IoActor<"history"> {
 
   readonly receive = (message: IoMessage<"history">): void => {
     if (message.type === "record") this.#onBatch(message.batch);
+    else if (message.type === "flush") this.#context.post("supervisor", message);
     else if (message.type === "leaderLimit") this.#leaderLimit = message.reason;
     else if (message.type === "contact") {
       this.#contact = message;

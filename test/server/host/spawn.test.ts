@@ -79,9 +79,11 @@ test("the main thread keeps only the ends of the supervisor's channels", () => {
   assert.equal(joined.own.map(name), [
     "supervisor → raft",
     "supervisor → gateway",
+    "supervisor → lock",
     "gateway → supervisor",
     "raft → supervisor",
     "founding → supervisor",
+    "history → supervisor",
   ]);
   closeAll(joined);
 });

@@ -91,8 +91,16 @@ test("a clean stop transfers the leadership, drains, stops the I/O actors in ord
   node.process.kill("SIGTERM");
   assert.equal(await node.end, { code: 0, errors: "" });
   assert.equal(
-    plain(node).filter((line) => / (stops|over|drains)$/.test(line)),
-    ["raft hands over", "gateway drains", "clients stops", "peers stops", "history stops", "storage stops"],
+    plain(node).filter((line) => / (stops|over|drains|flushes)$/.test(line)),
+    [
+      "raft hands over",
+      "gateway drains",
+      "history flushes",
+      "clients stops",
+      "peers stops",
+      "history stops",
+      "storage stops",
+    ],
   );
   assert.equal(timeouts(node), []);
   assert.equal(logged(node, fatal), []);
@@ -105,6 +113,15 @@ test("a clean stop warns about a transfer that does not end, and goes on", async
   assert.is((await node.end).code, 0);
   assert.is(timeouts(node)[0], "leadership transfer timed out");
   assert.ok(node.lines.includes("gateway drains"));
+});
+
+test("a clean stop warns about records that do not reach the history, and goes on", async () => {
+  const node = startToy("flush never ends");
+  await node.prints("serving");
+  node.process.kill("SIGTERM");
+  assert.is((await node.end).code, 0);
+  assert.equal(timeouts(node), ["flush of the history timed out"]);
+  assert.ok(node.lines.includes("storage stops"));
 });
 
 for (const [signal, code] of [

@@ -131,6 +131,7 @@ serveThread({
         // Wait until the other thread hangs. Otherwise it would be ended before.
         while (toy === "broken while others hang" && !existsSync(process.env.TOY_HANGS ?? "")) pause(10);
         if (toy?.startsWith("broken")) throw new InvariantError("entries are applied once, in order");
+        if (message.type === "flush") return toy === "flush never ends" ? [] : [send("history", message)];
         if (message.type !== "count") return [];
         const counts = { leases: 0, locks: 0, fencingCounter: fencingToken(42) };
         return [send("gateway", { type: "counted", call: message.call, counts })];
@@ -155,6 +156,13 @@ serveThread({
       ],
       inspect: () => ({}),
     }),
-  history: async () => ioActor<"history">(async () => idleActor("history")),
+  history: async () =>
+    ioActor<"history">(async ({ post }) => ({
+      ...idleActor<"history">("history"),
+      receive: () => {
+        print("history flushes");
+        post("supervisor", { type: "flush" });
+      },
+    })),
   region: async () => pureActor<"region", null>({ start: () => null, receive: () => [], inspect: () => ({}) }),
 });

@@ -76,6 +76,7 @@ async function start(dataDir = freshDirectory(), applied = 0) {
   };
   return {
     actor,
+    context,
     dataDir,
     ask,
     path: historyPathIn(dataDir),
@@ -259,5 +260,11 @@ for (const [name, others, bytes, room] of [
     assert.is(historyRoomOf({ blocks: 1_000, bfree: free, bavail: free, bsize: 1 }, { bytes, bytesMax: 256 }), room);
   });
 }
+
+test("the flush of a clean stop returns to the supervisor", async () => {
+  const { actor, context } = await start();
+  actor.receive({ type: "flush" });
+  assert.equal(await context.message("supervisor", "flush"), { type: "flush" });
+});
 
 test.run();

@@ -158,6 +158,16 @@ scenario("a sum of which a part is stored becomes a gap, and is not counted twic
   assert.equal(next.lines(), ["x anna 10-", "x bert 11-11 refused 1x holder anna 1", "away 11-11.5"]);
 });
 
+scenario("a clean stop stores the rest of a sum", (node, restart) => {
+  node.write(11, tryX);
+  node.flush();
+  node.write(11.5, tryX);
+  node.receive({ type: "flush" });
+  const next = restart();
+  next.replay(node.log);
+  assert.equal(next.lines(), ["x anna 10-", "x bert 11-11.5 refused 2x holder anna 1"]);
+});
+
 scenario("a restart from the node's own snapshot leaves no gap", (node, restart) => {
   node.write(20, releaseAll(1, 1));
   node.receive({ type: "takeSnapshot" });
