@@ -97,9 +97,10 @@ test("a queue keeps its order, and a watch delivers every event once, while ever
       served,
       Array.from({ length: 30 }, (_, task) => task),
     );
-    assert.equal(
-      tokens,
-      Array.from({ length: 30 }, (_, task) => lastToken + 1 + task),
+    // Tokens jump at every election, and one can follow the last grant of the watched lock.
+    assert.ok(
+      tokens.every((token, task) => token > (tokens[task - 1] ?? lastToken)),
+      `the tokens grow from ${lastToken}: ${tokens.join(", ")}`,
     );
     assert.equal([(await client.check("a")).holders, await client.waiters("a")], [[], []]);
   }));
