@@ -16,6 +16,7 @@ export const releases = {
   a8c864a7: "a8c864a7af1f9661a1a58470a45e65b7c29119d6",
   cfb76f88: "cfb76f88f90e15a18f1c1dd037dd80b52369aa28",
   "05462bb5": "05462bb545f1fa615ad090e51e4c466a483bb11b",
+  c571f2e0: "c571f2e0a73c95d051e4337eb890546f95aa5791",
 } as const;
 export type Release = keyof typeof releases;
 

@@ -147,6 +147,7 @@ const unreachable: Readonly<Record<string, readonly string[]>> = {
   a8c864a7: ["IO_THREADS=8"],
   cfb76f88: ["IO_THREADS=8"],
   "05462bb5": ["IO_THREADS=8"],
+  c571f2e0: ["IO_THREADS=8"],
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 

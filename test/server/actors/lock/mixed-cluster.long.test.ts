@@ -38,6 +38,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   a8c864a7: ["rules/apply", "rules/apply-context", "table/table"],
   cfb76f88: ["rules/apply", "rules/apply-context", "table/table"],
   "05462bb5": ["rules/apply", "rules/apply-context", "table/table"],
+  c571f2e0: ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
