@@ -48,7 +48,15 @@ export interface Workers {
   readonly workers?: { readonly name: string; readonly count: number };
 }
 
-export interface LockFields extends ModeFields, Workers {
+export interface Enclosed {
+  /**
+   * The id of a `lock` or `campaign` command, which may have ended since. The request names its lock as the enclosing
+   * one (N5). Without `inside`, it is made by a thread or task that is outside every block.
+   */
+  readonly within?: number;
+}
+
+export interface LockFields extends ModeFields, Workers, Enclosed {
   /** A name has the mode of the command. If there is an object, which has its own mode, the command has none. */
   readonly names: readonly (string | ({ readonly name: string } & ModeFields))[];
   /** 0: do not wait. */
@@ -77,7 +85,7 @@ export interface LockFields extends ModeFields, Workers {
   readonly ticket?: string;
 }
 
-export interface CampaignFields extends Workers {
+export interface CampaignFields extends Workers, Enclosed {
   readonly name: string;
   readonly value?: string;
   /** 0: do not wait. */

@@ -24,6 +24,7 @@ import type {
   CampaignFields,
   Command,
   ConnectFields,
+  Enclosed,
   LockFields,
   ModeFields,
   Response,
@@ -92,7 +93,7 @@ async function execute(id: number, command: Command): Promise<Response> {
       return inBlock(command.inside, () => enter(id, fields as LockFields));
     case "detach": {
       const { op: _op, names, forMs, inside, ...rest } = command;
-      const options: object = { ...withMode(rest), signal: cancellable(id) };
+      const options: object = { ...withMode(rest), ...enclosed(rest), signal: cancellable(id) };
       return { ticket: await inBlock(inside, () => acquireTicket(client, wantedOf(names), forMs, options)) };
     }
     case "releaseTicket":
@@ -168,6 +169,8 @@ function cancellable(id: number): AbortSignal {
 }
 
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
+const enclosed = ({ within }: Enclosed) =>
+  within !== undefined && { within: leaderships.get(within) ?? blockOf({ lock: within }).lock };
 const wantedOf = (names: LockFields["names"]) =>
   names.map((name) => (typeof name === "string" ? name : withMode(name))) as Wanted[];
 
@@ -209,7 +212,7 @@ function enter(
   { names, nested, workers, hasBrokenCallbacks, isPlain, inside: _, ...fields }: LockFields,
 ): Promise<Response> {
   const wanted = wantedOf(names);
-  const options = { ...withMode(fields), signal: cancellable(id) };
+  const options = { ...withMode(fields), ...enclosed(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
     const stay = ({ token, signal, lock }: Held) =>
       new Promise<void>((resolve) => {
@@ -237,7 +240,8 @@ function enter(
 }
 
 async function campaign(id: number, { name, workers, ...fields }: CampaignFields): Promise<Response> {
-  const leadership = await client.elect(name, { ...fields, signal: cancellable(id) });
+  const options: object = { ...fields, ...enclosed(fields), signal: cancellable(id) };
+  const leadership = await client.elect(name, options);
   leaderships.set(id, leadership);
   asked.set(id, new Promise((tell) => leadership.lock.on("yield", tell)));
   if (workers !== undefined) await work(workers);

@@ -37,7 +37,7 @@ type command struct {
 	Ms, ForMs                                 int
 	LockDelayMs, HoldAtLeastMs                *int
 	Reentrant                                 *bool
-	WaitMs, Inside                            *int
+	WaitMs, Inside, Within                    *int
 	HoldAtMostMs, CloseTimeoutMs              *int
 	Metadata                                  any
 	IsLazy, IsPlain, WithMessage              bool
@@ -122,7 +122,11 @@ func main() {
 			log.Fatal(err)
 		}
 		parent := context.Background()
-		if c.Inside != nil {
+		if c.Within != nil {
+			outer, _ := blocks.Load(*c.Within)
+			parent = context.WithoutCancel(outer.(block).ctx)
+			c.Reentrant = cmp.Or(c.Reentrant, new(true))
+		} else if c.Inside != nil {
 			outer, _ := blocks.Load(*c.Inside)
 			parent = outer.(block).ctx
 		}

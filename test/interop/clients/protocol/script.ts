@@ -8,9 +8,18 @@ import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../../support/nodes/cluster.ts";
 import { type Call, ScriptedNode, type Stream } from "../../../support/scripted-node/node.ts";
 import { noLeader } from "../../../support/scripted-node/table.ts";
-import type { Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
+import type { CampaignFields, Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
 import type { Loan } from "../reuse.ts";
-import { expect, patient, type Reader, type Request, startReader, startRequest } from "../scenario.ts";
+import {
+  type Candidate,
+  expect,
+  patient,
+  type Reader,
+  type Request,
+  startCampaign,
+  startReader,
+  startRequest,
+} from "../scenario.ts";
 
 export interface Script {
   /** Begins with the number of a rule in PROTOCOL.md. */
@@ -33,6 +42,7 @@ export interface Context {
   readonly request: (name: string, fields?: Partial<LockFields>) => Claim;
   /** Requests a lock, and waits for the grant. */
   readonly hold: (name: string, fields?: Partial<LockFields>) => Promise<Claim>;
+  readonly campaign: (name: string, fields?: Partial<CampaignFields>) => Candidate;
   /** Acquires a lock detached, for an hour. */
   readonly detach: (name: string, fields?: Partial<LockFields>) => ReturnType<Driver["send"]>;
   /** How many the client has reported since it has connected. */
@@ -160,6 +170,7 @@ function newContext(node: ScriptedNode, driver: Driver, startedAt: number): Cont
       await claim.token();
       return claim;
     },
+    campaign: (name, fields) => startCampaign(driver, { name, ...fields }),
     detach: (name, fields) => driver.send({ op: "detach", names: [name], forMs: 3_600_000, ...fields }),
     watch: () => startReader(driver, { op: "watch", prefix: "a" }),
     renewal: async () => {

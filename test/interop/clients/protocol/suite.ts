@@ -17,6 +17,7 @@ import { moveScripts } from "./scripts/moves.ts";
 import { reentranceScripts } from "./scripts/reentrance.ts";
 import { requestScripts } from "./scripts/requests.ts";
 import { watchScripts } from "./scripts/watches.ts";
+import { withinScripts } from "./scripts/within.ts";
 
 export const scripts: readonly Script[] = [
   ...connectionScripts,
@@ -31,6 +32,7 @@ export const scripts: readonly Script[] = [
   ...lockScripts,
   ...handOverScripts,
   ...reentranceScripts,
+  ...withinScripts,
 ];
 
 /** Scripts mostly wait. */
