@@ -24,6 +24,8 @@ import {
 export interface Script {
   /** Begins with the number of a rule in PROTOCOL.md. */
   readonly rule: string;
+  /** A client whose language cannot get into this situation. */
+  readonly notFor?: "go";
   /** The number of endpoints. Default: 1. */
   readonly routes?: number;
   /** The client is connected with these options before `run`. With null, the script connects it. */

@@ -85,7 +85,7 @@ export async function runProtocol(report: Report, word: string): Promise<void> {
     .map(([name, { driver }]) => ({
       name,
       driver,
-      own: scripts.filter(({ rule }) => `${name}: ${rule}`.includes(word)),
+      own: scripts.filter(({ rule, notFor }) => name !== notFor && `${name}: ${rule}`.includes(word)),
     }))
     .filter(({ own }) => own.length > 0);
   if (chosen.length === 0) throw new Error(`no rule of the protocol contains "${word}"`);

@@ -61,16 +61,32 @@ export const withinScripts: readonly Script[] = [
     },
   },
   {
-    rule: "N5 a request enters a lock around the named one, however that was nested",
+    rule: "N5 a request enters a lock that the named one was requested within",
     run: async ({ hold }) => {
       const outer = await hold("a");
-      for (const fields of [{ within: outer.id }, { within: outer.id, isPlain: true }, { inside: outer.id }]) {
-        const middle = await hold("b", fields);
+      for (const isPlain of [false, true]) {
+        const middle = await hold("b", { within: outer.id, isPlain });
         const inner = await hold("a", { within: middle.id });
-        assert.equal(await inner.token(), 1, JSON.stringify(fields));
+        assert.equal(await inner.token(), 1);
         await unlock(inner, middle);
       }
       await unlock(outer);
+    },
+  },
+  {
+    rule: "N5 a lock that only the context has put around the named one is nested in, but never entered",
+    // Its context is explicit.
+    notFor: "go",
+    connect: { reentrant: true },
+    run: async ({ node, hold }) => {
+      const foreign = await hold("x");
+      // A queue runs an unrelated job in that block.
+      const job = await hold("b", { inside: foreign.id });
+      const step = await hold("c", { within: job.id });
+      for (const { id } of [job, step]) await unlock(await hold("x", { within: id }));
+      await unlock(job);
+      await unlock(await hold("x", { within: step.id }), step, foreign);
+      assert.deepEqual(nesting(node), ["x", "b in x", "c in b in x", "x in b in x", "x in c in b in x", "x in c in x"]);
     },
   },
   {
