@@ -80,7 +80,11 @@ def lock_options(command: Json) -> Json:
         logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
     known = "shared limit permits wait priority lock_delay hold_at_least hold_at_most metadata wait_for_release"
-    return {"names": names, **options(command, f"{known} reentrant ticket")}
+    return {"names": names, **options(command, f"{known} reentrant ticket within")}
+
+
+def campaign_options(command: Json) -> Json:
+    return options(command, "name value wait hold_at_most within")
 
 
 def watch_options(command: Json) -> Json:
@@ -180,6 +184,8 @@ class Threads:
 
     def execute(self, command: Json) -> Json:
         number = command["id"]
+        if "within" in command:
+            command["within"] = self.locks[command["within"]]
         match command["op"]:
             case "connect" if command.get("isLazy"):
                 self.client = lockmgr.create_client(**connect_options(command))
@@ -227,8 +233,7 @@ class Threads:
             case "asked":
                 return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
-                given = options(command, "name value wait hold_at_most")
-                self.locks[number] = self.client.campaign(cancel=self.cancels[number], **given)
+                self.locks[number] = self.client.campaign(cancel=self.cancels[number], **campaign_options(command))
                 self.run_workers(command)
                 return {"token": self.locks[number].token}
             case "proclaim":
@@ -309,6 +314,8 @@ class Tasks:
 
     async def execute(self, command: Json) -> Json:
         number = command["id"]
+        if "within" in command:
+            command["within"] = self.locks[command["within"]]
         match command["op"]:
             case "connect" if command.get("isLazy"):
                 self.client = lockmgr.create_async_client(**connect_options(command))
@@ -356,7 +363,7 @@ class Tasks:
             case "asked":
                 return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
-                self.locks[number] = await self.client.campaign(**options(command, "name value wait hold_at_most"))
+                self.locks[number] = await self.client.campaign(**campaign_options(command))
                 await self.run_workers(command)
                 return {"token": self.locks[number].token}
             case "proclaim":

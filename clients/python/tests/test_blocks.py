@@ -1,13 +1,16 @@
-"""Which `with` blocks count for deadlocks and re-entrance, and hand-over. Needs the same node as `test_client`."""
+"""Which locks enclose a request, for deadlocks and re-entrance, and hand-over. Needs the node of `test_client`."""
 
 import asyncio
+import gc
 import os
+import weakref
+from collections.abc import Generator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
-from threading import Event
+from contextlib import ExitStack, closing
+from threading import Barrier, Event
 from typing import Any
 from unittest import IsolatedAsyncioTestCase
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 from test_client import ENDPOINTS, LONG_TTL, PATIENCE, Case, until
 
@@ -56,7 +59,7 @@ class Reentrance(Case):
             with client.lock(self.name, reentrant=True) as inner:
                 self.assertGreater(inner.token, outer.token)
         with self.raises("LOST"), client.lock(self.name, hold_at_most=PATIENCE) as outer:
-            with patch("lockmgr._lock.now", return_value=float("inf")):
+            with patch("lockmgr._link.now", return_value=float("inf")):
                 self.assertTrue(outer.lost)
             with client.lock(f"{self.name}/other"), self.raises("LOST", "hold_at_most"):
                 client.try_acquire(self.name, reentrant=True)
@@ -92,6 +95,182 @@ class Reentrance(Case):
                 os.wait()
         """)
         self.assertEqual(self.program.communicate(timeout=PATIENCE)[0], "None\n")
+
+
+class Within(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.client, self.other = self.connect(), f"{self.name}/other"
+
+    def test_the_workers_of_a_pool_enter_together_and_take_turns_at_another_lock(self) -> None:
+        def work(is_named: bool) -> tuple[int, int]:
+            with self.client.lock(self.other, within=outer, wait=PATIENCE) as entry:
+                together.wait(PATIENCE)
+                with self.client.lock(self.name, within=entry if is_named else None) as inner:
+                    if not waited.is_set():
+                        until(lambda: self.waiters() == 3)
+                        waited.set()
+                    with self.client.lock(self.other, within=inner, wait=0) as again:
+                        return again.token, inner.token
+
+        together, waited = Barrier(4), Event()
+        with ThreadPoolExecutor(4) as pool, self.client.lock(self.other) as outer:
+            entered, taken = zip(*pool.map(work, [True, False] * 2), strict=True)
+        self.assertEqual((set(entered), len(set(taken))), ({outer.token}, 4))
+
+    def test_a_generator_that_is_suspended_in_a_block_on_the_thread_of_a_pool_encloses_no_other_job(self) -> None:
+        def rows() -> Generator[int, None, None]:
+            with self.client.lock(self.name) as lock:
+                yield lock.token
+
+        def job(own: lockmgr.Lock) -> None:
+            with self.raises("DEADLOCK", "suspended generator.*`context`.*`within=lock`"):
+                self.client.acquire(self.name, wait=PATIENCE)
+            with self.client.lock(self.name, reentrant=True) as foreign:
+                self.assertEqual(foreign.token, token)
+            self.assertIsNone(self.client.try_acquire(self.name, within=ended, reentrant=True))
+            with self.client.lock(f"{self.other}/step", within=own):
+                self.assertIsNone(self.client.try_acquire(self.name, reentrant=True))
+                with self.client.lock(self.other, reentrant=True, wait=0) as entry:
+                    self.assertEqual(entry.token, own.token)
+            with self.client.lock(self.name, within=own, reentrant=True) as lock:
+                self.assertGreater(lock.token, token)
+
+        with self.client.lock(self.other) as ended:
+            pass
+        with ThreadPoolExecutor(1) as pool, closing(rows()) as reader, self.client.lock(self.other) as own:
+            token = pool.submit(next, reader).result()
+            done = pool.submit(job, own)
+            until(lambda: done.done() or self.waiters() == 1)
+            reader.close()
+            done.result()
+
+    def test_a_cycle_is_a_deadlock_at_every_depth_and_its_message_does_not_blame_the_thread(self) -> None:
+        lock = self.client.acquire(self.name)
+        for depth in range(67):
+            with self.assertRaises(lockmgr.DeadlockError) as caught:
+                self.client.acquire(self.name, within=lock, reentrant=False, wait=PATIENCE)
+            self.assertNotIn("thread", caught.exception.message)
+            with self.client.lock(f"{self.other}/step", within=lock), self.raises("DEADLOCK"):
+                self.client.acquire(self.name, wait=PATIENCE)
+            lock = self.client.acquire(f"{self.other}/{depth}", within=lock)
+
+    def test_a_named_task_enters_only_the_locks_of_that_name(self) -> None:
+        with self.client.acquire(self.name, context="job") as outer:
+            self.assertIsNone(self.client.try_acquire(self.name, within=outer, context="another job"))
+            with self.client.lock(self.name, within=outer, context="job", wait=0) as entry:
+                self.assertEqual(entry.token, outer.token)
+
+    def test_a_lock_that_ends_during_the_request_leaves_an_ordinary_request(self) -> None:
+        def release_first(*arguments: Any) -> Entry:
+            outer.release()
+            return Entry(*arguments)
+
+        outer = self.client.acquire(self.name)
+        self.client.acquire(self.name, within=outer)
+        with patch("lockmgr._request.Entry", release_first), self.raises("WAIT_TIMEOUT"):
+            self.client.acquire(self.name, within=outer, wait=0.01)
+
+    def test_a_lock_stays_lost_after_the_end_of_its_keeper_and_in_a_fork(self) -> None:
+        self.start("""
+            def enter():
+                try:
+                    client.try_acquire(name, within=lock)
+                except lockmgr.LockError as error:
+                    print(error.code)
+
+            lock = client.acquire(name)
+            if os.fork() == 0:
+                enter()
+                client.close()
+                os._exit(0)
+            os.wait()
+            client._link._process.kill()
+            lock.wait_lost()
+            enter()
+            enter()
+        """)
+        self.assertEqual(self.program.communicate(timeout=PATIENCE)[0], "LOST\n" * 3)
+
+    def test_a_close_in_a_worker_does_not_wait_for_the_block_that_it_is_within(self) -> None:
+        def work() -> None:
+            with self.raises("LOST"), client.lock(self.other, within=outer):
+                client.close()
+
+        client = lockmgr.create_client(ENDPOINTS, ttl=LONG_TTL, request_timeout=PATIENCE, close_timeout=LONG_TTL)
+        with ThreadPoolExecutor(1) as pool, self.raises("LOST"), client.lock(self.name) as outer:
+            pool.submit(work).result(PATIENCE)
+            self.assertTrue(self.is_held())
+        self.assertFalse(self.is_held())
+
+    def test_hand_over_hand_locking_does_not_keep_its_released_locks(self) -> None:
+        lock = self.client.acquire(self.name)
+        first = weakref.ref(lock._entry)
+        for step in range(3):
+            previous, lock = lock, self.client.acquire(f"{self.other}/{step}", within=lock)
+            previous.release()
+        gc.collect()
+        self.assertIsNone(first())
+
+    def test_only_a_lock_of_the_same_client_is_valid(self) -> None:
+        values: list[tuple[Any, str]] = [
+            (self.connect().acquire(self.name), "belongs to another client"),
+            (self.client.lock(self.name), "must be a lock of lockmgr.* not Locking"),
+            (self.name, "must be a lock of lockmgr.* not str"),
+        ]
+        for value, text in values:
+            for take in (self.client.acquire, self.client.campaign):
+                with self.raises("INVALID", text):
+                    take(self.other, within=value)
+
+
+class WithinTasks(Case, IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        client = lockmgr.create_async_client(ENDPOINTS, ttl=LONG_TTL, request_timeout=PATIENCE)
+        self.client = await self.enterAsyncContext(client)
+
+    async def test_the_tasks_of_gather_and_wait_for_enter_and_take_turns_at_another_lock(self) -> None:
+        count = 0
+
+        async def work() -> int:
+            nonlocal count
+            async with self.client.lock(self.name, within=outer) as entry, self.client.lock(f"{self.name}/count"):
+                before = count
+                await self.client.check(self.name)
+                count = before + 1
+                return entry.token
+
+        async with asyncio.timeout(PATIENCE), self.client.lock(self.name) as outer:
+            tokens = await asyncio.gather(*(work() for _ in range(10)), asyncio.wait_for(work(), PATIENCE))
+            with self.raises("DEADLOCK"):
+                await asyncio.wait_for(self.client.acquire(self.name, within=outer, reentrant=False), PATIENCE)
+        self.assertEqual((set(tokens), count, self.is_held()), ({outer.token}, 11, False))
+
+    async def test_an_entry_wakes_only_its_own_waiters_and_sees_an_earlier_request_to_yield(self) -> None:
+        async with self.client.lock(self.name) as outer:
+            outer._entry.ended.add_waker(wake := Mock())
+            self.http(":yield", b'{"reason": "test", "graceMs": 300000}')
+            asked = await outer.wait_yield_asked(PATIENCE)
+            entry = await self.client.acquire(self.name, within=outer)
+            self.assertEqual(await asyncio.wait_for(entry.wait_yield_asked(), PATIENCE), asked)
+            await entry.release()
+            wake.assert_not_called()
+
+    async def test_a_decorated_task_within_a_leadership_outlives_it_and_is_cancelled_by_a_loss(self) -> None:
+        entered = asyncio.Event()
+        async with self.client.campaign(self.name) as leadership:
+
+            @self.client.lock(self.name, within=leadership)
+            async def work() -> None:
+                entered.set()
+                await asyncio.Future()
+
+            worker = asyncio.create_task(work())
+            await asyncio.wait_for(entered.wait(), PATIENCE)
+        self.assertIsNone(await self.client.try_acquire(self.name, within=leadership))
+        self.http(":forceRelease", b'{"reason": "test"}')
+        with self.raises("LOST"):
+            await worker
 
 
 class Tasks(Case, IsolatedAsyncioTestCase):

@@ -185,7 +185,7 @@ class LongestHolds(Case, unittest.IsolatedAsyncioTestCase):
 
         task = asyncio.create_task(job())
         await inside.wait()
-        with patch("lockmgr._lock.now", lambda: now() + PATIENCE):
+        with patch("lockmgr._link.now", lambda: now() + PATIENCE):
             await asyncio.to_thread(until, lambda: task.cancelling() or task.done())
         await asyncio.sleep(0.1)
         self.assertEqual((task.done(), self.is_held()), (False, True))
@@ -197,12 +197,12 @@ class LongestHolds(Case, unittest.IsolatedAsyncioTestCase):
         lock = self.connect(ttl=3 * LONG_TTL).acquire(self.name, hold_at_most=PATIENCE)
         self.assertEqual(lock.state, "held")
         self.assertLessEqual(lock.remaining, PATIENCE)
-        with patch("lockmgr._lock.now", return_value=now() + PATIENCE), self.raises("LOST", r"hold_at_most \(150s\)"):
+        with patch("lockmgr._link.now", return_value=now() + PATIENCE), self.raises("LOST", r"hold_at_most \(150s\)"):
             lock.raise_if_lost()
 
     def test_a_hold_that_ends_before_the_program_sees_the_grant_is_not_requested_again(self) -> None:
         client = self.connect()
-        with patch("lockmgr._lock.now", lambda: now() + 1), self.raises("LOST", "hold_at_most"):
+        with patch("lockmgr._link.now", lambda: now() + 1), self.raises("LOST", "hold_at_most"):
             with client.lock(self.name, hold_at_most=0.001):
                 self.fail("the block runs after the loss")
 

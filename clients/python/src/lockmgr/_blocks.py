@@ -1,4 +1,4 @@
-"""Knows the `with` blocks around a request, for deadlocks with their locks, and for re-entrance."""
+"""Decides which locks a request is inside: the one that it names with `within`, or the `with` blocks of its task."""
 
 import asyncio
 import itertools
@@ -6,33 +6,30 @@ import os
 import threading
 from collections.abc import Iterator
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ._green import current_greenlet
-
-if TYPE_CHECKING:
-    from ._lock import BaseLock
+from ._link import Entry, Party
+from ._options import Settings
 
 _PARTIES_MAX = 64
 """The limit of `within` in a request."""
 
 
-class Party(NamedTuple):
-    """On whose behalf a lock was requested."""
+class Place(NamedTuple):
+    """Where a request stands among the locks of the program."""
 
-    client: int
-    """The `id` of the settings of the client, which live as long as its locks."""
-    context: str
-    task: object
-    """The task that may have other requests with this context. None if the context belongs to this grant alone."""
-    is_block: bool
-    """Whether it was requested for a block, as by `lock`. Otherwise the program may pass it to another task."""
+    party: Party
+    parties: list[dict[str, Any]]
+    """Those that it is nested in, as the service gets them."""
+    outer: dict[Entry, Party]
+    """The enclosing locks of all clients, the innermost first, also lost ones. For each, the party of a new entry."""
 
 
 class _Block(NamedTuple):
     task: object
-    lock: "BaseLock"
-    party: Party
+    entry: Entry
+    shares_context: bool
 
 
 _blocks: ContextVar[tuple[_Block, ...]] = ContextVar("lockmgr", default=())
@@ -47,47 +44,65 @@ def current_task() -> object:
         return threading.current_thread() if greenlet is None else greenlet
 
 
-def enter(lock: "BaseLock") -> None:
-    """Notes that the current task is in a block with this lock, until the lock ends."""
-    task, party = current_task(), lock._entry.party
+def enter(entry: Entry) -> None:
+    """Notes that the current task is in a block with this entry, until the entry ends."""
+    task, party = current_task(), entry.party
     # A worker does not block the other locks of the task that has passed this one to it.
     if party.task is None or party.task is task:
         # The variable is never reset, because frameworks leave a block in another thread than they entered it.
-        _blocks.set((*(block for block in _blocks.get() if block.lock._entry.is_open), _Block(task, lock, party)))
+        kept = (block for block in _blocks.get() if block.entry.is_open)
+        _blocks.set((*kept, _Block(task, entry, party.shares_context)))
 
 
-def place_request(client: int, named: str | None, *, is_block: bool) -> tuple[Party, list[dict[str, Any]]]:
-    """Returns the party of a new request of the current task, and the parties that it is nested in.
+def place_within(lock: Entry, client: Settings, named: str | None, *, is_block: bool) -> Place:
+    """Takes nothing from the blocks of the current task, which may belong to another job."""
+    chain = [entry for entry in lock.chain() if named in (None, entry.party.context)]
+    parties = [] if named is not None else _parties_of(chain, client)
+    context = _new_context() if named is None else named
+    if len(parties) > _PARTIES_MAX:
+        context = parties.pop(0)["context"]  # So the service still sees a cycle through each of the others.
+    task = current_task() if is_block or named is not None else None
+    party = Party(context, task, is_block, shares_context=is_block, has_within=True)
+    # Workers that have entered one grant must not share its context, or they could not wait for each other.
+    outer = {entry: party._replace(context=entry.party.context, task=None, shares_context=False) for entry in chain}
+    return Place(party, parties[:_PARTIES_MAX], outer)
 
-    It shares the context of the innermost `lock` block. In other blocks it is only nested: a leader may acquire permit
-    after permit for its workers, which would be a deadlock within one context.
+
+def place_in_task(client: Settings, named: str | None, *, is_block: bool) -> Place:
+    """A request shares the context of the innermost `lock` block of its task. In other blocks it is only nested.
+
+    A leader may acquire permit after permit for its workers, which would be a deadlock within one context.
     """
-    task = current_task()
-    if named is not None:
-        return Party(client, named, task, is_block), []
-    context = None
-    within: list[dict[str, Any]] = []
-    for _, lock, party in reversed(_blocks_of(task)):
-        if party.is_block:
-            context = party.context if context is None else context
-        elif party.client == client and (outer := {"lease_id": lock.lease_id, "context": party.context}) not in within:
-            within.append(outer)
+    task, blocks = current_task(), list(_open_blocks())
+    # A new asyncio task inherits the variable, but runs in parallel to its creator and its siblings.
+    own = [block for block in blocks if block.task is task and block.entry.remaining] if named is None else []
+    context = next((block.entry.party.context for block in own if block.shares_context), named)
     owner = task if is_block or context is not None else None
-    return Party(client, _new_context() if context is None else context, owner, is_block), within[:_PARTIES_MAX]
+    party = Party(_new_context() if context is None else context, owner, is_block, shares_context=is_block)
+    outer: dict[Entry, Party] = {}
+    for block_task, entry, shares_context in blocks:
+        is_nested = block_task is task and named is None and not (shares_context and entry.remaining)
+        if (is_nested or entry.party.context == party.context) and entry.call.link.is_ours:
+            holder = None if entry.party.task is None else task
+            outer.setdefault(entry, Party(entry.party.context, holder, is_block, shares_context and is_block))
+    nested_in = [block.entry for block in own if not block.shares_context and block.entry.party.context != context]
+    return Place(party, _parties_of(nested_in, client)[:_PARTIES_MAX], outer)
 
 
-def enclosing_locks(request: Party, *, is_named: bool) -> Iterator["BaseLock"]:
-    """The locks that a request would deadlock with, from the inside, and those that it would if they were not lost."""
-    for task, lock, party in reversed(_blocks.get()):
-        if party.client == request.client and lock._entry.is_open and lock._call.link.is_ours:
-            is_nested = task is current_task() and not is_named and (not party.is_block or lock.lost)
-            if is_nested or party.context == request.context:
-                yield lock
+def _open_blocks() -> Iterator[_Block]:
+    """The innermost first. Around a block with `within` are the locks that it has named, and no other blocks."""
+    for block in reversed(_blocks.get()):
+        if block.entry.is_open:
+            yield block
+            if block.entry.party.has_within:
+                yield from (_Block(block.task, entry, False) for entry in block.entry.chain()[1:])
+                return
 
 
-def _blocks_of(task: object) -> list[_Block]:
-    """A new asyncio task inherits the variable, but runs in parallel to its creator and its siblings."""
-    return [block for block in _blocks.get() if block.task is task and block.lock.remaining]
+def _parties_of(entries: list[Entry], client: Settings) -> list[dict[str, Any]]:
+    held = (entry for entry in entries if entry.call.link.settings is client and entry.remaining)
+    parties = dict.fromkeys((entry.call.granted.message["lease_id"], entry.party.context) for entry in held)
+    return [{"lease_id": lease_id, "context": context} for lease_id, context in parties]
 
 
 def _new_context() -> str:

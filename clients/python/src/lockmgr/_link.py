@@ -20,9 +20,8 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
-from typing import Any, NoReturn, Self, TypeVar
+from typing import Any, NamedTuple, NoReturn, Self, TypeVar
 
-from ._blocks import Party
 from ._clock import now
 from ._deadlines import Cause
 from ._errors import Ending, LockError
@@ -61,7 +60,7 @@ class Call:
 
     def __init__(self, link: "Link") -> None:
         self.link, self.number = link, next(_numbers)
-        self.granted, self.asked, self.ended, self.sent, self.done = Stage(), Stage(), Stage(), Stage(), Stage()
+        self.granted, self.sent, self.done = Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
         self.terms: dict[str, Any]
         """What was requested. Set before the program gets the grant."""
@@ -126,27 +125,48 @@ class Call:
             self.yield_request = message["request"]
         if self.is_detached and "ending" in message and self.endings[:1] == ["released"]:
             self.endings[0] = message["ending"]
-        for stage in (self.granted, self.asked, self.ended, self.sent, self.done)[: _STAGES[message["type"]]]:
-            stage.reach(message, self.link.wakeups)
+        entries = self.entries.copy()
+        asked, ended = (entry.asked for entry in entries), (entry.ended for entry in entries)
+        for stages in ([self.granted], asked, ended, [self.sent], [self.done])[: _STAGES[message["type"]]]:
+            for stage in stages:
+                stage.reach(message, self.link.wakeups)
 
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
         self.endings.append("released")
+        entries = self.entries.copy()
         self.entries.clear()
         self.link.send(
             type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
         )
-        self.asked.reach({"type": "ended"})
-        self.ended.reach({"type": "ended"})
+        for entry in entries:
+            entry.wake()
+
+
+class Party(NamedTuple):
+    """On whose behalf a lock was requested."""
+
+    context: str
+    task: object
+    """The task that may have other requests with this context. None if any task may run a block with the lock."""
+    is_block: bool
+    """Whether it was requested for a block, as by `lock`. Otherwise the program may pass it to another task."""
+    shares_context: bool
+    """Whether the requests of its block have the same context. Otherwise they are nested in it."""
+    has_within: bool = False
 
 
 class Entry:
     """One use of a grant: by the request that has got it, or by a re-entrant one. The last one releases it (N2)."""
 
-    def __init__(self, call: Call, party: Party) -> None:
+    def __init__(self, call: Call, party: Party, outer: tuple["Entry", ...]) -> None:
         self.call, self.party = call, party
+        self._outer = outer
+        """The locks that it was requested inside, the innermost first."""
         self.endings = call.endings
         """Those of the grant, unless this entry has ended before it."""
+        self.asked, self.ended = Stage(), Stage()
+        """Its own, so that the end of one entry does not wake the waiters of all others."""
         self.threads: list[int] = []
         """The native threads that have entered a block with it."""
         self.has_closed = False
@@ -155,6 +175,25 @@ class Entry:
     @property
     def is_open(self) -> bool:
         return self in self.call.entries
+
+    @property
+    def remaining(self) -> float:
+        if self.endings:
+            return 0
+        deadline, reason = self.call.deadline()
+        while (remaining := deadline - now()) <= 0:
+            # Another thread may have kept the GIL between the two readings.
+            passed, (deadline, reason) = deadline, self.call.deadline()
+            if deadline == passed:
+                break
+        if remaining <= 0 or self.call.link.error:
+            self.call.lose(reason if remaining <= 0 else "closed")
+        return 0 if self.endings else remaining
+
+    def chain(self) -> list["Entry"]:
+        """This entry, and the open ones that it was requested inside. Empty if it has ended."""
+        outer = [entry for entry in self._outer if entry.is_open]
+        return [self, *outer] if self.is_open else []
 
     def enter_block(self) -> None:
         """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
@@ -165,18 +204,23 @@ class Entry:
         """Returns whether this ends the grant. May be repeated."""
         call = self.call
         call.entries.discard(self)
+        self._outer = ()  # Otherwise hand-over-hand locking would keep all its locks in memory.
         if call.entries and call.link.error and not call.blocks():  # Closing keeps a grant only for blocks (E3).
             call.lose("closed")
         elif call.entries:
             self.endings = self.endings[:1] or ["released"]
-            call.asked.reach({})  # An empty message only wakes the waiters.
-            call.ended.reach({})
-            if any(entry.has_closed for entry in call.blocks()):
+            self.wake()
+            if call.link.error and any(entry.has_closed for entry in call.blocks()):
                 call.link.send_close()
             return False
         call.is_detached |= is_detached
         call.end(traceparent)
+        self.wake()
         return True
+
+    def wake(self) -> None:
+        self.asked.reach({"type": "ended"})
+        self.ended.reach({"type": "ended"})
 
 
 class Link:
@@ -265,12 +309,12 @@ class Link:
         """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
-        goal = self._finished
+        goal, around = self._finished, {entry for block in _enclosing.get() for entry in block.chain()}
         for call in self.blocks():
             deadline, cause = call.deadline()
             call.lose("closed" if now() < deadline else cause)
             for entry in call.blocks():
-                if entry in _enclosing.get() or (blocks_thread and get_native_id() in entry.threads):
+                if entry in around or (blocks_thread and get_native_id() in entry.threads):
                     entry.has_closed, goal = True, self._others_closed
         self.send_close()
         return goal

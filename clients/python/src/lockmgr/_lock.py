@@ -50,17 +50,7 @@ class BaseLock:
     @property
     def remaining(self) -> float:
         """The seconds until the lock is lost unless it is renewed; 0 if it has ended."""
-        if self._entry.endings:
-            return 0
-        deadline, reason = self._call.deadline()
-        while (remaining := deadline - now()) <= 0:
-            # Another thread may have kept the GIL between the two readings.
-            passed, (deadline, reason) = deadline, self._call.deadline()
-            if deadline == passed:
-                break
-        if remaining <= 0 or self._call.link.error:
-            self._call.lose(reason if remaining <= 0 else "closed")
-        return 0 if self._entry.endings else remaining
+        return self._entry.remaining
 
     @property
     def state(self) -> Literal["held", "at-risk", "lost", "released"]:
@@ -110,7 +100,7 @@ class BaseLock:
         was_seen, self._call.is_seen = self._call.is_seen, True
         if self.remaining:
             if self._entry.party.is_block or not self._call.link.settings.only_lock_blocks:
-                enter(self)
+                enter(self._entry)
             return True
         self._call.is_seen = was_seen or self.loss_reason != "closed"
         return False
@@ -147,19 +137,19 @@ class Lock(BaseLock):
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
         for seconds in self._sleeps(timeout):
-            self._call.ended.wait(seconds)
+            self._entry.ended.wait(seconds)
         return not self.remaining
 
     def wait_at_risk(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is at risk or has ended, for at most `timeout` seconds. Returns whether it is so."""
         for seconds in self._sleeps(timeout, until_risk=True):
-            self._call.ended.wait(seconds)
+            self._entry.ended.wait(seconds)
         return self.state != "held"
 
     def wait_yield_asked(self, timeout: float | None = None) -> YieldRequest | None:
         """Sleeps until the holder is asked to yield or the lock ends, for at most `timeout` seconds."""
         for seconds in self._sleeps(timeout):
-            if self._call.asked.wait(seconds):
+            if self._call.yield_request or self._entry.asked.wait(seconds):
                 break
         return self.yield_asked
 
@@ -202,19 +192,19 @@ class AsyncLock(BaseLock):
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
         for seconds in self._sleeps(timeout):
-            await self._call.ended.wait_async(seconds)
+            await self._entry.ended.wait_async(seconds)
         return not self.remaining
 
     async def wait_at_risk(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is at risk or has ended, for at most `timeout` seconds. Returns whether it is so."""
         for seconds in self._sleeps(timeout, until_risk=True):
-            await self._call.ended.wait_async(seconds)
+            await self._entry.ended.wait_async(seconds)
         return self.state != "held"
 
     async def wait_yield_asked(self, timeout: float | None = None) -> YieldRequest | None:
         """Sleeps until the holder is asked to yield or the lock ends, for at most `timeout` seconds."""
         for seconds in self._sleeps(timeout):
-            if await self._call.asked.wait_async(seconds):
+            if self._call.yield_request or await self._entry.asked.wait_async(seconds):
                 break
         return self.yield_asked
 
@@ -234,7 +224,7 @@ class AsyncLock(BaseLock):
         try:
             if not self._enter_block():
                 self.raise_if_lost()
-            block = _Interruption(self, self._call)
+            block = _Interruption(self, self._entry)
         except BaseException:
             await self._leave()
             raise
@@ -263,21 +253,21 @@ class AsyncLock(BaseLock):
 class _Interruption:
     """Cancels the current task when the lock is lost. A short block needs no task that watches the lock."""
 
-    def __init__(self, lock: AsyncLock, call: Call) -> None:
+    def __init__(self, lock: AsyncLock, entry: Entry) -> None:
         if (task := asyncio.current_task()) is None:
             raise RuntimeError("`async with` a lock needs an asyncio task")
-        self.task, self._lock, self._call = task, lock, call
+        self.task, self._lock, self._entry = task, lock, entry
         self._loop, self._earlier_cancellations = task.get_loop(), task.cancelling()
         self._state: Literal["new", "watching", "cancelled", "ended"] = "new"
         self._pending: asyncio.Handle | asyncio.Task[None]
         self._pending = self._loop.call_later(min(lock.remaining, RESUME_CHECK), self._begin_watch)
-        call.ended.add_waker(self._wake)
+        entry.ended.add_waker(self._wake)
 
     def end(self) -> bool:
         """Returns whether the loss has cancelled the task, and nothing else has."""
         state, self._state = self._state, "ended"
         self._pending.cancel()
-        self._call.ended.remove_waker(self._wake)
+        self._entry.ended.remove_waker(self._wake)
         return state == "cancelled" and self.task.uncancel() <= self._earlier_cancellations
 
     def _wake(self) -> None:
@@ -296,7 +286,9 @@ class _Interruption:
         while True:
             with suppress(Exception):  # Such as a lack of memory. The block must still learn of a loss.
                 await self._lock.wait_lost()
-                if closed := self._call.link.closers.get(self.task):  # The block's own `close` must not cancel itself.
+                if closed := self._entry.call.link.closers.get(
+                    self.task
+                ):  # The block's own `close` must not cancel itself.
                     await closed.wait_async()
                 if self._lock.lost:
                     self.task.cancel()

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from threading import Event
-from typing import Any, TypedDict
+from typing import Any, Protocol, TypedDict
 
 from ._errors import LockError
 from ._profile import read_profile
@@ -41,6 +41,14 @@ class Demand:
 Names = str | Demand | Sequence[str | Demand]
 
 
+class Granted(Protocol):
+    """A `Lock`, an `AsyncLock` or a leadership."""
+
+    token: int
+
+    def raise_if_lost(self) -> None: ...
+
+
 class CampaignOptions(TypedDict, total=False):
     """The options of a candidate in an election, which all requests for locks have, too. Times are in seconds."""
 
@@ -52,6 +60,8 @@ class CampaignOptions(TypedDict, total=False):
     """How long after the grant the lock stays unavailable, even if it is released earlier."""
     hold_at_most: float
     """How long after the grant the lock is lost, so that a job that hangs lets go of it."""
+    within: Granted | None
+    """The lock that this request is inside, in any thread or task. The request enters it, or is nested in it."""
     context: str
     """The name of the task that the request belongs to, for deadlock detection."""
     cancel: Event
@@ -70,7 +80,10 @@ class LockOptions(CampaignOptions, total=False):
     metadata: Metadata
     """A text or key-value pairs that other clients can see."""
     reentrant: bool
-    """Enters at once if an enclosing block of this task holds the locks. Default: the setting of the client."""
+    """Enters at once if an enclosing block of this task holds the locks. Default: the setting of the client.
+
+    With `within`, that lock takes the place of the blocks, and the default is True.
+    """
     ticket: str
     """Takes over the locks of `acquire_detached`, and never waits. A ticket works once, and then raises NOT_HELD."""
 
@@ -284,7 +297,7 @@ def request_in(names: Names, options: LockOptions, context: str) -> dict[str, An
         "lock_delay_ms": math.ceil(1000 * seconds_in("lock_delay", options.get("lock_delay", 0), most=3600)),
         "hold_at_least_ms": math.ceil(1000 * seconds_in("hold_at_least", options.get("hold_at_least", 0))),
         "metadata": metadata_in(options.get("metadata", "")),
-        "context": text_in("context", options.get("context", context), 0, 128),
+        "context": context,
     }
 
 

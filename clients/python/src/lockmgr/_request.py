@@ -4,12 +4,12 @@ import math
 from collections.abc import Callable
 from typing import Any, Self
 
-from ._blocks import current_task, enclosing_locks, place_request
+from ._blocks import Place, place_in_task, place_within
 from ._clock import now
-from ._errors import LockError
+from ._errors import DeadlockError, LockError
 from ._link import Call, Entry, Link
 from ._lock import BaseLock
-from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in
+from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in, text_in
 
 _FIXED_TERMS = {
     "lock_delay": "lock_delay_ms",
@@ -18,6 +18,11 @@ _FIXED_TERMS = {
     "metadata": "metadata",
 }
 """The options that an entry cannot change (N4), and their fields."""
+_NESTED_BY_TASK = (
+    ". The request counts as inside a block that is open in its thread or task. A queue, a pool, a callback or a "
+    "suspended generator can run one job in the thread of another. Give an unrelated request its own `context`, and "
+    "one that belongs to the block `within=lock`"
+)
 
 
 class Request:
@@ -36,17 +41,19 @@ class Request:
         is_block: bool = False,
         is_election: bool = False,
     ) -> None:
-        self._party, within = place_request(id(settings), options.get("context"), is_block=is_block)
-        self._fields = request_in(names, options, self._party.context)
-        if within and "ticket" not in options:
-            self._fields["within"] = {"parties": within}
+        self._settings, self._is_block = settings, is_block
+        self._named = text_in("context", options["context"], 0, 128) if "context" in options else None
+        self._within = _entry_in(options.get("within"), settings)
+        self._place = self._find_place()
+        self._fields = request_in(names, options, self._place.party.context)
         self._times = {"hold_at_most": longest_hold_in(options)}
         if is_election:
             self._fields["election"] = True
         self._wait = None if wait is None else seconds_in("wait", wait)
         self._wait_end = now() + (wait or 0)
         self._cancel = options.get("cancel")
-        self._may_enter = bool_in("reentrant", options.get("reentrant", settings.reentrant)) and not is_election
+        is_reentrant = options.get("reentrant", self._within is not None or settings.reentrant)
+        self._may_enter = bool_in("reentrant", is_reentrant) and not is_election
         if "ticket" in options:
             self._wait, self._may_enter = 0, False
         self._options, self._link = options, link
@@ -81,44 +88,62 @@ class Request:
             if self._accept(entry):
                 return entry
 
+    def _find_place(self) -> Place:
+        if self._within is None:
+            return place_in_task(self._settings, self._named, is_block=self._is_block)
+        return place_within(self._within, self._settings, self._named, is_block=self._is_block)
+
     def _enter(self) -> Entry | None:
         """Enters an enclosing grant that covers the request (N1)."""
-        if not self._may_enter:
-            return None
-        for outer in enclosing_locks(self._party, is_named=self._options.get("context") is not None):
-            call, party, terms = outer._call, outer._entry.party, self._fields | self._times
-            if not all(any(_covers(held, one) for held in call.terms["demands"]) for one in self._fields["demands"]):
-                continue
+        while self._may_enter and (outer := next(filter(self._is_covered_by, self._place.outer), None)):
+            call, lock, terms = outer.call, BaseLock(outer), self._fields | self._times
             changed = [
                 option
                 for option, key in _FIXED_TERMS.items()
                 if option in self._options and terms[key] != call.terms[key]
             ]
-            require(not changed, f"a re-entrant request cannot change {', '.join(changed)} of the held {outer.name!r}")
-            task = None if party.task is None else current_task()
-            self._entry = Entry(call, party._replace(task=task, is_block=party.is_block and self._party.is_block))
-            # Before the checks. So a thread that ends the outer entry either sees this one, or is seen here.
-            call.entries.add(self._entry)
-            if outer.lost:
+            require(not changed, f"a re-entrant request cannot change {', '.join(changed)} of the held {lock.name!r}")
+            if lock.lost:
                 self._link()  # Raises CLOSED.
-                outer.raise_if_lost()
-            if outer._entry.is_open:
+                lock.raise_if_lost()
+            self._entry = Entry(call, self._place.outer[outer], tuple(self._place.outer))
+            # Before the check. So a thread that ends the outer entry either sees this one, or is seen here.
+            call.entries.add(self._entry)
+            if outer.is_open:
                 return self._entry
             self._entry.end()
+            self._place = self._find_place()
         return None
 
+    def _is_covered_by(self, outer: Entry) -> bool:
+        return outer.call.link.settings is self._settings and all(
+            any(_covers(held, wanted) for held in outer.call.terms["demands"]) for wanted in self._fields["demands"]
+        )
+
     def _send(self) -> Entry:
-        call = self._new_call(self._link())
-        self._entry, call.terms = Entry(call, self._party), self._fields | self._times
+        call, (party, parties, outer) = self._new_call(self._link()), self._place
+        request = {**self._fields, "context": party.context}
+        if parties and "ticket" not in request:
+            request["within"] = {"parties": parties}
+        self._entry, call.terms = Entry(call, party, tuple(outer)), self._fields | self._times
         call.entries.add(self._entry)
-        call.link.start(call, type="acquire", request=self._fields, wait=self._wait, **self._times)
+        call.link.start(call, type="acquire", request=request, wait=self._wait, **self._times)
         return self._entry
+
+    def _await_grant(self, call: Call) -> None:
+        try:
+            call.result()
+        except DeadlockError as error:
+            if self._place.outer and self._within is None and self._named is None:
+                raise LockError("DEADLOCK", error.message + _NESTED_BY_TASK, error.details) from None
+            raise
 
     def _accept(self, entry: Entry) -> bool:
         """Prepares a retry if the lease was lost before the program saw the grant, for example while it was stopped."""
+        self._await_grant(entry.call)
         call, lock = entry.call, BaseLock(entry)
         # Before the check, because another thread may close the client directly after it. A block has its own check.
-        call.is_seen = not self._party.is_block
+        call.is_seen = not self._is_block
         if (reason := lock.loss_reason) is None or call.is_overdue:
             return True
         call.is_seen = False
@@ -159,7 +184,7 @@ class DetachedRequest(Request):
 
     def _accept(self, entry: Entry) -> bool:
         call = entry.call
-        call.result()
+        self._await_grant(call)
         call.is_seen = True
         call.endings.append("released")
         if call.endings[0] == "closed":
@@ -167,6 +192,17 @@ class DetachedRequest(Request):
             raise LockError("CLOSED", "the client is closed")
         call.end()
         return True
+
+
+def _entry_in(within: object, client: Settings) -> Entry | None:
+    if within is None:
+        return None
+    if not isinstance(within, BaseLock):
+        remedy = "such as the `lock` of `with client.lock(…) as lock`"
+        raise LockError("INVALID", f"within must be a lock of lockmgr, {remedy}, not {type(within).__name__}")
+    is_ours = within._call.link.settings is client
+    require(is_ours, f"within must be a lock of this client, but {within.name!r} belongs to another client")
+    return within._entry
 
 
 def _covers(held: dict[str, Any], wanted: dict[str, Any]) -> bool:

@@ -71,6 +71,10 @@ assert [result_of(other) for other in others] == ["done"] * 5
 assert turns == sorted(turns) and len(set(turns)) == 5, turns
 assert {thread for _, thread in logged} == {native_thread}
 
+with client.lock(name) as outer:
+    entry = result_of(green.spawn(client.acquire, name, within=outer, wait=0))
+    assert (entry.token, entry.release(), outer.state) == (outer.token, "released", "held")
+
 tried = client.lock(name)(lambda: green.spawn(client.try_acquire, name))()
 assert result_of(tried) is None, "a decorator holds the lock for a returned greenlet"
 
