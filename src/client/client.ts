@@ -10,6 +10,7 @@ import {
   invalid,
   metadataIn,
   nameIn,
+  namesLock,
   specOf,
   ticketIn,
   ttlIn,
@@ -26,7 +27,7 @@ import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { finishWork } from "./locks/returned-work.ts";
-import type { Entry, Tasks } from "./locks/tasks.ts";
+import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
 import { observe, watch } from "./queries/watch.ts";
@@ -44,6 +45,8 @@ export interface Parts extends LockParts {
   readonly coverReturnedWork: boolean;
   readonly waitForRelease: boolean;
   readonly reentrant: boolean;
+  /** Warns at its first call. */
+  readonly warnOfEntryByContext: (name: string) => void;
   /** Undefined with `closeAtOnce`. */
   readonly closeTimeoutMs: number | undefined;
   readonly leaseId: () => number;
@@ -96,38 +99,46 @@ async function close({ link, heldLocks, closed, tasks, closeTimeoutMs }: Parts):
 
 type Names = string | readonly Wanted[];
 
-const isNamed = ({ context }: GivenOptions): boolean => context !== undefined && context !== null;
-
-function specFor({ setting, tasks }: Parts, names: Names, options: GivenOptions): AcquireSpec {
+/** `kind` has the fields of a block, a campaign or a hand-over. */
+function requestFor(
+  { setting, tasks }: Parts,
+  names: Names,
+  options: GivenOptions,
+  kind?: Partial<AcquireSpec>,
+): Placed {
   if (setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
   const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
   // H3: a job that lacks its ticket must not run as a plain acquire.
   if ("ticket" in options) Object.assign(spec, { ticket: ticketIn(options.ticket), waitMs: 0 });
   if (spec.waitMs === null && options.onQueued === undefined) Object.assign(spec, { ignoresQueue: true });
-  return isNamed(options) ? spec : tasks.nest(spec);
+  // A spread with a further property is slow in V8.
+  return tasks.place(Object.assign(spec, kind), options);
 }
 
 const namesOf = ({ demands }: AcquireSpec): string[] => demands.map(({ lock }) => lock);
 
-function acquireLock(parts: Parts, spec: AcquireSpec, options: GivenOptions): Promise<Entry> {
+function acquireLock(parts: Parts, request: Placed, options: GivenOptions): Promise<Scope> {
+  const { spec } = request;
   return parts.trace("lockmgr.acquire", namesOf(spec), async (span) => {
     // An entry begins without an await, during which the last other one could end.
-    const grant = grantToEnter(parts, spec, options) ?? (await acquire<Grant>(parts, spec, options));
+    const grant = grantToEnter(parts, request, options) ?? (await acquire<Grant>(parts, request, options));
     span?.setAttribute("lockmgr.token", grant.token);
-    return { grant, lock: newLock(parts.link, grant, spec) };
+    return parts.tasks.newScope(request, grant, (onRelease) => newLock(parts.link, grant, spec, onRelease));
   });
 }
 
 /** Null if the request must be sent. */
-function grantToEnter(parts: Parts, spec: AcquireSpec, options: GivenOptions): Grant | null {
-  const isReentrant = booleanIn("reentrant", options.reentrant ?? parts.reentrant);
+function grantToEnter(parts: Parts, request: Placed, options: GivenOptions): Grant | null {
+  const { spec, isExplicit } = request;
+  const isReentrant = booleanIn("reentrant", options.reentrant ?? (isExplicit || parts.reentrant));
   if (!isReentrant || spec.election || spec.ticket !== undefined) return null;
-  for (const { grant, lock } of parts.tasks.enclosing(spec, isNamed(options))) {
+  for (const { grant, lock } of enclosing(request)) {
     if (!covers(grant.spec, spec) || lock.state === "released") continue;
     if (options.signal?.aborted === true) throw abortedError(options.signal);
     if (parts.closed.signal.aborted) throw closedError();
     lock.throwIfLost();
     checkTerms({ ...grant.spec, ttlMs: grant.spec.ttlMs ?? parts.setting.ttlMs }, spec, options);
+    if (!isExplicit) parts.warnOfEntryByContext(lock.name);
     return grant;
   }
   return null;
@@ -141,7 +152,7 @@ type LockMethods = Pick<
 function lockMethods(parts: Parts): LockMethods {
   const { tasks, trace } = parts;
   const acquireWith = async (names: Names, options: GivenOptions) =>
-    (await acquireLock(parts, specFor(parts, names, options), options)).lock;
+    (await acquireLock(parts, requestFor(parts, names, options), options)).lock;
   const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
   return {
     acquire: acquireAny,
@@ -162,15 +173,14 @@ function lockMethods(parts: Parts): LockMethods {
       const options = optionsIn(given);
       const coversWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
       const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
-      // A spread with a further property is slow in V8.
-      const spec = Object.assign(specFor(parts, names, options), { block: tasks.newBlock() });
-      const entry = await acquireLock(parts, spec, options);
-      const { lock } = entry;
+      const request = requestFor(parts, names, options, { block: tasks.newBlock() });
+      const scope = await acquireLock(parts, request, options);
+      const { lock } = scope;
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {
           span?.setAttribute("lockmgr.token", lock.token);
           return hold(lock, waits, (held) =>
-            tasks.inside(entry, spec.block, isNamed(options), async () => {
+            tasks.inside(scope, async () => {
               const result = await use(held);
               if (coversWork) await finishWork(result, { lock, warn: parts.warn });
               return result;
@@ -187,12 +197,13 @@ function lockMethods(parts: Parts): LockMethods {
 }
 
 function acquireTicket(parts: Parts, names: Names, forMs: number, options: GivenOptions): Promise<string> {
-  const spec = { ...specFor(parts, names, options), detachMs: ttlIn(forMs, "forMs") };
+  const request = requestFor(parts, names, options, { detachMs: ttlIn(forMs, "forMs") });
+  const { spec } = request;
   const misplaced = (["lockDelayMs", "holdAtLeastMs", "holdAtMostMs", "ticket"] as const).filter((name) => spec[name]);
   if (misplaced.length > 0) {
     throw invalid(`a detached lock has no ${misplaced.join(", ")}; set these options in the call that takes it over`);
   }
-  return parts.trace("lockmgr.acquire", namesOf(spec), () => acquire<string>(parts, spec, options));
+  return parts.trace("lockmgr.acquire", namesOf(spec), () => acquire<string>(parts, request, options));
 }
 
 async function acquireUnrenewed(
@@ -201,7 +212,8 @@ async function acquireUnrenewed(
   options: GivenOptions,
 ): Promise<DetachedGrant> {
   if ("ticket" in options) throw invalid("acquireDetached takes no ticket; use withLock or acquire");
-  const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  const alone = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  const spec = namesLock(options.within) ? tasks.place(alone, options).spec : alone;
   if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
   const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
   const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
@@ -261,8 +273,8 @@ async function elect(parts: Parts, name: string, options: ElectOptions): Promise
   if ("ticket" in options) throw invalid("elect takes no ticket; use withLock or acquire");
   const { value = "", ...rest } = options;
   let published = metadataIn(value, "value");
-  const spec = specFor(parts, nameIn(name), { ...rest, mode: "exclusive", metadata: published });
-  const { lock } = await acquireLock(parts, { ...spec, election: true }, rest);
+  const terms = { ...rest, mode: "exclusive", metadata: published } as const;
+  const { lock } = await acquireLock(parts, requestFor(parts, nameIn(name), terms, { election: true }), rest);
   return {
     name,
     lock,

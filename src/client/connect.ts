@@ -96,6 +96,7 @@ function newParts(
   let hasDisconnected = false;
   /** The last disconnection was no reason for a warning yet (C12). */
   let wasRoutine = false;
+  let hasEnteredByContext = false;
 
   const link = newLink(setting, traceparent, (message) => {
     if (message.type === "closed") for (const warning of closeWarnings(message.left, closeTimeoutMs)) warn(warning);
@@ -152,10 +153,19 @@ function newParts(
     waitForRelease,
     reentrant,
     warn,
+    warnOfEntryByContext: (name) => {
+      if (!hasEnteredByContext) warn(entryWarning(name));
+      hasEnteredByContext = true;
+    },
     leaseId: () => leaseId,
     connectionError: () => (outage === null ? null : toError(outage)),
   };
 }
+
+const entryWarning = (name: string): string =>
+  `a call has entered ${JSON.stringify(name)} through its asynchronous context. The option reentrant is deprecated, ` +
+  "because a queue, pool or callback can run an unrelated job in that context, which then enters too. " +
+  "Pass the lock as the option within instead";
 
 function closeWarnings(left: readonly LeftLock[], closeTimeoutMs: number): string[] {
   const warnings = left.filter(({ isInUse }) => !isInUse).map(leftWarning);

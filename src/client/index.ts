@@ -16,6 +16,7 @@ export type {
   DetachedOptions,
   DetachOptions,
   ElectOptions,
+  EnclosingLock,
   ForceOptions,
   GrantOptions,
   LeaseFilter,

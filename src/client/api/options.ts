@@ -56,7 +56,11 @@ export interface ConnectOptions {
    * `context` each. Default: the environment variable `LOCKMGR_SHARE_TASK`, or false.
    */
   readonly shareTask?: boolean;
-  /** The default of this option of the calls that acquire locks. Default: false. */
+  /**
+   * The default of this option of the calls that acquire locks. Default: false.
+   *
+   * @deprecated An unrelated job that a queue runs in the context of a `withLock` enters it too. Use `within`.
+   */
   readonly reentrant?: boolean;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
   readonly connectTimeoutMs?: number;
@@ -142,12 +146,23 @@ export interface GrantOptions {
    */
   readonly context?: string;
   /**
-   * Up to 64 tasks, of any client, that cannot continue while this call waits: the innermost first. Deadlock detection
+   * The lock of this client that the call is inside. If that lock covers the call, or one that it was acquired `within`,
+   * the call gets it at once, with the same token. It is released when all such holders have ended. Otherwise the call
+   * is nested in it for deadlock detection. The asynchronous context of the call does not count, and a lock that has
+   * been released encloses nothing.
+   *
+   * Or up to 64 tasks, of any client, that cannot continue while this call waits: the innermost first. Deadlock detection
    * counts the call as one of these tasks, too. Calls that are nested in the same task can still wait for each other.
    */
-  readonly within?: readonly TaskId[];
+  readonly within?: EnclosingLock | { readonly lock: EnclosingLock } | readonly TaskId[];
   /** Aborts the call. The request is then cancelled on the service. */
   readonly signal?: AbortSignal;
+}
+
+/** A `Lock`. A `Held` or a `Leadership` can stand for its `lock`. */
+export interface EnclosingLock {
+  readonly names: readonly string[];
+  readonly token: number;
 }
 
 /** Identifies a task: the `leaseId` of its locks, and the `context` with which it has acquired them. */
@@ -170,8 +185,10 @@ export interface WaitOptions {
 /** Options for locks that are already granted. */
 export interface EntryOptions {
   /**
-   * True: if a `withLock` around the call holds these locks, the call gets them at once, with the same token. They are
-   * released when all such holders have ended. Default: the option of `connect`.
+   * True: the call enters a `withLock` of these locks whose asynchronous context it has. False: it enters no lock, not
+   * even that of `within`. Default: true with a lock in `within`, otherwise the option of `connect`.
+   *
+   * @deprecated With true, an unrelated job that a queue runs in that context enters too. Use `within`.
    */
   readonly reentrant?: boolean;
   /**

@@ -114,8 +114,11 @@ const contextOf = (context: unknown): string => textIn("context", context, 0, 12
 
 export const withinMax = 64;
 
+/** Whether `within` is meant as a lock. tasks.ts checks that it is one. */
+export const namesLock = (within: unknown): boolean => within !== undefined && !Array.isArray(within);
+
 function withinOf(tasks: readonly TaskId[]): Pick<AcquireSpec, "within"> {
-  if (!Array.isArray(tasks) || tasks.length > withinMax) {
+  if (tasks.length > withinMax) {
     throw invalid(`within must be a list of up to ${withinMax} tasks: { leaseId, context }`);
   }
   const within = Array.from(tasks, (task: TaskId | undefined, index) => ({
@@ -190,6 +193,6 @@ export function specOf(
     metadata: metadataIn(options.metadata ?? ""),
     context: contextOf(context),
     ttlMs: options.ttlMs === undefined ? null : ttlIn(options.ttlMs),
-    ...(options.within !== undefined && withinOf(options.within)),
+    ...(Array.isArray(options.within) && withinOf(options.within)),
   };
 }

@@ -2,12 +2,12 @@
 
 import type { LockOptions } from "../api/options.ts";
 import { cancelMsMax } from "../keeper/requests.ts";
-import type { AcquireSpec, ErrorData } from "../threads/messages.ts";
+import type { ErrorData } from "../threads/messages.ts";
 import { abortedError, type CallMessage, closedError, type Link, toError } from "../threads/worker.ts";
 import { onAbort } from "./abort.ts";
 import { Grant, type LockParts } from "./grant.ts";
 import { refusalFrom, withHolder } from "./refusals.ts";
-import { Tasks } from "./tasks.ts";
+import { type Placed, Tasks } from "./tasks.ts";
 
 /** How long a call whose wait is over waits for the name of the holder, for its error message. */
 const holderMsMax = 500;
@@ -15,8 +15,8 @@ const holderMsMax = 500;
 /** Resolves with the grant, or with the ticket of a detached request. */
 export function acquire<Result extends Grant | string = Grant>(
   parts: LockParts & { readonly closed: AbortController },
-  spec: AcquireSpec,
-  { signal, onQueued, within }: Pick<LockOptions, "signal" | "onQueued" | "within">,
+  { spec, isNestedByContext }: Placed,
+  { signal, onQueued }: Pick<LockOptions, "signal" | "onQueued">,
 ): Promise<Result> {
   const { link, closed } = parts;
   return new Promise<Result>((resolve, reject) => {
@@ -45,8 +45,7 @@ export function acquire<Result extends Grant | string = Grant>(
       if (message.type === "detached") return resolve(message.ticket as Result);
       // Closing must not wait for a block that never runs.
       if (message.type === "granted") link.post({ type: "release", call });
-      if (message.type === "refused")
-        return reject(toError(refusalFrom(message.refusal, name, (within?.length ?? 0) > 0)));
+      if (message.type === "refused") return reject(toError(refusalFrom(message.refusal, name, isNestedByContext)));
       if (message.type !== "failed" || closed.signal.aborted) return reject(closedError());
       const { error } = message;
       if (error.code === "WAIT_TIMEOUT") void addHolder(link, error, blocker).then(toError).then(reject);

@@ -32,7 +32,7 @@ const withGetters = gettersFor<Computed>({
   signal: "writable",
 });
 
-export function newLock(link: Link, grant: Grant, spec: AcquireSpec): Lock {
+export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: () => void): Lock {
   const { call, token, leaseId, entries } = grant;
   const { block } = spec;
   const isFirst = entries.size === 0;
@@ -74,6 +74,7 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec): Lock {
   if (!isFirst && block !== undefined) link.post({ type: "entered", call, block });
 
   const release = (how?: unknown): Promise<Ended> => {
+    onRelease();
     update();
     if (entries.size === 1 && entries.has(follow)) {
       if (how === unused && isFirst && reason === "closed") link.post({ type: "abandon", call });

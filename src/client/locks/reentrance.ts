@@ -21,6 +21,6 @@ export function checkTerms(held: AcquireSpec, wanted: AcquireSpec, given: GrantO
   if (changed.length === 0) return;
   throw invalid(
     `a re-entrant call cannot change ${changed.join(", ")} of ${JSON.stringify(wanted.demands[0]?.lock)}; ` +
-      "set these options in the outermost withLock",
+      "set these options in the outermost call",
   );
 }

@@ -1,7 +1,7 @@
 // The errors of requests for locks that the service has not granted.
 
 import type { Lock } from "../../transport/generated/lockmgr/v1/types.ts";
-import type { Blocker, Party, Wait } from "../api/views.ts";
+import type { Blocker, Party } from "../api/views.ts";
 import { formatDuration } from "../durations.ts";
 import { endings } from "../enums.ts";
 import { blockerFrom, blockingDelayFrom, waitFrom } from "../queries/responses.ts";
@@ -16,15 +16,14 @@ const holderText = ({ owner, grantedAt, remainingMs }: Blocker): string =>
 
 const taskText = ({ owner, context }: Party): string => (context === "" ? owner : `${owner} (task ${context})`);
 
-/** A task that the SDK has named (see tasks.ts) waits for itself only through a call inside its `withLock`. */
-const adviceFor = (cycle: readonly Wait[]): string =>
-  cycle.length === 1 && cycle[0]?.waiter.context.startsWith("#")
-    ? "; the call is inside a withLock of this lock, and it is not reentrant: set the option `reentrant`, or give the " +
-      "call its own option `context` if that withLock does not wait for it"
-    : "";
+/** The client cannot tell which of the two it is. */
+const contextAdvice =
+  "; the call counts as inside each withLock whose asynchronous context it has. If it is a part of that withLock, pass " +
+  "the lock as the option `within` to enter it. A queue, pool or callback can also run a job in the context of " +
+  "another job: then wrap the job in AsyncResource.bind where it is queued, or give the call its own option `context`";
 
 /** The error for an acquire that did not end with a grant. */
-export function refusalFrom(result: Refusal, name: string, isNested = false): ErrorData {
+export function refusalFrom(result: Refusal, name: string, isNestedByContext = false): ErrorData {
   switch (result.$case) {
     case "held": {
       const { lock, holder, delay, queueLength } = result.value;
@@ -47,9 +46,10 @@ export function refusalFrom(result: Refusal, name: string, isNested = false): Er
     case "deadlock": {
       const cycle = result.value.cycle.map(waitFrom);
       const waits = cycle.map(({ waiter, lock }) => `${taskText(waiter)} waits for ${quoted(lock)}`).join(", ");
+      const advice = isNestedByContext ? contextAdvice : "";
       return {
         code: "DEADLOCK",
-        message: `deadlock: waiting for ${quoted(name)} would close a cycle: ${waits}${isNested ? "" : adviceFor(cycle)}`,
+        message: `deadlock: waiting for ${quoted(name)} would close a cycle: ${waits}${advice}`,
         details: { lock: name, cycle },
       };
     }

@@ -1,27 +1,48 @@
 // Identifies the tasks of a program for deadlock detection. Every call is a task of its own, or else two that wait for
 // each other would look like one. A call inside `withLock` is nested in the tasks around it, which wait for it.
-// With the option `shareTask`, it belongs to the task of that `withLock` instead.
+// With the option `shareTask`, it belongs to the task of that `withLock` instead. A call that names a lock in `within`
+// is inside that lock, whatever its asynchronous context (N5).
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Lock } from "../api/interface.ts";
-import type { TaskId } from "../api/options.ts";
-import { withinMax } from "../arguments/validation.ts";
+import type { GrantOptions, TaskId } from "../api/options.ts";
+import { invalid, namesLock, withinMax } from "../arguments/validation.ts";
 import type { AcquireSpec } from "../threads/messages.ts";
 import type { Grant } from "./grant.ts";
 
-export interface Entry {
+/** A lock of the program, and what it is inside. Only that of a `withLock` becomes an asynchronous context. */
+export interface Scope {
   readonly lock: Lock;
   readonly grant: Grant;
-}
-
-/** A `withLock` whose function has been called. */
-interface Scope extends Entry {
-  readonly block: number;
-  readonly parent: Scope | undefined;
-  /** The block around it, also if its task is not nested. */
-  readonly outer: Scope | undefined;
+  readonly block: number | undefined;
+  /** The lock around it, also if its task is not nested. */
+  outer: Scope | undefined;
+  /** Whether its task is nested in that of `outer`. */
+  isNested: boolean;
+  /** Whether `outer` is from `within`. One from the asynchronous context may belong to another job. */
+  isExplicit: boolean;
+  /** With `within`: the block in whose asynchronous context it runs all the same (E5). */
+  readonly caller: Scope | undefined;
+  /** A block can release its lock before it ends, and a lost lock does not show its release. */
+  isReleased: boolean;
   hasEnded: boolean;
 }
+
+/** A request for locks, and what it is inside. */
+export interface Placed {
+  readonly spec: AcquireSpec;
+  readonly innermost: Scope | undefined;
+  /** The program has named its task. */
+  readonly isNamed: boolean;
+  /** The program has named the lock around it. */
+  readonly isExplicit: boolean;
+  /** An asynchronous context has nested it in a lock, directly or through the named one. */
+  readonly isNestedByContext: boolean;
+}
+
+/** Under it, a lock has a function that tells its own client the scope. So a proxy of the lock works too. */
+const scopeKey = Symbol("scope");
+type Scoped = { readonly [scopeKey]?: (asking: Tasks) => Scope | undefined };
 
 export class Tasks {
   /** Those of all clients that have a running block. */
@@ -61,10 +82,9 @@ export class Tasks {
 
   /** Notes a call of `close`, and returns the running blocks around it. */
   enterClose(): number[] {
-    const blocks: number[] = [];
-    for (let scope = running(this.#current.getStore()); scope !== undefined; scope = running(scope.outer)) {
-      blocks.push(scope.block);
-    }
+    const scopes = new Set([this.#current.getStore()]);
+    for (const scope of scopes) scopes.add(scope?.outer).add(scope?.caller);
+    const blocks = [...scopes].flatMap((scope) => (scope?.hasEnded ? [] : (scope?.block ?? [])));
     this.#isClosedInside ||= blocks.length > 0;
     return blocks;
   }
@@ -74,53 +94,67 @@ export class Tasks {
     return this.#isClosedInside && this.#running === 0;
   }
 
-  /** Nests a request in the locks around the caller. Work that outlives its `withLock` is not nested. */
-  nest(spec: AcquireSpec): AcquireSpec {
-    const innermost = this.#current.getStore();
-    if (innermost === undefined || innermost.hasEnded) return spec;
-    if (this.#isShared) return { ...spec, context: innermost.grant.spec.context };
+  /** Finds what a request is inside, and nests it. Work that outlives its lock is not nested, nor is a named task. */
+  place(spec: AcquireSpec, { context, within }: Pick<GrantOptions, "context" | "within">): Placed {
+    const isNamed = context !== undefined && context !== null;
+    const isExplicit = namesLock(within);
+    const innermost = isExplicit ? this.#scopeOf(within) : this.#current.getStore();
+    if (isNamed || innermost === undefined || innermost.hasEnded) {
+      return { spec, innermost, isNamed, isExplicit, isNestedByContext: false };
+    }
     const scopes: Scope[] = [];
-    for (let scope: Scope | undefined = innermost; scope !== undefined; scope = scope.parent) {
+    let isByContext = !isExplicit;
+    for (let scope: Scope | undefined = innermost; scope !== undefined; scope = parentOf(scope)) {
       if (!scope.hasEnded && scope.lock.remainingMs > 0) scopes.push(scope);
+      isByContext ||= scope.isNested && !scope.isExplicit;
     }
-    const tasks = new Map<string, TaskId>(
-      scopes.map(({ grant: { leaseId, spec: held } }) => [
-        `${leaseId} ${held.context}`,
-        { leaseId, context: held.context },
-      ]),
-    );
-    if (tasks.size === 0) return spec;
-    const given = spec.within ?? [];
-    const room = withinMax - given.length;
-    // Nodes of release 9e4d005c ignore `within`, but reject a task that waits for itself.
-    const joined =
-      scopes.find((scope) => excludes(scope.grant.spec, spec)) ?? (tasks.size >= room ? scopes[0] : undefined);
-    const within = [...[...tasks.values()].slice(0, room), ...given];
-    return { ...spec, context: joined?.grant.spec.context ?? spec.context, within };
+    const nested = this.#isShared ? { ...spec, context: innermost.grant.spec.context } : nest(spec, scopes);
+    return { spec: nested, innermost, isNamed, isExplicit, isNestedByContext: isByContext && nested !== spec };
   }
 
-  /** The blocks around a request that are its task, or that it is nested in: the innermost first, also lost ones. */
-  *enclosing({ context, within = [] }: AcquireSpec, isNamed: boolean): Iterable<Entry> {
-    const innermost = this.#current.getStore();
-    let isNested = !isNamed && !innermost?.hasEnded;
-    for (let scope = innermost; scope !== undefined; scope = scope.outer) {
-      const { leaseId, spec: held } = scope.grant;
-      const isWithin = isNested || within.some((task) => task.leaseId === leaseId && task.context === held.context);
-      if (!scope.hasEnded && (isWithin || held.context === context)) yield scope;
-      isNested &&= scope.parent !== undefined;
+  /** Undefined if the lock has ended (N6). */
+  #scopeOf(within: unknown): Scope | undefined {
+    const given = within as (Scoped & { readonly lock?: Scoped }) | null;
+    const scope = (given?.lock ?? given)?.[scopeKey]?.(this);
+    if (scope === undefined) {
+      throw invalid("within must be a list of tasks, or a lock of this client: not one of another client, nor a copy");
     }
+    if (scope.hasEnded || scope.isReleased) return undefined;
+    // A program that takes each lock within the one before would otherwise keep all of them.
+    for (let ended = scope.outer; ended?.hasEnded; ended = scope.outer) {
+      scope.outer = ended.outer;
+      scope.isNested &&= ended.isNested;
+      scope.isExplicit &&= ended.isExplicit;
+    }
+    return scope;
   }
 
-  /** Calls `run` inside the lock. A task that the program has named is not nested in those around it. */
-  async inside<Result>(
-    { lock, grant }: Entry,
-    block: number,
-    isNamed: boolean,
-    run: () => Promise<Result>,
-  ): Promise<Result> {
-    const around = this.#current.getStore();
-    const parent = isNamed || around?.hasEnded ? undefined : around;
-    const scope: Scope = { lock, grant, block, parent, outer: running(around), hasEnded: false };
+  /** `newLock` gets a function that the lock calls when the program releases it. */
+  newScope(request: Placed, grant: Grant, newLock: (onRelease: () => void) => Lock): Scope {
+    const { spec, innermost, isNamed, isExplicit } = request;
+    const { block } = spec;
+    const lock = newLock(() => {
+      scope.isReleased = true;
+      scope.hasEnded ||= block === undefined;
+    });
+    const scope: Scope = {
+      lock,
+      grant,
+      block,
+      outer: isExplicit ? innermost : running(innermost),
+      isNested: !isNamed && innermost !== undefined && (isExplicit || !innermost.hasEnded),
+      isExplicit,
+      caller: isExplicit && block !== undefined ? running(this.#current.getStore()) : undefined,
+      isReleased: false,
+      hasEnded: false,
+    };
+    const value: Scoped[typeof scopeKey] = (asking) => (asking === this ? scope : undefined);
+    Object.defineProperty(lock, scopeKey, { value, configurable: true });
+    return scope;
+  }
+
+  /** Calls `run` inside the block. */
+  async inside<Result>(scope: Scope, run: () => Promise<Result>): Promise<Result> {
     this.#running += 1;
     Tasks.#busy.add(this);
     try {
@@ -132,6 +166,40 @@ export class Tasks {
     }
   }
 }
+
+/** The locks that a request may enter: of its task, or around that. The innermost comes first, also a lost one. */
+export function* enclosing({ spec, innermost, isNamed, isExplicit }: Placed): Iterable<Scope> {
+  const { context, within = [] } = spec;
+  let isNested = !isNamed && !innermost?.hasEnded;
+  for (let scope = innermost; scope !== undefined; scope = scope.outer) {
+    const { leaseId, spec: held } = scope.grant;
+    const isWithin = isNested || within.some((task) => task.leaseId === leaseId && task.context === held.context);
+    const hasEnded = scope.hasEnded || (isExplicit && scope.isReleased);
+    if (!hasEnded && (isWithin || held.context === context)) yield scope;
+    if (isExplicit && !scope.isExplicit) return;
+    isNested &&= scope.isNested;
+  }
+}
+
+/** `scopes` are the held locks around the request. */
+function nest(spec: AcquireSpec, scopes: readonly Scope[]): AcquireSpec {
+  const tasks = new Map<string, TaskId>(
+    scopes.map(({ grant: { leaseId, spec: held } }) => [
+      `${leaseId} ${held.context}`,
+      { leaseId, context: held.context },
+    ]),
+  );
+  if (tasks.size === 0) return spec;
+  const given = spec.within ?? [];
+  const room = withinMax - given.length;
+  // Nodes of release 9e4d005c ignore `within`, but reject a task that waits for itself.
+  const joined =
+    scopes.find((scope) => excludes(scope.grant.spec, spec)) ?? (tasks.size >= room ? scopes[0] : undefined);
+  const within = [...[...tasks.values()].slice(0, room), ...given];
+  return { ...spec, context: joined?.grant.spec.context ?? spec.context, within };
+}
+
+const parentOf = ({ isNested, outer }: Scope): Scope | undefined => (isNested ? outer : undefined);
 
 /** The innermost block that has not ended. */
 function running(innermost: Scope | undefined): Scope | undefined {

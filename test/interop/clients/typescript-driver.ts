@@ -171,8 +171,11 @@ function cancellable(id: number): AbortSignal {
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
 const enclosed = ({ within }: Enclosed) =>
   within !== undefined && { within: leaderships.get(within) ?? blockOf({ lock: within }).lock };
-const wantedOf = (names: LockFields["names"]) =>
-  names.map((name) => (typeof name === "string" ? name : withMode(name))) as Wanted[];
+
+function wantedOf(names: LockFields["names"]): string | Wanted[] {
+  const wanted = names.map((name) => (typeof name === "string" ? name : withMode(name))) as Wanted[];
+  return wanted.length === 1 && typeof wanted[0] === "string" ? wanted[0] : wanted;
+}
 
 async function open(fields: ConnectFields): Promise<Client> {
   const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
@@ -211,7 +214,6 @@ function enter(
   id: number,
   { names, nested, workers, hasBrokenCallbacks, isPlain, inside: _, ...fields }: LockFields,
 ): Promise<Response> {
-  const wanted = wantedOf(names);
   const options = { ...withMode(fields), ...enclosed(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
     const stay = ({ token, signal, lock }: Held) =>
@@ -225,10 +227,9 @@ function enter(
         asked.set(id, new Promise((tell) => lock.on("yield", tell)));
         respond({ token });
       });
-    const isOneName = wanted.length === 1 && typeof wanted[0] === "string";
     // The casts let invalid arguments through, which the SDK must reject itself.
     const result = (isPlain ? withPlainLock : client.withLock)(
-      (isOneName ? wanted[0] : wanted) as string,
+      wantedOf(names) as string,
       options as object,
       async (held) => {
         if (workers !== undefined) await work(workers);

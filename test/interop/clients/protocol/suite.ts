@@ -10,6 +10,7 @@ import { closingScripts } from "./scripts/closing.ts";
 import { comparisonScripts } from "./scripts/comparisons.ts";
 import { connectionScripts } from "./scripts/connections.ts";
 import { credentialScripts } from "./scripts/credentials.ts";
+import { fieldScripts } from "./scripts/fields.ts";
 import { handOverScripts } from "./scripts/hand-over.ts";
 import { leaseScripts } from "./scripts/leases.ts";
 import { lockScripts } from "./scripts/locks.ts";
@@ -33,6 +34,7 @@ export const scripts: readonly Script[] = [
   ...handOverScripts,
   ...reentranceScripts,
   ...withinScripts,
+  ...fieldScripts,
 ];
 
 /** Scripts mostly wait. */

@@ -102,6 +102,27 @@ export const goBugs: readonly Bug[] = [
     rule: "N4",
   },
   {
+    name: "a request is nested only in the innermost lock",
+    file: "clients/go/acquire.go",
+    search: "if !lock.own.isNested {",
+    replace: "if true {",
+    rule: "N5 a request enters a lock that",
+  },
+  {
+    name: "a released lock still passes on the locks around it",
+    file: "clients/go/acquire.go",
+    search: "!isNested || outer.isReleased.Load()",
+    replace: "!isNested",
+    rule: "N6 a lock that has ended is",
+  },
+  {
+    name: "a take-over lacks its minimum hold",
+    file: "clients/go/handover.go",
+    search: " HoldAtLeastMs: a.HoldAtLeastMs,",
+    replace: "",
+    rule: "N4 each field",
+  },
+  {
     name: "the event of a detach is a loss",
     file: "clients/go/handover.go",
     search: "l.advance(onRelease, nil)",

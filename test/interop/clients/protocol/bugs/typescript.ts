@@ -123,6 +123,27 @@ export const typescriptBugs: readonly Bug[] = [
     rule: "N4",
   },
   {
+    name: "a block within a lock is nested in the context that it runs in",
+    file: "src/client/locks/tasks.ts",
+    search: "outer: isExplicit ? innermost : running(innermost),",
+    replace: "outer: running(this.#current.getStore()) ?? innermost,",
+    rule: "N5 neither",
+  },
+  {
+    name: "within enters a lock that only the context has put around the named one",
+    file: "src/client/locks/tasks.ts",
+    search: "if (isExplicit && !scope.isExplicit) return;",
+    replace: "",
+    rule: "N5 a lock that only",
+  },
+  {
+    name: "a released lock still passes on the locks around it",
+    file: "src/client/locks/tasks.ts",
+    search: "if (scope.hasEnded || scope.isReleased) return undefined;",
+    replace: "if (scope.hasEnded || scope.isReleased) return scope.outer;",
+    rule: "N6 a lock that has ended is",
+  },
+  {
     name: "closing does not wait until a detach is undone",
     file: "src/client/keeper/detaching.ts",
     search: "keeper.undos.add(spec);",
