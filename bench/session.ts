@@ -81,7 +81,7 @@ export async function openSession(owner: string, address: string): Promise<Sessi
       });
     }) as Promise<ValueOf<Case>>;
   const open = { owner, ttlMs, metadata: "", requestId: "" };
-  const hello = { leaseId: 0n, open, afterRevision: 0n, withoutOwnReleases: true };
+  const hello = { leaseId: 0n, open, afterRevision: 0n };
   const { lease } = await request({ $case: "hello", value: hello }, "welcome");
   if (lease === undefined) throw new Error("a session without a lease");
   return { owner, lease: lease.leaseId, send, request };
@@ -111,7 +111,7 @@ export const acquireMessage = (
 
 export const releaseMessage = (lease: bigint, token: bigint, requestId = ""): ClientPayload => ({
   $case: "release",
-  value: { leaseId: lease, token, requestId, lock: "" },
+  value: { leaseId: lease, token, requestId, lock: "", withoutEvent: true },
 });
 
 /** The fencing token of a grant. Throws if the message is not a grant. */

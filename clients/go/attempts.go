@@ -86,7 +86,7 @@ func (k *keeper) greet(a *attempt) {
 	if !slices.Contains(k.attempts, a) {
 		return
 	}
-	a.hello, a.sent = &pb.Hello{ClusterUid: new(k.clusterUID), WithoutOwnReleases: new(true)}, now()
+	a.hello, a.sent = &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
 	a.limit, a.silentAt = a.sent.Add(k.config.TTL), a.sent.Add(k.patience)
 	if config := &k.config; k.current != nil || k.hasLease() {
 		a.lease, a.hello.LeaseId, a.hello.AfterRevision = k.lease, k.lease.id, k.lease.revision.Load()

@@ -145,7 +145,7 @@ func (e *Error) isRefusal() bool {
 	if e.Code == ErrUnreachable {
 		return !e.isTimeout && e != errLeaseEnded
 	}
-	return !e.isTransient() && e.Code != ErrOverloaded
+	return !e.isTransient() && e.Code != ErrOverloaded && e.Code != ErrInternal
 }
 
 // refusal returns the error for a response without a grant.

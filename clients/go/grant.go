@@ -193,7 +193,7 @@ func (g *grant) sendRelease(ctx context.Context) Reason {
 	if g.lease.check() != "" || g.lease.isReplaced(g) {
 		return "" // A release would skip the lock delay, or end a later grant with the same token.
 	}
-	release := &pb.ReleaseRequest{LeaseId: g.lease.id, Token: g.token, RequestId: rand.Text()}
+	release := &pb.ReleaseRequest{LeaseId: g.lease.id, Token: g.token, RequestId: rand.Text(), WithoutEvent: new(true)}
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
 	message.Traceparent = g.releaseTrace.Load()
 	response, err := g.client.deliver(ctx, g.lease, message)

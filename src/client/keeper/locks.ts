@@ -148,7 +148,7 @@ export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string
 
 function sendRelease(keeper: Keeper, lock: HeldLock, name: string, traceparent?: string): void {
   const { lease, token } = lock;
-  const value = { leaseId: lease.id, token, lock: name, requestId: newRequestId(keeper) };
+  const value = { leaseId: lease.id, token, lock: name, requestId: newRequestId(keeper), withoutEvent: true };
   const call = startCall(keeper, { type: "release", lease, lock }, { $case: "release", value }, traceparent);
   lock.stage = { type: "releasing", call };
 }

@@ -8,16 +8,16 @@ import { retryMs, withJitter } from "./timing.ts";
 /** The first message of a stream, which resumes the lease of the session or opens a new one. */
 export function hello(keeper: Keeper): { hello: Hello; opening: Opening | null } {
   const lease = keeper.leases.get(keeper.config.ttlMs);
-  const common = { clusterUid: keeper.clusterUid, withoutOwnReleases: true };
+  const { clusterUid } = keeper;
   if (lease !== undefined) {
-    return { hello: { leaseId: lease.id, open: undefined, afterRevision: lease.revision, ...common }, opening: null };
+    return { hello: { leaseId: lease.id, open: undefined, afterRevision: lease.revision, clusterUid }, opening: null };
   }
   const { ttlMs, withoutLease } = keeper.config;
   // A retry leaves no unused lease behind. But the response to an old request would have little time left.
   const former = keeper.openings.get(ttlMs);
   const opening = former !== undefined && keeper.now - former.startedAt < ttlMs / 2 ? former : begin(keeper, ttlMs);
   return {
-    hello: { leaseId: 0n, open: openRequest(keeper, opening), afterRevision: 0n, ...common, withoutLease },
+    hello: { leaseId: 0n, open: openRequest(keeper, opening), afterRevision: 0n, clusterUid, withoutLease },
     opening,
   };
 }

@@ -1723,6 +1723,8 @@ export interface components {
       readonly token: number | string;
       /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. */
       readonly request_id?: string | null;
+      /** @description On a session: the holder itself asks for this release, so the stream needs no event after the response. */
+      readonly without_event?: boolean | null;
     };
     /** @description The locks have been released. */
     readonly ReleaseResponse: {

@@ -16,6 +16,7 @@ import { runScenarios, type Scenario, type Service } from "./scenario.ts";
 import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
+import { endingScenarios } from "./scenarios/endings.ts";
 import { faultScenarios } from "./scenarios/faults.ts";
 import { handOverScenarios } from "./scenarios/hand-over.ts";
 import { holderScenarios } from "./scenarios/holders.ts";
@@ -57,6 +58,7 @@ export const languages: Readonly<Record<"typescript" | "python" | "go" | "java",
 
 const scenarios = [
   ...holderScenarios,
+  ...endingScenarios,
   ...accidentScenarios,
   ...faultScenarios,
   ...watchScenarios,

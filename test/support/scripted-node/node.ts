@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { createServer, type Server as Listener, type Socket } from "node:net";
+import { type AddressInfo, createServer, type Server as Listener, type Socket } from "node:net";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import type { ClientPayload, ServerPayload } from "../../../src/client/threads/messages.ts";
 import {
@@ -91,6 +91,15 @@ export class ScriptedNode {
     this.#listeners.push(listener);
     this.endpoints.push(`127.0.0.1:${port}`);
     await once(listener.listen(port, "127.0.0.1"), "listening");
+  }
+
+  /** Makes a node refuse connections, as a process that has ended does. The returned function starts it again. */
+  refuse(index: number): () => Promise<unknown> {
+    const listener = this.#listeners[index] ?? assert.fail(`no node ${index}`);
+    const { port } = listener.address() as AddressInfo;
+    listener.close();
+    for (const { socket } of this.dials) if (socket.localPort === port) socket.destroy();
+    return () => once(listener.listen(port, "127.0.0.1"), "listening");
   }
 
   /** The endpoint of n0. */

@@ -1416,7 +1416,9 @@ type ReleaseRequest struct {
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// One of the locks of the grant. If the token does not belong to a grant of this lock, nothing is released.
 	// If it is empty, the token alone identifies the grant.
-	Lock          string `protobuf:"bytes,4,opt,name=lock,proto3" json:"lock,omitempty"`
+	Lock string `protobuf:"bytes,4,opt,name=lock,proto3" json:"lock,omitempty"`
+	// On a session: the holder itself asks for this release, so the stream needs no event after the response.
+	WithoutEvent  *bool `protobuf:"varint,5,opt,name=without_event,json=withoutEvent,proto3,oneof" json:"without_event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1477,6 +1479,13 @@ func (x *ReleaseRequest) GetLock() string {
 		return x.Lock
 	}
 	return ""
+}
+
+func (x *ReleaseRequest) GetWithoutEvent() bool {
+	if x != nil && x.WithoutEvent != nil {
+		return *x.WithoutEvent
+	}
+	return false
 }
 
 // The locks have been released.
@@ -4272,7 +4281,8 @@ type Hello struct {
 	// With `open`: the session needs no lease, so none is opened, and the welcome has none. The welcome and each pong then
 	// show that the node reaches a leader.
 	WithoutLease *bool `protobuf:"varint,5,opt,name=without_lease,json=withoutLease,proto3,oneof" json:"without_lease,omitempty"`
-	// The events of the lease leave out a release that this stream has requested, once it has its response.
+	// Has no effect; see `without_event` of ReleaseRequest. Do not set it: a node of 0.4.0 then hides the event of every
+	// release on this stream, also from a holder that has not asked for that release.
 	WithoutOwnReleases *bool `protobuf:"varint,6,opt,name=without_own_releases,json=withoutOwnReleases,proto3,oneof" json:"without_own_releases,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -5275,13 +5285,15 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"GrantEnded\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12$\n" +
-	"\x03how\x18\x02 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\"t\n" +
+	"\x03how\x18\x02 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\"\xb0\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x12\n" +
-	"\x04lock\x18\x04 \x01(\tR\x04lock\"|\n" +
+	"\x04lock\x18\x04 \x01(\tR\x04lock\x12(\n" +
+	"\rwithout_event\x18\x05 \x01(\bH\x00R\fwithoutEvent\x88\x01\x01B\x10\n" +
+	"\x0e_without_event\"|\n" +
 	"\x0fReleaseResponse\x12$\n" +
 	"\x03how\x18\x01 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\x12.\n" +
 	"\x10already_released\x18\x02 \x01(\bH\x00R\x0falreadyReleased\x88\x01\x01B\x13\n" +
@@ -5827,6 +5839,7 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*AcquireResponse_Deadlock)(nil),
 		(*AcquireResponse_GrantEnded)(nil),
 	}
+	file_lockmgr_v1_lock_proto_msgTypes[17].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[18].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[21].OneofWrappers = []any{
 		(*TakeOverRequest_LeaseId)(nil),

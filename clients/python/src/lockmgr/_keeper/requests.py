@@ -264,13 +264,14 @@ class Requests:
                 return await _unless(ended, self._watches[command["number"]].run())
 
     async def _connect(self, timeout: float | None, ended: Ended) -> None:
-        limit = now() + (timeout or 10)
+        limit, outage = now() + (timeout or 10), self._session.outage
+        rejection = outage.rejection
         connected = self._tasks.create_task(self._session.live_lease())
         while not await first(connected, ended, timeout=0.05):
-            error = self._session.outage.cause() or self._session.dialer.routes.silence_error(timeout or 10)
-            is_refused = self._session.outage.refused_at and (timeout is None or error.code != "UNREACHABLE")
-            if is_refused or now() > limit:
-                raise error
+            if rejection.done():
+                raise rejection.result()
+            if (timeout is None and outage.refused_at) or now() > limit:
+                raise outage.cause() or self._session.dialer.routes.silence_error(timeout or 10)
 
     async def _acquire(self, request: Request, ended: Ended) -> tuple[Lease, Grant]:
         timer = None if request.wait == math.inf else asyncio.create_task(self._overdue(request))
@@ -442,7 +443,7 @@ class Requests:
 
     async def _release(self, lease: Lease, token: int, caller: Caller) -> wire.ServerMessage | LockError | None:
         """Returns None if the lease is lost first. The release then continues, since the service may have the lease."""
-        fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id()}
+        fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id(), "without_event": True}
         if settled := asyncio.Future[None]() if caller.on_sent else None:
             self._session.detached_releases.add(settled)
         lease.releasing.add(token)

@@ -79,7 +79,6 @@ class Stream:
     async def greet(self, hello: wire.Hello) -> wire.Welcome:
         """May be repeated after an error. Needs a task of its own, because gRPC can hide a cancellation."""
         assert self._channel
-        hello.without_own_releases = True  # G6
         self._call = self._channel.stream_stream(_METHOD, None, wire.SessionResponse.FromString)(
             metadata=self._metadata
         )

@@ -215,16 +215,18 @@ class GrantEnded(_message.Message):
     def __init__(self, token: _Optional[int] = ..., how: _Optional[_Union[_types_pb2.Ending, str]] = ...) -> None: ...
 
 class ReleaseRequest(_message.Message):
-    __slots__ = ("lease_id", "token", "request_id", "lock")
+    __slots__ = ("lease_id", "token", "request_id", "lock", "without_event")
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_EVENT_FIELD_NUMBER: _ClassVar[int]
     lease_id: int
     token: int
     request_id: str
     lock: str
-    def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ...) -> None: ...
+    without_event: bool
+    def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ..., without_event: bool = ...) -> None: ...
 
 class ReleaseResponse(_message.Message):
     __slots__ = ("how", "already_released")

@@ -1,5 +1,5 @@
-// Keeps a session from being told twice of its own release. An event is left out only after the response has been sent,
-// so a call that fails or is forgotten hides nothing.
+// Keeps a holder from being told twice of a release with `without_event` (G6). An event is left out only after the
+// response has been sent, so a call that fails or is forgotten hides nothing.
 
 import type { WatchResponse } from "../../../generated/lockmgr/v1/lock.ts";
 import { EventKind } from "../../../generated/lockmgr/v1/types.ts";

@@ -102,8 +102,7 @@ export class Session {
   #openWatches = 0;
   /** The messages that wait, their number, and the bytes that admission control has counted for them. */
   readonly #inbox = { batches: [] as Batch[], size: 0, countedBytes: 0, isComplete: false };
-  /** Only if the hello has asked for it. */
-  #ownReleases: OwnReleases | null = null;
+  readonly #ownReleases = new OwnReleases();
   #awaitsTurn = false;
   #awaitsLeader = false;
   #isPaused = false;
@@ -233,7 +232,6 @@ export class Session {
     if (problem !== null) return this.#stream.fail(invalid(problem));
     if (leaseId === 0n && open === undefined) return this.#stream.fail(invalid("hello requires lease_id or open"));
     this.#state = { type: "opening" };
-    if (hello.withoutOwnReleases) this.#ownReleases = new OwnReleases();
     if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, size, undefined);
     cluster((uid) => {
       if (this.#state.type === "ended") return;
@@ -278,7 +276,7 @@ export class Session {
   /** The first page of this watch completes the welcome. */
   #watchLease(id: bigint, lease: Lease, after: LogIndex | null, clusterUid: string | undefined): void {
     const what = { holder: leaseNamed(lease.leaseId) };
-    this.#openWatch(id, { what, after, ...(this.#ownReleases && { isStreamed: true }) }, (page) => {
+    this.#openWatch(id, { what, after, isStreamed: true }, (page) => {
       if (isFailure(page)) return this.#stream.fail(page);
       if (this.#state.type !== "opening") return this.#sendNews(id, page);
       const revision = BigInt(after ?? page.response.revision);
@@ -316,8 +314,8 @@ export class Session {
       const took = millis((queuedAt ?? context.now()) - receivedAt);
       const reason = hasFailed ? result.reason : undefined;
       meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
-      if ($case === "release" && !hasFailed && !("alreadyReleased" in result))
-        this.#ownReleases?.answered(value.token, context.clusterStatus()?.term);
+      if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
+        this.#ownReleases.answered(value.token, context.clusterStatus()?.term);
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   }
@@ -388,7 +386,7 @@ export class Session {
 
   /** Sends a page with events of the lease. */
   #sendNews(id: bigint, { response, next, isStreamed }: WatchPage): void {
-    const value = this.#ownReleases?.removeFrom(response, this.#shared.context.clusterStatus()?.term) ?? response;
+    const value = this.#ownReleases.removeFrom(response, this.#shared.context.clusterStatus()?.term);
     if (!isStreamed) this.#send(id, { $case: "events", value }, next);
     else if (value.events.length > 0) this.#send(id, { $case: "events", value });
   }

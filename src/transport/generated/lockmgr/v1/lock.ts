@@ -316,6 +316,8 @@ export interface ReleaseRequest {
    * If it is empty, the token alone identifies the grant.
    */
   lock: string;
+  /** On a session: the holder itself asks for this release, so the stream needs no event after the response. */
+  withoutEvent?: boolean | undefined;
 }
 
 /** The locks have been released. */
@@ -770,7 +772,10 @@ export interface Hello {
    * show that the node reaches a leader.
    */
   withoutLease?: boolean | undefined;
-  /** The events of the lease leave out a release that this stream has requested, once it has its response. */
+  /**
+   * Has no effect; see `without_event` of ReleaseRequest. Do not set it: a node of 0.4.0 then hides the event of every
+   * release on this stream, also from a holder that has not asked for that release.
+   */
   withoutOwnReleases?: boolean | undefined;
 }
 
@@ -2152,7 +2157,7 @@ export const GrantEnded: MessageFns<GrantEnded> = {
 };
 
 function createBaseReleaseRequest(): ReleaseRequest {
-  return { leaseId: 0n, token: 0n, requestId: "", lock: "" };
+  return { leaseId: 0n, token: 0n, requestId: "", lock: "", withoutEvent: undefined };
 }
 
 export const ReleaseRequest: MessageFns<ReleaseRequest> = {
@@ -2174,6 +2179,9 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
     }
     if (message.lock !== "") {
       writer.uint32(34).string(message.lock);
+    }
+    if (message.withoutEvent !== undefined) {
+      writer.uint32(40).bool(message.withoutEvent);
     }
     return writer;
   },
@@ -2221,6 +2229,14 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
             }
 
             message.lock = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.withoutEvent = reader.bool();
             continue;
           }
         }

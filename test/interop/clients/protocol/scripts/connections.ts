@@ -5,7 +5,16 @@ import { status } from "@grpc/grpc-js";
 import { at, until } from "../../../../support/nodes/cluster.ts";
 import { unknownHost, unknownMethod, withGateway } from "../../../../support/scripted-node/gateway.ts";
 import type { Stream } from "../../../../support/scripted-node/node.ts";
-import { error, noLeader, page, queued, unauthenticated } from "../../../../support/scripted-node/table.ts";
+import {
+  error,
+  noLeader,
+  overloaded,
+  page,
+  queued,
+  rateLimited,
+  unauthenticated,
+  unexpected,
+} from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import {
   assertAtLeast,
@@ -308,6 +317,54 @@ export const connectionScripts: readonly Script[] = [
       assertAtMost(performance.now() - startedAt, 9_500);
     },
   },
+  ...Object.entries({
+    "has no leader": noLeader,
+    "is overloaded": overloaded,
+    "limits the rate": rateLimited,
+    "has an internal error": unexpected,
+    "is silent": null,
+  }).map(
+    ([failure, response]): Script => ({
+      rule: `C10 a set timeout outlasts refused connections before and after a node that ${failure}`,
+      routes: 2,
+      connect: null,
+      run: async ({ node, connect }) => {
+        const [startFirst, startSecond] = [node.refuse(0), node.refuse(1)];
+        node.on("hello", ({ respond }) => response && respond(response));
+        const connected = connect({ ttlMs: 3_000 });
+        const assertTried = async () => {
+          assert.equal(await Promise.race([connected, node.next("hello").then(() => undefined)]), undefined);
+          await assertPending(connected, 800);
+        };
+        await startFirst();
+        await assertTried();
+        node.refuse(0);
+        await assertPending(connected, 800);
+        node.on("hello", ({ respond }) => response && respond(response));
+        await startSecond();
+        await assertTried();
+        node.resume("hello");
+        await expect(connected);
+      },
+    }),
+  ),
+  ...(
+    [
+      [unauthenticated, "UNAUTHENTICATED"],
+      [error(status.INVALID_ARGUMENT, "invalid"), "INVALID"],
+    ] as const
+  ).map(
+    ([rejection, code]): Script => ({
+      rule: `C10 ${code} ends the first connect before a set timeout, also beside a node that refuses connections`,
+      routes: 2,
+      connect: null,
+      run: async ({ node, connect }) => {
+        node.refuse(0);
+        node.on("hello", ({ respond }) => respond(rejection));
+        await expect(connect({ connectTimeoutMs: 3_600_000 }), { error: code });
+      },
+    }),
+  ),
   {
     rule: "C10 the error of the first connect names the host that a proxy does not know",
     connect: null,

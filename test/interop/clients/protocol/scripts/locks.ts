@@ -18,11 +18,12 @@ const hourMs = 3_600_000;
 
 export const lockScripts: readonly Script[] = [
   {
-    rule: "G6 the hellos that open and that resume ask to leave out the client's own releases",
-    run: async ({ node, session }) => {
+    rule: "G6 the release of a holder asks to leave out its event, and no hello does",
+    run: async ({ node, hold, session }) => {
       (await session()).end();
-      await session();
-      assert.deepEqual(new Set(node.values("hello").map((hello) => hello.withoutOwnReleases)), new Set([true]));
+      await expect((await hold("a")).unlock());
+      assert.equal((await node.next("release")).value.withoutEvent, true);
+      assert.deepEqual(new Set(node.values("hello").map((hello) => hello.withoutOwnReleases)), new Set([undefined]));
     },
   },
   ...(["FORCED", "RELEASED"] as const).map(

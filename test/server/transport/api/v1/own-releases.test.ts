@@ -1,4 +1,4 @@
-// Which events a session with `without_own_releases` still gets (G6).
+// Which events a session still gets after a release with `without_event` (G6).
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -17,13 +17,14 @@ const released: Result = { type: "released", token };
 const end = event(token, { kind: "released" });
 
 /** A session that has requested the release of the token. */
-function releasing(withoutOwnReleases = true) {
+function releasing(withoutEvent = true) {
   const harness = newTestSession();
-  harness.send({ $case: "hello", value: { leaseId: 0n, open, afterRevision: 0n, withoutOwnReleases } });
+  // The clients of 0.4.0 send this hello, and mark no release.
+  harness.send({ $case: "hello", value: { leaseId: 0n, open, afterRevision: 0n, withoutOwnReleases: true } });
   harness.result(opened);
   harness.watched(20);
   harness.takeFrames();
-  harness.send({ $case: "release", value: { leaseId: 0n, token: 21n, lock: "", requestId: "" } });
+  harness.send({ $case: "release", value: { leaseId: 0n, token: 21n, lock: "", requestId: "", withoutEvent } });
   return harness;
 }
 type Harness = ReturnType<typeof releasing>;

@@ -146,7 +146,8 @@ final class Release {
         ReleaseRequest.newBuilder()
             .setLeaseId(lease.id)
             .setToken(grant.token())
-            .setRequestId(Keeper.newId());
+            .setRequestId(Keeper.newId())
+            .setWithoutEvent(true);
     call =
         keeper.deliver(
             lease,

@@ -65,7 +65,7 @@ final class Sessions {
     var hello = resumes ? leases.helloToResume() : leases.helloToOpen(now);
     long countsFrom = resumes ? now : leases.openingSentAt();
     next.start(
-        ClientMessage.newBuilder().setHello(hello.setWithoutOwnReleases(true)).build(),
+        ClientMessage.newBuilder().setHello(hello).build(),
         Math.max(keeper.settings.ttlMs(), keeper.settings.patienceMs()),
         message -> {
           if (message.hasWelcome()) {
@@ -191,6 +191,7 @@ final class Sessions {
         why.getCause() instanceof OutOfMemoryError
             || why.code() == Code.REVISION_GONE
             || error.code() == Code.OVERLOADED
+            || error.code() == Code.INTERNAL
             || error.code() != Code.UNREACHABLE && Errors.isTransient(error);
     attempt.onEnd(error, !wasUp && !isLeaseGone && !mayPass);
     if (wasUp) {
