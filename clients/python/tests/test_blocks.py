@@ -129,6 +129,10 @@ class Within(Case):
             with self.client.lock(self.name, reentrant=True) as foreign:
                 self.assertEqual(foreign.token, token)
             self.assertIsNone(self.client.try_acquire(self.name, within=ended, reentrant=True))
+            with self.client.lock(f"{self.other}/job") as nested, self.client.lock(f"{self.other}/step", within=nested):
+                for within in (nested, None):
+                    with self.raises("DEADLOCK"):
+                        self.client.acquire(self.name, within=within, reentrant=True, wait=PATIENCE)
             with self.client.lock(f"{self.other}/step", within=own):
                 self.assertIsNone(self.client.try_acquire(self.name, reentrant=True))
                 with self.client.lock(self.other, reentrant=True, wait=0) as entry:

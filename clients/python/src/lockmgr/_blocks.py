@@ -4,7 +4,7 @@ import asyncio
 import itertools
 import os
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
@@ -22,14 +22,17 @@ class Place(NamedTuple):
     party: Party
     parties: list[dict[str, Any]]
     """Those that it is nested in, as the service gets them."""
-    outer: dict[Entry, Party]
-    """The enclosing locks of all clients, the innermost first, also lost ones. For each, the party of a new entry."""
+    outer: dict[Entry, bool]
+    """The enclosing locks of all clients, the innermost first, also lost ones. True for those that `within` names."""
+    enterable: dict[Entry, Party]
+    """Those of them that it may enter, each with the party of that new entry."""
 
 
 class _Block(NamedTuple):
     task: object
     entry: Entry
     shares_context: bool
+    is_enterable: bool = True
 
 
 _blocks: ContextVar[tuple[_Block, ...]] = ContextVar("lockmgr", default=())
@@ -55,8 +58,8 @@ def enter(entry: Entry) -> None:
 
 
 def place_within(lock: Entry, client: Settings, named: str | None, *, is_block: bool) -> Place:
-    """Takes nothing from the blocks of the current task, which may belong to another job."""
-    chain = [entry for entry in lock.chain() if named in (None, entry.party.context)]
+    """Takes nothing from the blocks of the current task, which may belong to another job (N5)."""
+    chain = {entry: is_named for entry, is_named in lock.chain().items() if named in (None, entry.party.context)}
     parties = [] if named is not None else _parties_of(chain, client)
     context = _new_context() if named is None else named
     if len(parties) > _PARTIES_MAX:
@@ -64,8 +67,9 @@ def place_within(lock: Entry, client: Settings, named: str | None, *, is_block: 
     task = current_task() if is_block or named is not None else None
     party = Party(context, task, is_block, shares_context=is_block, has_within=True)
     # Workers that have entered one grant must not share its context, or they could not wait for each other.
-    outer = {entry: party._replace(context=entry.party.context, task=None, shares_context=False) for entry in chain}
-    return Place(party, parties[:_PARTIES_MAX], outer)
+    entrant = party._replace(task=None, shares_context=False)
+    enterable = {entry: entrant._replace(context=entry.party.context) for entry in chain if chain[entry]}
+    return Place(party, parties[:_PARTIES_MAX], chain, enterable)
 
 
 def place_in_task(client: Settings, named: str | None, *, is_block: bool) -> Place:
@@ -79,27 +83,31 @@ def place_in_task(client: Settings, named: str | None, *, is_block: bool) -> Pla
     context = next((block.entry.party.context for block in own if block.shares_context), named)
     owner = task if is_block or context is not None else None
     party = Party(_new_context() if context is None else context, owner, is_block, shares_context=is_block)
-    outer: dict[Entry, Party] = {}
-    for block_task, entry, shares_context in blocks:
+    outer: dict[Entry, bool] = {}
+    enterable: dict[Entry, Party] = {}
+    for block_task, entry, shares_context, is_enterable in blocks:
         is_nested = block_task is task and named is None and not (shares_context and entry.remaining)
         if (is_nested or entry.party.context == party.context) and entry.call.link.is_ours:
-            holder = None if entry.party.task is None else task
-            outer.setdefault(entry, Party(entry.party.context, holder, is_block, shares_context and is_block))
+            outer[entry] = False
+            if is_enterable and entry not in enterable:
+                holder = None if entry.party.task is None else task
+                enterable[entry] = Party(entry.party.context, holder, is_block, shares_context and is_block)
     nested_in = [block.entry for block in own if not block.shares_context and block.entry.party.context != context]
-    return Place(party, _parties_of(nested_in, client)[:_PARTIES_MAX], outer)
+    return Place(party, _parties_of(nested_in, client)[:_PARTIES_MAX], outer, enterable)
 
 
 def _open_blocks() -> Iterator[_Block]:
-    """The innermost first. Around a block with `within` are the locks that it has named, and no other blocks."""
+    """The innermost first. Around a block with `within` are the locks of that option, and no other blocks."""
     for block in reversed(_blocks.get()):
         if block.entry.is_open:
             yield block
             if block.entry.party.has_within:
-                yield from (_Block(block.task, entry, False) for entry in block.entry.chain()[1:])
+                for entry, is_named in list(block.entry.chain().items())[1:]:
+                    yield _Block(block.task, entry, shares_context=False, is_enterable=is_named)
                 return
 
 
-def _parties_of(entries: list[Entry], client: Settings) -> list[dict[str, Any]]:
+def _parties_of(entries: Iterable[Entry], client: Settings) -> list[dict[str, Any]]:
     held = (entry for entry in entries if entry.call.link.settings is client and entry.remaining)
     parties = dict.fromkeys((entry.call.granted.message["lease_id"], entry.party.context) for entry in held)
     return [{"lease_id": lease_id, "context": context} for lease_id, context in parties]

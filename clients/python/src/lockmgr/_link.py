@@ -159,10 +159,10 @@ class Party(NamedTuple):
 class Entry:
     """One use of a grant: by the request that has got it, or by a re-entrant one. The last one releases it (N2)."""
 
-    def __init__(self, call: Call, party: Party, outer: tuple["Entry", ...]) -> None:
+    def __init__(self, call: Call, party: Party, outer: dict["Entry", bool]) -> None:
         self.call, self.party = call, party
         self._outer = outer
-        """The locks that it was requested inside, the innermost first."""
+        """The locks that it was requested inside, the innermost first. True for those that `within` has named."""
         self.endings = call.endings
         """Those of the grant, unless this entry has ended before it."""
         self.asked, self.ended = Stage(), Stage()
@@ -190,10 +190,10 @@ class Entry:
             self.call.lose(reason if remaining <= 0 else "closed")
         return 0 if self.endings else remaining
 
-    def chain(self) -> list["Entry"]:
-        """This entry, and the open ones that it was requested inside. Empty if it has ended."""
-        outer = [entry for entry in self._outer if entry.is_open]
-        return [self, *outer] if self.is_open else []
+    def chain(self) -> dict["Entry", bool]:
+        """This entry and the open ones around it, as in `_outer`. Empty if it has ended."""
+        outer = {entry: is_named for entry, is_named in self._outer.items() if entry.is_open}
+        return {self: True, **outer} if self.is_open else {}
 
     def enter_block(self) -> None:
         """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
@@ -204,7 +204,7 @@ class Entry:
         """Returns whether this ends the grant. May be repeated."""
         call = self.call
         call.entries.discard(self)
-        self._outer = ()  # Otherwise hand-over-hand locking would keep all its locks in memory.
+        self._outer = {}  # Otherwise hand-over-hand locking would keep all its locks in memory.
         if call.entries and call.link.error and not call.blocks():  # Closing keeps a grant only for blocks (E3).
             call.lose("closed")
         elif call.entries:

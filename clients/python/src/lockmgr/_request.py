@@ -95,7 +95,7 @@ class Request:
 
     def _enter(self) -> Entry | None:
         """Enters an enclosing grant that covers the request (N1)."""
-        while self._may_enter and (outer := next(filter(self._is_covered_by, self._place.outer), None)):
+        while self._may_enter and (outer := next(filter(self._is_covered_by, self._place.enterable), None)):
             call, lock, terms = outer.call, BaseLock(outer), self._fields | self._times
             changed = [
                 option
@@ -106,7 +106,7 @@ class Request:
             if lock.lost:
                 self._link()  # Raises CLOSED.
                 lock.raise_if_lost()
-            self._entry = Entry(call, self._place.outer[outer], tuple(self._place.outer))
+            self._entry = Entry(call, self._place.enterable[outer], self._place.outer)
             # Before the check. So a thread that ends the outer entry either sees this one, or is seen here.
             call.entries.add(self._entry)
             if outer.is_open:
@@ -121,11 +121,11 @@ class Request:
         )
 
     def _send(self) -> Entry:
-        call, (party, parties, outer) = self._new_call(self._link()), self._place
+        call, (party, parties, outer, _) = self._new_call(self._link()), self._place
         request = {**self._fields, "context": party.context}
         if parties and "ticket" not in request:
             request["within"] = {"parties": parties}
-        self._entry, call.terms = Entry(call, party, tuple(outer)), self._fields | self._times
+        self._entry, call.terms = Entry(call, party, outer), self._fields | self._times
         call.entries.add(self._entry)
         call.link.start(call, type="acquire", request=request, wait=self._wait, **self._times)
         return self._entry
