@@ -233,7 +233,7 @@ final class Acquisition implements Waiters.Waiter {
       call = null;
       proceed();
     } else {
-      fail(Errors.refusal(request, response, queued.getObstacle()));
+      fail(Errors.refusal(request, ancestry, response, queued.getObstacle()));
     }
   }
 

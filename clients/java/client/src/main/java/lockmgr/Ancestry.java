@@ -19,6 +19,14 @@ final class Ancestry {
   /** What a re-entrant request inside its block may enter besides, also if it is lost. */
   volatile List<Entry> enterable = List.of();
 
+  /**
+   * Whether the request has {@code within}. A request within this lock may then enter those, too.
+   */
+  boolean isWithin;
+
+  /** Whether the thread has decided the task of the request, or what it is nested in. */
+  boolean isOfThread;
+
   /** Runs on the thread that makes the request. */
   Ancestry(boolean isBlocking) {
     thread = isBlocking ? Thread.currentThread() : null;

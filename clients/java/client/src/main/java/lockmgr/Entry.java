@@ -258,7 +258,6 @@ final class Entry implements Leadership {
   }
 
   void announceEnd() {
-    ancestry.enclosing = List.of();
     afterEnd.complete(null);
   }
 
@@ -274,6 +273,7 @@ final class Entry implements Leadership {
     }
     try {
       endLatch.countDown();
+      ancestry.enclosing = List.of();
       ancestry.enterable = List.of();
       if (ofThread != null) {
         ofThread.remove(this);

@@ -159,28 +159,35 @@ final class Errors {
   }
 
   /** Returns the error for a response without a grant. The obstacle is the last one reported. */
-  static LockException refusal(LockRequest request, AcquireResponse response, Obstacle obstacle) {
+  static LockException refusal(
+      LockRequest request, Ancestry ancestry, AcquireResponse response, Obstacle obstacle) {
     return switch (response.getResultCase()) {
       case HELD -> held(response.getHeld());
       case WAIT_ENDED ->
           response.getWaitEnded().getReason() == WaitEnd.WAIT_END_TIMEOUT
               ? waitTimeout(request, obstacle)
               : new LockException(Code.ABORTED, "the request for " + request + " was cancelled");
-      case DEADLOCK -> deadlock(request, response.getDeadlock().getCycleList());
+      case DEADLOCK -> deadlock(request, ancestry, response.getDeadlock().getCycleList());
       case GRANT_ENDED -> lost(request, lossOf(response.getGrantEnded().getHow()), "");
       default -> new LockException(Code.INTERNAL, "the service sent an unknown response");
     };
   }
 
-  private static LockException deadlock(LockRequest request, List<Wait> cycle) {
+  private static LockException deadlock(LockRequest request, Ancestry ancestry, List<Wait> cycle) {
     var waits = cycle.stream().map(Errors::describe).collect(Collectors.joining(", "));
     var remedy =
         cycle.size() > 1
             ? ""
-            : ". Locks are not re-entrant by default: use LockRequest.reentrant for a lock that"
-                + " withLock or a threadBound request holds in the same mode,"
-                + " pass the HeldLock on, or name another task with"
+            : ". Locks are not re-entrant by default: to enter a lock that is held in the same mode,"
+                + " pass it to LockRequest.within, or use LockRequest.reentrant on the thread of"
+                + " withLock or of a threadBound request. Name another task with"
                 + " LockRequest.task if the holder does not wait for this request";
+    if (ancestry.isOfThread) {
+      remedy +=
+          ". This request counts as a part of the job that holds a lock on its thread. A queue, a"
+              + " pool or a callback can run a job on the thread of another job: give such a job a"
+              + " thread of its own, or use withLockAsync with a new LockRequest.task";
+    }
     return new LockException(
         Code.DEADLOCK, "waiting for " + request + " would cause a deadlock: " + waits + remedy);
   }

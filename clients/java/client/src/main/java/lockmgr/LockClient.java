@@ -16,8 +16,8 @@ import java.util.function.Function;
  * }</pre>
  *
  * <p>Create one client per process and share it. Its threads exclude each other as separate clients
- * do, and locks are {@linkplain LockRequest#reentrant re-entrant} only on request. All failures are
- * a {@link LockException}. Methods that do not declare {@link InterruptedException} ignore an
+ * do, and locks are {@linkplain LockRequest#within re-entrant} only on request. All failures are a
+ * {@link LockException}. Methods that do not declare {@link InterruptedException} ignore an
  * interrupt, and leave it set.
  */
 public interface LockClient extends AutoCloseable {

@@ -36,7 +36,7 @@ public final class LockRequest {
           true,
           0,
           false,
-          new Options(null, false, null, Map.of()));
+          new Options(null, null, false, null, Map.of()));
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
@@ -54,13 +54,18 @@ public final class LockRequest {
   /**
    * What decides whether a request gets a grant that exists already.
    *
+   * @param within null unless the program has named the enclosing lock
    * @param isReentrant null for the default of the client
    * @param isThreadBound whether the thread may enter the grant without {@code withLock}
    * @param ticket null unless the request takes its locks over
    * @param terms the options of the grant that the program has set, by name
    */
   record Options(
-      Boolean isReentrant, boolean isThreadBound, String ticket, Map<String, Object> terms) {}
+      HeldLock within,
+      Boolean isReentrant,
+      boolean isThreadBound,
+      String ticket,
+      Map<String, Object> terms) {}
 
   private LockRequest(
       AcquireRequest message,
@@ -226,14 +231,32 @@ public final class LockRequest {
   }
 
   /**
-   * Sets whether the request enters the lock of an enclosing {@code withLock}, or a {@link
-   * #threadBound} one, instead of failing with {@code DEADLOCK}. It gets the same token, and the
-   * lock is released when all its holders have ended. Futures that begin inside one {@code
-   * withLock} all enter, and do not exclude each other. The default is that of {@link
-   * LockClientBuilder#reentrant}.
+   * Names the lock that the request is inside, from any thread or stage. The request takes nothing
+   * from its thread. It enters that lock, or one that the lock is itself within, and gets the same
+   * token. The lock is released when all its holders have ended. Parallel requests all enter, and
+   * do not exclude each other.
+   *
+   * <p>A request for another lock, or with {@code reentrant(false)}, is a task of its own that is
+   * nested in that lock. After the release of the lock, the request is an ordinary one. Entering a
+   * lost lock fails with {@code LOST}. A client refuses a lock that it has not returned itself as
+   * {@code INVALID}.
+   */
+  public LockRequest within(HeldLock lock) {
+    return withEnclosing(Checks.present("the lock of within", lock));
+  }
+
+  /**
+   * Sets whether the request enters the lock of an enclosing {@code withLock} on its thread, or a
+   * {@link #threadBound} one, instead of failing with {@code DEADLOCK}. The default is that of
+   * {@link LockClientBuilder#reentrant}, or true with {@link #within}.
+   *
+   * <p>Prefer {@link #within} unless you mean the thread. Another job that the holder calls
+   * directly enters too, as with a caller-runs executor. A stage on another thread does not enter,
+   * and waits for the lock.
    */
   public LockRequest reentrant(boolean enters) {
-    return with(new Options(enters, options.isThreadBound, options.ticket, options.terms));
+    return with(
+        new Options(options.within, enters, options.isThreadBound, options.ticket, options.terms));
   }
 
   /**
@@ -242,7 +265,8 @@ public final class LockRequest {
    * coroutine, or for a lock that you pass on. A call with a future refuses it as {@code INVALID}.
    */
   public LockRequest threadBound(boolean isBound) {
-    return with(new Options(options.isReentrant, isBound, options.ticket, options.terms));
+    return with(
+        new Options(options.within, options.isReentrant, isBound, options.ticket, options.terms));
   }
 
   /**
@@ -252,7 +276,9 @@ public final class LockRequest {
    */
   public LockRequest ticket(String ticket) {
     var checked = Checks.ticket(ticket);
-    return with(new Options(options.isReentrant, options.isThreadBound, checked, options.terms));
+    return with(
+        new Options(
+            options.within, options.isReentrant, options.isThreadBound, checked, options.terms));
   }
 
   /** Returns the names of the locks. */
@@ -278,7 +304,9 @@ public final class LockRequest {
   boolean mayEnter(boolean byDefault) {
     return options.ticket == null
         && !message.getElection()
-        && (options.isReentrant == null ? byDefault : options.isReentrant);
+        && (options.isReentrant == null
+            ? byDefault || options.within != null
+            : options.isReentrant);
   }
 
   /** Whether a grant of this request has all that the inner one needs (N1). */
@@ -327,7 +355,16 @@ public final class LockRequest {
   private LockRequest withTerm(String name, Object value) {
     var terms = new TreeMap<>(options.terms);
     terms.put(name, value);
-    return with(new Options(options.isReentrant, options.isThreadBound, options.ticket, terms));
+    return with(
+        new Options(
+            options.within, options.isReentrant, options.isThreadBound, options.ticket, terms));
+  }
+
+  /** The lock may be null. */
+  LockRequest withEnclosing(HeldLock lock) {
+    return with(
+        new Options(
+            lock, options.isReentrant, options.isThreadBound, options.ticket, options.terms));
   }
 
   private LockRequest with(Options changed) {

@@ -19,6 +19,7 @@ final class Scope implements AutoCloseable {
   private final Scope outermost = outer == null ? this : outer.outermost;
   private final Thread thread = Thread.currentThread();
   private final Entry entry;
+  private final Entry boundary;
 
   /** Not a monitor, because an interrupt may block while it closes a channel. */
   private final ReentrantLock guard = outer == null ? new ReentrantLock() : outer.guard;
@@ -34,6 +35,7 @@ final class Scope implements AutoCloseable {
 
   private Scope(Entry entry) {
     this.entry = entry;
+    boundary = entry.ancestry.isWithin ? entry : boundary();
   }
 
   static Scope enter(Entry entry) {
@@ -47,14 +49,25 @@ final class Scope implements AutoCloseable {
     return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.entry);
   }
 
+  /**
+   * Returns the lock of the innermost scope with {@code within}, or null. What this thread has
+   * acquired outside that scope may belong to another job.
+   */
+  static Entry boundary() {
+    var scope = INNERMOST.get();
+    return scope == null ? null : scope.boundary;
+  }
+
   /** Returns the running blocks that may wait for this thread, of all clients. */
   static List<Entry> blocks() {
     var inner = entry().orElseGet(LISTENED::get);
-    return inner == null
-        ? List.of()
-        : Stream.concat(Stream.of(inner), inner.ancestry.blocks.stream())
-            .filter(Entry::isRunningBlock)
-            .toList();
+    return inner == null ? List.of() : blocksOf(inner).toList();
+  }
+
+  /** Returns the running blocks among the entry and those that it was requested in. */
+  static Stream<Entry> blocksOf(Entry inner) {
+    return Stream.concat(Stream.of(inner), inner.ancestry.blocks.stream())
+        .filter(Entry::isRunningBlock);
   }
 
   static void runListener(Entry entry, Runnable listener) {

@@ -16,7 +16,8 @@ import lockmgr.v1.Types.Mode;
  * so the blocking requests of a thread are one task for as long as one of their grants lasts. A
  * request with a future may run beside others, so it is a task of its own, also inside a lock. The
  * same tasks decide which blocks a re-entrant request enters. A plain lock may have been passed to
- * another thread, so it counts as a block only if it is {@link LockRequest#threadBound}.
+ * another thread, so it counts as a block only if it is {@link LockRequest#threadBound}. A request
+ * with {@link LockRequest#within} is a task of its own, inside the lock that it names.
  */
 final class Tasks {
   /** The longest list of enclosing tasks that the service accepts. */
@@ -36,8 +37,14 @@ final class Tasks {
 
   private final boolean isReentrant;
 
-  /** Where a thread has acquired a lock, and whether it did so in its own task. */
-  private record Binding(long jobDepth, boolean isOfThread) {}
+  /**
+   * Where a thread has acquired a lock.
+   *
+   * @param boundary that of its {@link Scope}, or null
+   * @param isOfThread whether it did so in its own task
+   * @param isWithin whether the lock has another task only because of {@code within}
+   */
+  private record Binding(long jobDepth, Entry boundary, boolean isOfThread, boolean isWithin) {}
 
   /** The open entries that are bound to a thread. */
   private final ThreadLocal<Map<Entry, Binding>> entries =
@@ -50,6 +57,9 @@ final class Tasks {
 
   /** Returns the acquisition for the request if this thread makes it now. It may have entered. */
   Acquisition assign(Keeper keeper, LockRequest request, boolean blocks) {
+    if (request.options.within() != null) {
+      return assignWithin(keeper, request, blocks);
+    }
     var parent = Scope.entry().orElse(null);
     var ancestry = new Ancestry(blocks);
     var assigned = inTask(keeper, request, parent, ancestry);
@@ -59,19 +69,73 @@ final class Tasks {
       var own = ownEntries(request, assigned, parent, blocks);
       ancestry.enterable = request.isBlock ? own : List.of();
       if (mayEnter) {
-        // The task may have acquired a lost lock again.
-        var covering =
-            own.stream()
-                .filter(it -> it.keeper == keeper && it.grant.request.covers(request))
-                .collect(Collectors.partitioningBy(Entry::isHeld));
-        for (var outer : covering.get(!covering.get(true).isEmpty())) {
-          if (!acquisition.result.isDone()) {
-            acquisition.enter(outer);
-          }
-        }
+        enter(acquisition, covering(keeper, request, own));
       }
     }
     return acquisition;
+  }
+
+  /** Takes neither a task nor a lock from the thread (N5, N6). */
+  private Acquisition assignWithin(Keeper keeper, LockRequest request, boolean blocks) {
+    var parent = requireOwn(keeper, request.options.within());
+    var ancestry = new Ancestry(blocks);
+    ancestry.isWithin = true;
+    var name = request.message.getContext();
+    // A grant that kept its parent would keep a whole chain of ended grants in memory.
+    var assigned = request.withEnclosing(null);
+    // What only a thread has put around the parent may belong to another job. The end of the
+    // parent empties this list, so it is read first.
+    var around = parent.ancestry.isWithin ? parent.ancestry.enterable : List.<Entry>of();
+    if (parent.isOpen()) {
+      ancestry.enterable =
+          Stream.concat(Stream.of(parent), around.stream())
+              .filter(it -> it.isOpen() && (name.isEmpty() || name.equals(it.grant.first.task)))
+              .toList();
+      ancestry.blocks =
+          Stream.concat(ancestry.blocks.stream(), Scope.blocksOf(parent)).distinct().toList();
+      if (name.isEmpty()) {
+        assigned = nested(keeper, assigned, parent, ancestry, isShared);
+      }
+    } else if (name.isEmpty()) {
+      assigned = assigned.task(Keeper.newId());
+    }
+    var acquisition = new Acquisition(keeper, assigned, ancestry);
+    var covering = covering(keeper, request, ancestry.enterable);
+    if (!request.mayEnter(isReentrant) || covering.isEmpty()) {
+      return acquisition;
+    }
+    enter(acquisition, covering);
+    // If they have all ended meanwhile, the request must not be nested in them.
+    return acquisition.result.isDone() ? acquisition : assignWithin(keeper, request, blocks);
+  }
+
+  private static Entry requireOwn(Keeper keeper, HeldLock lock) {
+    if (!(lock instanceof Entry entry)) {
+      throw Checks.invalid(
+          "within needs a lock that this client has returned, not a " + lock.getClass().getName());
+    }
+    if (entry.keeper != keeper) {
+      throw Checks.invalid(
+          "within needs a lock of this client, but another client has the " + lock);
+    }
+    return entry;
+  }
+
+  /** Returns lost entries only if no held one covers the request: the task may have it again. */
+  private static List<Entry> covering(Keeper keeper, LockRequest request, List<Entry> own) {
+    var byHeld =
+        own.stream()
+            .filter(it -> it.keeper == keeper && it.grant.request.covers(request))
+            .collect(Collectors.partitioningBy(Entry::isHeld));
+    return byHeld.get(!byHeld.get(true).isEmpty());
+  }
+
+  private static void enter(Acquisition acquisition, List<Entry> covering) {
+    for (var outer : covering) {
+      if (!acquisition.result.isDone()) {
+        acquisition.enter(outer);
+      }
+    }
   }
 
   /** Returns the open entries that enclose the request, of all clients. The parent may be null. */
@@ -91,10 +155,15 @@ final class Tasks {
     boolean isOfThread = blocks && belongsToThread(request);
     var bound = entries.get();
     long jobDepth = bound.isEmpty() ? 0 : CallStack.jobDepth();
+    var boundary = Scope.boundary();
     bound.forEach(
         (entry, binding) -> {
           boolean isOwnLoss = isOfThread && binding.isOfThread() && !entry.isHeld();
-          if (binding.jobDepth() == jobDepth && (tasks.contains(entry.task) || isOwnLoss)) {
+          boolean isOwnTask = tasks.contains(entry.task) || isOfThread && binding.isWithin();
+          boolean isSameJob =
+              binding.jobDepth() == jobDepth
+                  && (boundary == null || boundary == binding.boundary());
+          if (isSameJob && (isOwnTask || isOwnLoss)) {
             own.add(entry);
           }
         });
@@ -109,8 +178,16 @@ final class Tasks {
     boolean blocks = ancestry.thread != null;
     if (parent == null) {
       var task = blocks && belongsToThread(request) ? byThread.get(ancestry.thread) : null;
+      ancestry.isOfThread = task != null;
       return request.task(task == null ? Keeper.newId() : task.name());
     }
+    ancestry.isOfThread = true;
+    return nested(keeper, request, parent, ancestry, blocks || isShared);
+  }
+
+  /** Puts the request inside the parent and the locks around that, and notes them. */
+  private static LockRequest nested(
+      Keeper keeper, LockRequest request, Entry parent, Ancestry ancestry, boolean sharesTask) {
     ancestry.enclosing =
         Stream.concat(Stream.of(parent), parent.ancestry.enclosing.stream())
             .filter(Entry::isHeld)
@@ -121,7 +198,7 @@ final class Tasks {
             .flatMap(Tasks::partiesOf)
             .distinct()
             .toList();
-    boolean joins = blocks || isShared || parties.size() >= DEPTH_MAX;
+    boolean joins = sharesTask || parties.size() >= DEPTH_MAX;
     var name = joins ? parent.task : Keeper.newId();
     var within =
         parties.stream()
@@ -149,7 +226,13 @@ final class Tasks {
       entry.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.plus(-1)));
     }
     if (request.options.isThreadBound()) {
-      var binding = new Binding(CallStack.jobDepth(), isOfThread && Scope.entry().isEmpty());
+      boolean isWithin = request.options.within() != null && request.message.getContext().isEmpty();
+      var binding =
+          new Binding(
+              CallStack.jobDepth(),
+              Scope.boundary(),
+              isOfThread && Scope.entry().isEmpty(),
+              isWithin);
       entry.ofThread = entries.get();
       entries.get().put(entry, binding);
     }
@@ -159,6 +242,7 @@ final class Tasks {
   /** A thread often takes permits for other threads, and then waits until one comes back. */
   private static boolean belongsToThread(LockRequest request) {
     return request.message.getContext().isEmpty()
+        && request.options.within() == null
         && request.message.getDemandsList().stream()
             .noneMatch(demand -> demand.getMode() == Mode.MODE_SEMAPHORE);
   }

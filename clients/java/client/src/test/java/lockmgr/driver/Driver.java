@@ -81,7 +81,7 @@ public final class Driver {
   }
 
   private void start(Command command) {
-    if (command.field("inside").isPresent() && command.field("names").isPresent()) {
+    if (command.field("inside").isPresent() && !command.text("op").equals("close")) {
       blocks
           .get(command.number("inside"))
           .steps()
@@ -130,14 +130,14 @@ public final class Driver {
               command.flag("isLazy") ? command.settings().create() : command.settings().connect();
       case "lock" -> {
         if (command.flag("isPlain")) {
-          locks.put(id, client.acquire(command.locks()));
+          locks.put(id, client.acquire(within(command, command.locks())));
           return object("token", locks.get(id).token());
         }
         enter(command);
       }
       case "detach" -> {
         var span = Duration.ofMillis(command.number("forMs"));
-        return object("ticket", client.acquireDetached(command.locks(), span));
+        return object("ticket", client.acquireDetached(within(command, command.locks()), span));
       }
       case "releaseTicket" -> client.releaseTicket(command.text("ticket"));
       case "unlock" -> {
@@ -198,7 +198,7 @@ public final class Driver {
                 asked.grace().toMillis()));
       }
       case "campaign" -> {
-        locks.put(id, client.campaign(command.candidacy()));
+        locks.put(id, client.campaign(within(command, command.candidacy())));
         runWorkers(command);
         return object("token", locks.get(id).token());
       }
@@ -235,10 +235,17 @@ public final class Driver {
     return locks.get(command.number("lock"));
   }
 
+  private LockRequest within(Command command, LockRequest request) {
+    return command
+        .field("within")
+        .map(id -> request.within(locks.get(id.getAsLong())))
+        .orElse(request);
+  }
+
   private void enter(Command command) throws InterruptedException {
     long id = command.number("id");
     client.withLock(
-        command.locks(),
+        within(command, command.locks()),
         outer -> {
           if (command.field("hasBrokenCallbacks").isPresent()) {
             outer.onLost(Driver::explode);
