@@ -110,7 +110,7 @@ class Within(Case):
                     if not waited.is_set():
                         until(lambda: self.waiters() == 3)
                         waited.set()
-                    with self.client.lock(self.other, within=inner, wait=0) as again:
+                    with self.client.lock(self.other, within=inner if is_named else entry, wait=0) as again:
                         return again.token, inner.token
 
         together, waited = Barrier(4), Event()
