@@ -1,6 +1,7 @@
-// Re-entrance and tickets, where the scripts of the protocol cannot express the case.
+// Re-entrance, `within` and tickets, where the scripts of the protocol cannot express the case.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
@@ -13,6 +14,7 @@ import {
   type WithLockOptions,
 } from "../../src/client/index.ts";
 import { newLog } from "../../src/client/log.ts";
+import { EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
 import { aborted, rejection } from "../support/promises.ts";
 import { error } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
@@ -136,6 +138,83 @@ rule("a logger does not enter the block that happens to cause its line", async (
   await block.end();
   assert.equal([token, node.values("acquire").length], [2, 2]);
 });
+
+rule("within takes a proxy of a lock, but no copy, and no lock of another client or bundle", async (client, node) => {
+  const bundle: { connect: typeof connect } = createRequire(import.meta.url)("../../src/client/index.cjs");
+  await using other = await connect(node.endpoint, patient);
+  await using bundled = await bundle.connect(node.endpoint, patient);
+  const lock = await client.acquire("a");
+  assert.is((await client.acquire("a", { within: new Proxy(lock, {}) })).token, lock.token);
+  const foreign = [await other.acquire("a"), await other.elect("a"), await bundled.acquire("a")];
+  for (const within of [...foreign, { ...lock }, { lock: null }, "a", 1, null] as Held[]) {
+    const options = { within, ttlMs: patient.ttlMs };
+    const calls = [
+      client.tryAcquire("a", options),
+      client.withLock("a", { ...options, context: "named" }, () => undefined),
+      client.elect("a", options),
+      client.acquireDetached("a", options),
+      acquireTicket(client, "a", 1_000, options),
+    ];
+    for (const error of await Promise.all(calls.map(rejection))) {
+      assert.is(codeOf(error), "INVALID");
+      assert.match(String(error), /a lock of this client: not one of another client/);
+    }
+  }
+  assert.is(node.all("acquire").length, 4);
+});
+
+rule("a block that has released its lock encloses nothing within it, also after a loss", async (client, node) => {
+  for (const isLost of [false, true]) {
+    const block = await begin(client);
+    if (isLost) {
+      node.tell({ kind: EventKind.EVENT_KIND_FORCED, token: BigInt(block.token) });
+      await aborted(block.signal);
+    }
+    const middle = await client.acquire("b", { within: block });
+    await block.lock.release();
+    for (const within of [block, middle]) assert.is.not(await tokenIn(block, client, { within }), block.token);
+    await Promise.all([middle.release(), block.end()]);
+  }
+});
+
+rule("a named task is not nested within a lock, and an unrenewed grant is", async (client, node) => {
+  const within = await client.acquire("a", { context: "x" });
+  const entry = await client.acquire("a", { within, context: "x" });
+  await client.acquire("a", { within, context: "y" });
+  await client.acquireDetached("a", { within, ttlMs: 60_000 });
+  assert.is(entry.token, within.token);
+  assert.equal(
+    node.values("acquire").map((request) => request.within?.parties),
+    [undefined, undefined, [{ leaseId: 1n, context: "x" }]],
+  );
+});
+
+test("with shareTask, a call has the task of the lock that it names, and enters no foreign block of that task", () =>
+  withClient(
+    async (client, node) => {
+      const own = await client.acquire("b");
+      const foreign = await begin(client);
+      await foreign.inside(() => client.acquire("c", { within: own }));
+      const job = await foreign.inside(() => client.acquire("d"));
+      await client.acquire("a", { within: job });
+      await foreign.end();
+      assert.equal(
+        node.values("acquire").map(({ context }) => context),
+        ["#1", "#2", "#1", "#2", "#2"],
+      );
+    },
+    { ...patient, shareTask: true },
+  ));
+
+rule(
+  "a close in a block waits neither for the block that it names nor for the one that it runs in (E5)",
+  async (client) => {
+    const [named, running] = [await begin(client), await begin(client)];
+    const job = await running.inside(() => begin(client, { within: named }));
+    await job.inside(() => client.close());
+    assert.equal(await Promise.all([job, named, running].map(({ end }) => end())), ["LOST", "LOST", "LOST"]);
+  },
+);
 
 rule("a ticket that a job lacks is INVALID in every call", async (client, node) => {
   for (const ticket of [undefined, null, "", 7] as unknown as string[]) {

@@ -221,7 +221,7 @@ test("the DEADLOCK of a call for an enclosing lock names the option context, whi
     await using client = await connect(endpointsOf(cluster), patient);
     await client.withLock("parallel/b", async ({ lock: first }) => {
       const error = (await rejection(client.withLock("parallel/b", () => "done"))) as LockError;
-      assert.match(error.message, /^deadlock: .* not reentrant: .* its own option `context`/);
+      assert.match(error.message, /^deadlock: .* `within` .* its own option `context`/);
       const onQueued = () => void first.release();
       assert.is(await client.withLock("parallel/b", { context: "second", onQueued }, () => "done"), "done");
     });
