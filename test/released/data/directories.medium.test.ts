@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { isSince, testedReleases } from "../../../tools/releases.ts";
+import { until } from "../../support/nodes/cluster.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,
@@ -20,6 +21,7 @@ import {
   withNode,
   withoutWaiters,
 } from "./fixtures.ts";
+import { checkForeignTickets, checkOpenTickets, checkSpentTickets, type Tickets } from "./tickets.ts";
 
 const test = suite("released/data/directories");
 
@@ -51,10 +53,14 @@ async function checkUsageAndElections(http: Http, { usage, elections }: Level3):
   assert.equal(queues.flatMap(({ lock, election }) => (election ? [lock] : [])).sort(), elections.toSorted());
 }
 
-async function checkStoredRequests(http: Http, { outcomes, semaphores, nested }: Level3): Promise<void> {
+async function checkOutcomes(http: Http, outcomes: Level3["outcomes"]): Promise<void> {
   for (const { as, path, request, response } of outcomes) {
     assertHas(await http(path, request, as), { status: 200, body: response }, `retry of ${path}`);
   }
+}
+
+async function checkStoredRequests(http: Http, { outcomes, semaphores, nested }: Level3): Promise<void> {
+  await checkOutcomes(http, outcomes);
   // The waiter has a lower limit than the holders, so it is granted only when it fits that limit.
   for (const { lock, releases } of semaphores) {
     for (const { as, lease_id, token, holders_then } of releases) {
@@ -135,17 +141,41 @@ async function checkWaited(http: Http, { waited }: Level5): Promise<void> {
   }
 }
 
+/** What a directory of level 6 has in addition: tickets, and in its history the results of runs and the outages. */
+interface Level6 extends Tickets {
+  readonly ticket_retries: Level3["outcomes"];
+  readonly runs: readonly { readonly lock: string; readonly exit_code?: number; readonly signal?: string }[];
+  readonly outages: { readonly path: string; readonly presence: object };
+  readonly stopped_at_ms: number;
+}
+
+async function checkRunsAndOutages(http: Http, { runs, outages, stopped_at_ms }: Level6): Promise<void> {
+  for (const { lock, exit_code, signal } of runs) {
+    const { body } = await http(`/v1/history?lock=${encodeURIComponent(lock)}`);
+    assertHas((body as { records: object[] }).records[0], { hold: { exit_code, signal } }, `the run of ${lock}`);
+  }
+  assertHas(await http(outages.path), { body: { presence: outages.presence } }, "outages");
+  await until("the time since the stop of the released node counts as an absence", async () => {
+    const { body } = await http("/v1/history?lock=none");
+    const { absences } = (body as { presence: { absences: { since_ms: number; until_ms: number }[] } }).presence;
+    const hasBegunAtStop = (sinceMs: number) => Math.abs(sinceMs - stopped_at_ms) < 30_000;
+    return absences.some(({ since_ms, until_ms }) => hasBegunAtStop(since_ms) && until_ms > stopped_at_ms);
+  });
+}
+
 for (const name of testedReleases) {
   const fixture = `data-${name}`;
   const contents = expectationOf<Contents>(fixture);
   const level3 = name === "9e4d005c" ? null : expectationOf<Level3>(fixture);
   const level4 = isSince("cfb76f88", name) ? expectationOf<Level4>(fixture) : null;
   const level5 = isSince("05462bb5", name) ? expectationOf<Level5>(fixture) : null;
+  const level6 = isSince("c571f2e0", name) ? expectationOf<Level6>(fixture) : null;
 
   async function checkBackup(directory: string, file: string): Promise<void> {
     const check = async (http: Http) => {
       await checkContents(http, withoutWaiters(contents));
       if (level5 !== null) await checkWaited(http, level5);
+      if (level6 !== null) await checkForeignTickets(http, level6);
       await checkBehaviour(http, withoutWaiters(contents));
     };
     await withNode(await restore(directory, file), check, contents);
@@ -157,6 +187,7 @@ for (const name of testedReleases) {
       await checkContents(http, contents);
       if (level3 !== null) await checkUsageAndElections(http, level3);
       if (level5 !== null) await checkHistory(http, level5);
+      if (level6 !== null) await checkRunsAndOutages(http, level6);
     };
     const use = async (http: Http) => {
       await look(http);
@@ -171,6 +202,20 @@ for (const name of testedReleases) {
   if (level4 !== null) {
     test(`without the access file, the retries of principals find their grants of ${name}`, () =>
       withNode(join(unpack(fixture), "data"), (http) => checkRetries(http, contents.retries)));
+  }
+
+  if (level6 !== null) {
+    test(`each ticket of ${name} works exactly once, also after a restart, and no spent one works`, async () => {
+      const dataDir = join(unpack(fixture), "data");
+      const use = async (http: Http) => {
+        await checkSpentTickets(http, level6.spent, "late");
+        await checkOutcomes(http, level6.ticket_retries);
+        await checkOpenTickets(http, level6);
+      };
+      await withNode(dataDir, use, contents);
+      const all = [...level6.spent, ...level6.tickets];
+      await withNode(dataDir, (http) => checkSpentTickets(http, all, "after a restart"), contents);
+    });
   }
 
   test(`snapshot save --data-dir reads the directory of ${name}, and its backup restores`, async () => {

@@ -12,9 +12,8 @@ import { suite } from "../../support/suite.ts";
 const test = suite("released/data/init");
 
 function connectAs(cluster: SecureCluster, name: string) {
-  const { endpoints, caFile, tokenFile } = cluster.profile(name);
   const times = { ttlMs: 600_000, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
-  return connect(endpoints, { ...times, tls: { caFile }, tokenFile });
+  return connect([], { ...times, profile: cluster.path(name) });
 }
 
 for (const release of testedReleases.filter((name) => isSince("05462bb5", name))) {
@@ -23,12 +22,22 @@ for (const release of testedReleases.filter((name) => isSince("05462bb5", name))
     await using cluster = secureCluster();
     await cluster.type("lockmgr init cluster --nodes n1=n1.example", old);
     await cluster.type("lockmgr add-principal cluster billing --hold billing/", old);
+    // The release begins these changes, and today's commands finish them.
+    const canReplace = isSince("c571f2e0", release);
+    if (canReplace) {
+      await cluster.type("lockmgr replace-token cluster billing", old);
+      await cluster.type("lockmgr replace-ca cluster --step 1", old);
+    }
     await cluster.type("lockmgr serve --dir cluster/n1", old);
     await cluster.untilServing("n1");
     await using billing = await connectAs(cluster, "billing");
     const { token } = await billing.acquire("billing/kept");
 
     await cluster.kill("n1");
+    if (canReplace) {
+      await cluster.type("lockmgr replace-token cluster billing --finish");
+      for (const step of [2, 3]) await cluster.type(`lockmgr replace-ca cluster --step ${step}`);
+    }
     await cluster.type("lockmgr add-principal cluster mail --hold mail/");
     await cluster.type("lockmgr renew-certificates cluster");
     await cluster.type("lockmgr serve --dir cluster/n1");

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease, type Release, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
@@ -16,7 +16,11 @@ import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
 
+/** A node can return to this release, or to a later one, even after the whole upgrade. */
+const hasTodaysLevel = (release: Release): boolean => isSince("c571f2e0", release);
+
 async function upgradeFrom(release: Release): Promise<void> {
+  const hasTickets = isSince("c571f2e0", release);
   const released = { program: join(await buildRelease(release), "dist", "src", "main.js") };
   const sites = await planSites(3, temporaryDirectory());
   const started = await startSites(sites, released);
@@ -64,14 +68,31 @@ async function upgradeFrom(release: Release): Promise<void> {
       const last = await leaderOf(cluster);
       const [first = 0, second = 0] = others(cluster, last);
       const [early, late] = [ticketCalls(at(sites, first)), ticketCalls(at(sites, last))];
-      const job = await late.acquire("job");
-      assert.is((await late.takeOver("free", { ticket: "any" })).status, 405);
+      let job = await late.acquire("job");
+      /** Passes the lock on by a ticket, which works only once. */
+      const handOver = async (from: number, to: number, worker: string): Promise<void> => {
+        const { token = 0, lease_id } = job.granted ?? {};
+        const request = { token, lease_id, ttl_ms: 300_000, request_id: `for ${worker}` };
+        const { body } = await post(from, "/v1/locks/job:detach", request);
+        const ticket = body as { ticket: string };
+        job = await ticketCalls(at(sites, to)).takeOver("job", ticket, worker);
+        assertHas(job, { status: 200, granted: { token: (next: number) => next > token } }, worker);
+        const second = await ticketCalls(at(sites, from)).takeOver("job", ticket, `second ${worker}`);
+        assert.is(second.reason, "ticket-spent");
+      };
+      const queued = hasTickets ? await late.detach("queued", await late.acquire("queued")) : null;
+      if (!hasTickets) assert.is((await late.takeOver("free", { ticket: "any" })).status, 405);
       await restart(first, "new");
       await restart(second, "new");
       // The old leader passes its role to a new node, and follows it.
       await restart(last, "old");
-      assert.is((await early.detach("job", job)).reason, "not-upgraded");
-      assert.is((await late.detach("job", job)).status, 405);
+      if (hasTickets) {
+        await handOver(first, last, "worker at the old node");
+        await handOver(last, first, "worker at the new node");
+      } else {
+        assert.is((await early.detach("job", job)).reason, "not-upgraded");
+        assert.is((await late.detach("job", job)).status, 405);
+      }
       // The old version reads what the new one has written to its disk.
       await restart(first, "old");
       await restart(first, "new");
@@ -96,16 +117,22 @@ async function upgradeFrom(release: Release): Promise<void> {
       await until("the cluster has today's level", async () =>
         (await (await fetch(revocation, { method: "DELETE" })).text()).includes("lease-in-use"),
       );
-      assert.is((await late.takeOver("job", await early.detach("job", job))).status, 200);
+      await handOver(first, last, "worker after the upgrade");
+      if (queued !== null) assert.is((await early.takeOver("queued", queued)).status, 200);
       await post(last, "/v1/locks/final:acquire", { owner: "late", ttl_ms: 300_000 });
       // The node has then stored that entry.
       await eventTimes(at(sites, first), "final", 1);
       await stop(first);
       const outdated = launch(at(sites, first), released);
       nodes[first] = outdated;
-      await until("the old node refuses to start", () => !outdated.isRunning());
-      await outdated.ended;
-      assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
+      if (hasTodaysLevel(release)) {
+        await untilReady(outdated);
+        await handOver(last, first, "worker after the return");
+      } else {
+        await until("the old node refuses to start", () => !outdated.isRunning());
+        await outdated.ended;
+        assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
+      }
     });
   } finally {
     await workload.stop();
@@ -114,8 +141,8 @@ async function upgradeFrom(release: Release): Promise<void> {
 }
 
 for (const name of testedReleases) {
-  test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
-    upgradeFrom(name));
+  const when = hasTodaysLevel(name) ? "even after the upgrade" : "until the last is upgraded";
+  test(`nodes of ${name} work with new ones, and a node can go back ${when}`, () => upgradeFrom(name));
 }
 
 test.run();

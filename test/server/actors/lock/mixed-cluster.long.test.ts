@@ -13,7 +13,7 @@ import * as apply from "../../../../src/actors/lock/rules/apply.ts";
 import * as applyContext from "../../../../src/actors/lock/rules/apply-context.ts";
 import type { LockState } from "../../../../src/actors/lock/state.ts";
 import * as tables from "../../../../src/actors/lock/table/table.ts";
-import { buildRelease, isSince, testedReleases } from "../../../../tools/releases.ts";
+import { buildRelease, isSince, type Release, testedReleases } from "../../../../tools/releases.ts";
 import { fc } from "../../../support/fast-check.ts";
 import {
   acquire,
@@ -90,10 +90,11 @@ function corrected(outcome: Outcome | null, { leases }: tables.Table): Outcome |
   return lease === undefined ? { type: "leaseEnded", lease: outcome.lease } : { ...outcome, ttl: lease.ttl };
 }
 
-function compareWith(released: typeof current, canSetTtl: boolean): void {
+function compareWith(released: typeof current, name: Release): void {
+  const [canSetTtl, hasLevel6] = [isSince("cfb76f88", name), isSince("c571f2e0", name)];
   const seen = new Set<string>();
   fc.assert(
-    fc.property(steps(), steps(), (history, older) => {
+    fc.property(steps(60, false, hasLevel6), steps(), (history, older) => {
       const state = replica(keepForSeconds(3));
       const ofRelease = released.emptyTable(state.table.retention, 1);
       const compare = (given: Command, by: Principal | undefined): void => {
@@ -107,7 +108,7 @@ function compareWith(released: typeof current, canSetTtl: boolean): void {
       for (const lease of [1, 2, 3, 4]) compare(writeCommand(state, openLease(ownerOf(lease))), principals[lease + 1]);
       for (const [index, step] of [...history, ...older].entries()) {
         // The gateway rejects an operation while a node of a lower level is a member.
-        if (step.act !== "endUnused" && (canSetTtl || step.act !== "setTtl"))
+        if ((hasLevel6 || step.act !== "endUnused") && (canSetTtl || step.act !== "setTtl"))
           compare(entryOf(state, step), principals[step.other % principals.length]);
         const next = older[index % older.length] as Step;
         compare(olderWrite(state, next), principals[(next.one + index) % principals.length]);
@@ -118,6 +119,11 @@ function compareWith(released: typeof current, canSetTtl: boolean): void {
   const outcomes = {
     acquire: ["granted", "held", "busy", "quota", "grantEnded", "leaseUnknown", "leaseEnded", "leaseOfAnother"],
     release: ["released", "notHeld", "grantExpired", "staleToken", "heldByAnotherLease", "heldByAnotherOwner"],
+    ...(hasLevel6 && {
+      detach: ["granted"],
+      releaseTicket: ["released", "ticketSpent"],
+      endUnusedLease: ["leaseClosed", "leaseInUse"],
+    }),
   };
   for (const [write, types] of Object.entries(outcomes)) {
     for (const type of types) assert.ok(seen.has(`${write} ${type}`), `no ${write} had the outcome ${type}`);
@@ -127,7 +133,7 @@ function compareWith(released: typeof current, canSetTtl: boolean): void {
 for (const name of testedReleases) {
   const released = await rulesOf(name);
   test(`an entry has the same outcome, events, changes of leases and digest as in ${name}`, () =>
-    compareWith(released, isSince("cfb76f88", name)));
+    compareWith(released, name));
 }
 
 test.run();
