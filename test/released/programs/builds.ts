@@ -67,8 +67,8 @@ export async function runNode(args: readonly string[], env: Readonly<Record<stri
 
 /** Fields of which only the type must stay, in snake_case. */
 const varying = [
-  // Texts for people, and what identifies a process or a build.
-  /^(message|version|request|cancelled|endpoint|grpc_port|.*address)$/,
+  // Texts for people, and what identifies a process, a cluster, a build or a hand-over.
+  /^(message|version|request|cancelled|endpoint|cluster_uid|grpc_port|.*address|ticket)$/,
   // Times.
   /(^|_)(at|(at|remaining|usable|waited|stalled|uptime|age|for|contact|estimate|since|until|held)_ms)$/,
   // Positions in the log, and sizes on disk.

@@ -172,6 +172,25 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("add-node", [cluster, "n2=n2.example"], { values: false });
   await call("add-principal --hold billing/ --", [cluster, "billing"], { values: false });
   await call("renew-certificates", [cluster], { values: false });
+  if (lacks("c571f2e0")) return results;
+
+  const { ticket } = await call("acquire job --detach 1h --owner one");
+  await call("run job --ttl 1h --owner two --ticket", [ticket, "--", "true"]);
+  await call("run job --ttl 1h --owner two --ticket", [ticket, "--", "true"]);
+  const unused = await call("acquire unused --detach 1h --owner one");
+  await call("release --ticket", [unused.ticket]);
+  await call("release --ticket", [unused.ticket]);
+  await call("history job --expect-success 1h", [], { values: false });
+  // The history is younger than an hour, so a failure is certain only for the short period.
+  await call("history never --expect-success 1h", [], { values: false });
+  await call("history never --expect-success 1s", [], { values: false });
+  await call("replace-token", [cluster, "billing"], { values: false });
+  await call("replace-token --finish", [cluster, "billing"], { values: false });
+  await call("remove-principal", [cluster, "billing"], { values: false });
+  await call("remove-node", [cluster, "n2"], { values: false });
+  for (const step of [1, 3, 2, 3]) await call(`replace-ca --step ${step}`, [cluster], { values: false });
+  const drill = [join(folder, "drill"), cluster, join(folder, "backup")];
+  await call("restore-cluster --other-cluster --nodes d1=d1.example --drill", drill, { values: false });
   return results;
 }
 

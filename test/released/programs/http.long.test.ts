@@ -9,7 +9,14 @@ import { b606a57, differences, missing, parsed, released, today, withNode } from
 
 const test = suite("released/programs/http");
 
-type Request = readonly [route: string, body?: object | undefined, headers?: Readonly<Record<string, string>>];
+/** The latest token and the latest ticket that the node has given. */
+interface Latest {
+  readonly token?: number;
+  readonly ticket?: string;
+}
+
+type Body = Readonly<Record<string, unknown>> | ((latest: Latest) => object);
+type Request = readonly [route: string, body?: Body | undefined, headers?: Readonly<Record<string, string>>];
 
 const ttl = { ttl_ms: 300_000 };
 const [first, second] = [{ lease_id: 1 }, { lease_id: 2 }];
@@ -98,9 +105,20 @@ const laterRequests: readonly (readonly [Release, Request])[] = [
   ["05462bb5", ["GET /v1/history?lock=a%2Fb"]],
   ["05462bb5", ["GET /v1/history?since_ms=2&until_ms=1"]],
   ["05462bb5", ["GET /v1/ranking?prefix=a"]],
+  ["c571f2e0", ["POST /v1/locks/t:acquire", first]],
+  ["c571f2e0", ["DELETE /v1/leases/1?only_unused=true"]],
+  ["c571f2e0", ["POST /v1/locks/t:detach", ({ token }) => ({ ...first, ...ttl, token })]],
+  ["c571f2e0", ["POST /v1/locks/t:takeOver", { ...first, ticket: "damaged" }]],
+  ["c571f2e0", ["POST /v1/locks/u:takeOver", ({ ticket }) => ({ ...first, ticket })]],
+  ["c571f2e0", ["POST /v1/locks/t:takeOver", ({ ticket }) => ({ ...first, ticket })]],
+  ["c571f2e0", ["POST /v1/tickets:release", ({ ticket }) => ({ ticket })]],
+  ["c571f2e0", ["POST /v1/locks/t:detach", ({ token }) => ({ ...first, ...ttl, token })]],
+  ["c571f2e0", ["POST /v1/tickets:release", ({ ticket }) => ({ ticket })]],
+  ["c571f2e0", ["POST /v1/locks:takeOver", ({ ticket }) => ({ ...first, ticket, demands: [{ lock: "t" }] })]],
 ];
 
-async function send({ site }: NodeProcess, [route, body, headers = {}]: Request) {
+async function send({ site }: NodeProcess, [route, given, headers = {}]: Request, latest: Latest = {}) {
+  const body = typeof given === "function" ? given(latest) : given;
   const [method = "", path = ""] = route.split(" ");
   const response = await fetch(site.http + path, { method, headers, body: body ? JSON.stringify(body) : null });
   const type = response.headers.get("content-type")?.replace(/;.*/, "");
@@ -137,9 +155,12 @@ const documentOf = async ({ site }: NodeProcess): Promise<Json> => (await fetch(
 
 async function observe(node: NodeProcess, sent: readonly Request[]) {
   const responses: Record<string, object> = {};
+  let latest: Latest = {};
   for (const [index, request] of sent.entries()) {
     // Through JSON, so that what is undefined is absent.
-    responses[`${index} ${request[0]}`] = JSON.parse(JSON.stringify(await send(node, request)));
+    const response = JSON.parse(JSON.stringify(await send(node, request, latest)));
+    responses[`${index} ${request[0]}`] = response;
+    latest = { token: response.body?.granted?.token ?? latest.token, ticket: response.body?.ticket ?? latest.ticket };
   }
   return {
     responses,

@@ -1,11 +1,11 @@
-// The part `released` of the interop tests: Python, Go and Java. The driver of a release is a program for that release.
+// The part `released` of the interop tests. The driver of a release is a program for that release.
 // It runs unchanged with today's client, against today's node and that of the release, and with its own client against
 // today's node. Its commands are fixed here, because today's scenarios may use newer ones.
 
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { buildRelease, type Release, root, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isSince, type Release, root, testedReleases } from "../../../tools/releases.ts";
 import { go } from "../../interop/clients/go.ts";
 import {
   buildReleasedJava,
@@ -17,13 +17,15 @@ import {
 } from "../../interop/clients/java-build.ts";
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
-import { type Context, expect, runScenarioOnce } from "../../interop/clients/scenario.ts";
+import { type Context, expect, patient, runScenarioOnce } from "../../interop/clients/scenario.ts";
 import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring/main.ts";
 import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { newProfile } from "../../support/profiles.ts";
 import type { Report } from "../../support/report.ts";
 import { run } from "../../support/run.ts";
 import { goDoubles, type JavaType, javaDoubles, javaTypes } from "./doubles.ts";
+import { runReleasedGuards } from "./guards.ts";
 import { hasKits, kitChecks } from "./kits.ts";
 
 interface Programs {
@@ -38,8 +40,16 @@ const programsIn = { python: pythonPrograms, go: goPrograms, java: javaPrograms 
 
 /** Runs the rules of the languages whose name contains `word`. */
 export async function runReleased(report: Report, word: string): Promise<void> {
-  const chosen = (["python", "go", "java"] as const).filter((language) => language.includes(word));
-  assert.ok(chosen.length > 0, `no language contains "${word}"; use one of ${Object.keys(programsIn).join(", ")}`);
+  const all = ["typescript", "python", "go", "java"] as const;
+  const named = all.filter((language) => language.includes(word));
+  assert.ok(named.length > 0, `no language contains "${word}"; use one of ${all.join(", ")}`);
+  // Of TypeScript, only the guard runs here, because it needs PostgreSQL. sdk.long.test.ts has the rest.
+  const withDrivers = named.filter((language) => language !== "typescript");
+  if (withDrivers.length > 0) await runClients(report, withDrivers);
+  await runReleasedGuards(report, named);
+}
+
+async function runClients(report: Report, chosen: (keyof typeof programsIn)[]): Promise<void> {
   const installed: typeof chosen = [];
   for (const language of chosen) {
     const { command, reason } = await languages[language].driver();
@@ -80,6 +90,10 @@ async function useClient(context: Context, release: Release): Promise<void> {
   await useLocks(context);
   // The clients of 9e4d005c have only locks.
   if (release !== "9e4d005c") await useElectionsAndQueries(context);
+  if (isSince("c571f2e0", release)) {
+    await useReentrance(context);
+    await useHandOverAndProfile(context);
+  }
   const lock = await context.hold();
   const closed = context.send({ op: "close" });
   await expect(lock.lost(), { reason: "closed" });
@@ -137,6 +151,43 @@ async function useElectionsAndQueries({ name: owner, campaign, observe, watch, s
   assert.equal(await leaders.leader(), null);
   await expect(send({ op: "verify", name, token }), { current: false });
   for (const reader of [leaders, events]) await expect(reader.stop());
+}
+
+async function useReentrance({ hold, request, enqueue, untilLockHas }: Context): Promise<void> {
+  const outer = await hold();
+  await expect(request({ inside: outer.id }).response, { error: "DEADLOCK" });
+  await expect(request({ inside: outer.id, reentrant: true, metadata: "other" }).response, { error: "INVALID" });
+  const beside = await enqueue({ reentrant: true });
+  const inner = await hold({ inside: outer.id, reentrant: true });
+  assert.equal(await inner.token(), await outer.token());
+  await expect(inner.unlock());
+  await untilLockHas({ holders: 1, waiters: 1 });
+  await expect(outer.unlock());
+  assert.ok((await beside.token()) > (await outer.token()));
+  await expect(beside.unlock());
+}
+
+/** The worker is another client, which takes its endpoint from a profile. */
+async function useHandOverAndProfile({ name, send, request, hold, enqueue, proxy }: Context): Promise<void> {
+  const detach = async () =>
+    (await send({ op: "detach", names: [name], forMs: 3_600_000 })).ticket ?? assert.fail("no ticket");
+  const ticket = await detach();
+  await expect(send({ op: "close" }));
+  const { profile, save } = newProfile();
+  save("lockmgr.env", `LOCKMGR_ENDPOINTS=127.0.0.1:${proxy.port}`);
+  await expect(send({ op: "connect", profile, ...patient }));
+
+  const waiter = await enqueue();
+  await expect(request({ ticket, shared: true }).response, { error: "INVALID" });
+  const worker = await hold({ ticket });
+  await expect(request({ ticket }).response, { error: "NOT_HELD" });
+  await expect(worker.unlock());
+  assert.ok((await waiter.token()) > (await worker.token()));
+  await expect(waiter.unlock());
+
+  const unused = await detach();
+  await expect(send({ op: "releaseTicket", ticket: unused }));
+  await expect(send({ op: "releaseTicket", ticket: unused }), { error: "NOT_HELD" });
 }
 
 async function pythonPrograms(folder: string): Promise<Programs> {

@@ -5,9 +5,11 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Sdk from "lockmgr";
 import { patienceMs } from "../../support/patience.ts";
+import { newProfile } from "../../support/profiles.ts";
 
 const [build = "", endpoint = ""] = process.argv.slice(2);
-const { connect, LockError }: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");
+const sdk: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");
+const { connect, LockError, acquireTicket, releaseTicket } = sdk;
 
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
   promise.then(
@@ -82,6 +84,34 @@ results.staleToken = await failure(two.releaseGrant({ ...grant, name: "d", token
 results.releaseGrant = await two.releaseGrant(grant);
 results.release = await many.release();
 results.revokeLease = await two.revokeLease((await one.acquireDetached("d", { ttlMs })).leaseId);
+
+// Profiles, re-entrance and hand-over exist since c571f2e0.
+if (Object.hasOwn(sdk, "acquireTicket")) {
+  const tokenOf = ({ token }: Sdk.Held) => token;
+  const { profile, save } = newProfile();
+  save("lockmgr.env", `LOCKMGR_ENDPOINTS=${endpoint}`);
+  const three = await connect([], { profile, owner: "three", ...patient, reentrant: true });
+  results.missingProfile = await failure(connect([], { profile: join(profile, "missing") }));
+  for (const [name, client, options] of [
+    ["reentrantClient", three, {}],
+    ["reentrantRequest", one, { reentrant: true }],
+  ] as const) {
+    results[name] = await client.withLock("f", async (outer) => [
+      await client.withLock("f", options, tokenOf),
+      await client.withLock("f", { reentrant: false }, tokenOf).catch(({ code }) => code),
+      await failure(client.withLock("f", { ...options, metadata: "other" }, tokenOf)),
+      (await two.verify("f", outer.token)).current,
+    ]);
+  }
+
+  const [ticket, unused] = [await acquireTicket(three, "g", ttlMs), await acquireTicket(three, ["h", "i"], ttlMs)];
+  await three.close();
+  results.detached = await two.tryAcquire("g");
+  results.otherTicket = await failure(two.acquire("g", { ticket: unused }));
+  results.takeOver = await two.withLock("g", { ticket }, tokenOf);
+  results.spentTicket = await failure(two.acquire("g", { ticket }));
+  results.releaseTicket = [await failure(releaseTicket(two, unused)), await failure(releaseTicket(two, unused))];
+}
 
 await Promise.all([one.close(), two.close()]);
 results.closed = [one.closed.aborted, await failure(one.check("a"))];
