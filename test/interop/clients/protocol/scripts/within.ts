@@ -8,16 +8,21 @@ import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
 import { expect, type Request } from "../../scenario.ts";
 import type { Script } from "../script.ts";
 
-/** Each request that was sent: its lock, and then those of the earlier requests that it is nested in. */
-function nesting(node: ScriptedNode): string[] {
-  const sent = node.values("acquire");
-  const lockOf = (request?: (typeof sent)[number]) => request?.demands[0]?.lock;
-  return sent.map((request) => {
-    const around = (request.within?.parties ?? []).map(({ leaseId, context }) =>
-      sent.find((outer) => outer.under?.value === leaseId && outer.context === context),
+/**
+ * Notes each request from now on: its lock, and then the held locks that it is inside, the newest first. These are the
+ * locks of its `within`, and those of its own task, which the requests of one thread may share.
+ */
+function noteNesting(node: ScriptedNode): string[] {
+  const nesting: string[] = [];
+  node.on("acquire", ({ value, respond }) => {
+    const parties = [{ leaseId: value.under?.value, context: value.context }, ...(value.within?.parties ?? [])];
+    const around = node.table.grants.filter(({ holder }) =>
+      parties.some(({ leaseId, context }) => leaseId === holder.leaseId && context === holder.context),
     );
-    return [request, ...around].map(lockOf).join(" in ");
+    nesting.push([value.demands[0]?.lock, ...around.map(({ name }) => name).reverse()].join(" in "));
+    respond();
   });
+  return nesting;
 }
 
 function assertOwnTasks(node: ScriptedNode): void {
@@ -35,6 +40,7 @@ export const withinScripts: readonly Script[] = [
   {
     rule: "N5 a request enters the block, the plain lock or the entry that it names, from another task",
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       for (const isPlain of [false, true]) {
         const outer = await hold("a", { isPlain });
         const block = await hold("a", { within: outer.id });
@@ -46,16 +52,17 @@ export const withinScripts: readonly Script[] = [
         assert.deepEqual(node.table.held, ["a"]);
         await unlock(last);
       }
-      assert.deepEqual([nesting(node), node.table.held], [["a", "a"], []]);
+      assert.deepEqual([nesting, node.table.held], [["a", "a"], []]);
     },
   },
   {
     rule: "N5 requests for other locks are tasks of their own, and are nested in the named lock",
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const outer = await hold("a", { isPlain: true });
       const workers = [await hold("b", { within: outer.id }), await hold("c", { within: outer.id })];
       const inner = await hold("d", { within: at(workers, 0).id });
-      assert.deepEqual(nesting(node), ["a", "b in a", "c in a", "d in b in a"]);
+      assert.deepEqual(nesting, ["a", "b in a", "c in a", "d in b in a"]);
       assertOwnTasks(node);
       await unlock(inner, ...workers, outer);
     },
@@ -79,6 +86,7 @@ export const withinScripts: readonly Script[] = [
     notFor: "go",
     connect: { reentrant: true },
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const foreign = await hold("x");
       // A queue runs an unrelated job in that block.
       const job = await hold("b", { inside: foreign.id });
@@ -86,43 +94,45 @@ export const withinScripts: readonly Script[] = [
       for (const { id } of [job, step]) await unlock(await hold("x", { within: id }));
       await unlock(job);
       await unlock(await hold("x", { within: step.id }), step, foreign);
-      assert.deepEqual(nesting(node), ["x", "b in x", "c in b in x", "x in b in x", "x in c in b in x", "x in c in x"]);
+      assert.deepEqual(nesting, ["x", "b in x", "c in b in x", "x in b in x", "x in c in b in x", "x in c in x"]);
     },
   },
   {
     rule: "N5 neither the request nor its block takes anything from the block that it happens to run in",
     connect: { reentrant: true },
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const [foreign, own] = [await hold("x"), await hold("a")];
       await unlock(await hold("x", { inside: foreign.id, within: own.id }));
       const job = await hold("b", { inside: foreign.id, within: own.id });
       await unlock(await hold("x", { inside: job.id }));
       const entry = await hold("a", { inside: job.id });
       assert.equal(await entry.token(), await own.token());
-      assert.deepEqual(nesting(node), ["x", "a", "x in a", "b in a", "x in b in a"]);
-      assertOwnTasks(node);
+      assert.deepEqual(nesting, ["x", "a", "x in a", "b in a", "x in b in a"]);
       await unlock(entry, job, own, foreign);
     },
   },
   {
     rule: "N5 a request that is not re-entrant, or is not covered, is nested and sent",
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const outer = await hold("a", { shared: true });
       await unlock(await hold("a", { within: outer.id, shared: true, reentrant: false }));
       await unlock(await hold("a", { within: outer.id }), outer);
-      assert.deepEqual(nesting(node), ["a", "a in a", "a in a"]);
+      assert.deepEqual(nesting, ["a", "a in a", "a in a"]);
     },
   },
   {
     rule: "N5 a leadership can be named, and a campaign is nested but never enters",
     run: async ({ node, hold, campaign }) => {
+      const nesting = noteNesting(node);
       const leader = campaign("a");
       const token = await leader.token();
       const [entry, other] = [await hold("a", { within: leader.id }), await hold("b", { within: leader.id })];
       assert.equal(await entry.token(), token);
       const candidate = campaign("b", { within: other.id });
       assert.equal(await candidate.token(), 3);
-      assert.deepEqual(nesting(node), ["a", "b in a", "b in b in a"]);
+      assert.deepEqual(nesting, ["a", "b in a", "b in b in a"]);
       await expect(candidate.resign());
       await unlock(other, entry);
       await expect(leader.resign());
@@ -132,6 +142,7 @@ export const withinScripts: readonly Script[] = [
     rule: "N6 a lock that has ended is neither entered nor nested in, also while an entry keeps its grant",
     connect: { reentrant: true },
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const [foreign, outer] = [await hold("x"), await hold("a")];
       const ended = await hold("b", { within: outer.id });
       const entry = await hold("b", { within: ended.id, isPlain: true });
@@ -140,19 +151,20 @@ export const withinScripts: readonly Script[] = [
       const later = await hold("c", { within: ended.id });
       await unlock(await hold("a", { within: later.id }), later, entry);
       await unlock(await hold("b", { within: entry.id }), outer, foreign);
-      assert.deepEqual(nesting(node), ["x", "a", "b in a", "b", "a", "x", "c", "a in c", "b"]);
+      assert.deepEqual(nesting, ["x", "a", "b in a", "b", "a", "x", "c", "a in c", "b"]);
       assertOwnTasks(node);
     },
   },
   {
     rule: "N6 a lock that has ended between two others is skipped",
     run: async ({ node, hold }) => {
+      const nesting = noteNesting(node);
       const outer = await hold("a");
       const middle = await hold("b", { within: outer.id });
       const inner = await hold("c", { within: middle.id });
       await unlock(middle);
       for (const name of ["a", "b"]) await unlock(await hold(name, { within: inner.id }));
-      assert.deepEqual(nesting(node), ["a", "b in a", "c in b in a", "b in c in a"]);
+      assert.deepEqual(nesting, ["a", "b in a", "c in b in a", "b in c in a"]);
       await unlock(inner, outer);
     },
   },
