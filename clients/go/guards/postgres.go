@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"math"
@@ -50,46 +51,65 @@ type Fence struct {
 // FencedPostgresTransaction runs change in a new transaction, unless a greater token has been used: then it returns
 // [lockmgr.ErrStaleToken]. It protects what change reads and writes through its argument, and nothing that uses db.
 //
-// It rolls back if change fails or panics. It returns [lockmgr.ErrInvalid] if change commits or rolls back. If the
-// connection breaks or ctx ends during the commit, only the database knows whether the change was made.
+// It rolls back if change fails or panics. It returns [lockmgr.ErrInvalid] if change commits or rolls back. Rows that
+// change leaves open are closed. If the connection breaks or ctx ends during the commit, only the database knows
+// whether the change was made.
 func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, change func(*sql.Tx) error) error {
-	// G3, G4: the connection belongs to tx alone, and the driver hands out none that is in a transaction.
-	tx, err := db.BeginTx(ctx, nil)
+	// G3, G4: the connection belongs to t alone, and the driver begins on none that is in a transaction.
+	t, err := begin(ctx, db)
 	if err != nil {
 		return err
 	}
-	defer tx.Rollback()
-	id, err := raiseFence(ctx, tx, fence)
+	defer t.close(ctx)
+	if err = run(ctx, t, fence, change); err == nil {
+		return nil
+	}
+	failure := t.rollback()
+	isDone := errors.Is(failure, sql.ErrTxDone)
+	// The end of ctx also ends the transaction.
+	if strings.Contains(err.Error(), noCommit) || isDone && errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
+		err = ended(err)
+	}
+	// Programs compare err with the errors of their driver, so it stays as it is if it has ended the connection.
+	wasLost := ctx.Err() != nil || errors.Is(failure, driver.ErrBadConn) || errors.Is(failure, sql.ErrConnDone)
+	if failure == nil || isDone || wasLost {
+		return err
+	}
+	return errors.Join(err, fmt.Errorf("the rollback failed, so the connection was closed: %w", failure))
+}
+
+func run(ctx context.Context, t *transaction, fence Fence, change func(*sql.Tx) error) error {
+	id, err := raiseFence(ctx, t.tx, fence)
 	if err != nil {
 		return err
 	}
-	if _, err := tx.ExecContext(ctx, forbidCommit); err != nil {
+	if _, err := t.tx.ExecContext(ctx, forbidCommit); err != nil {
 		return err
 	}
-	if err := change(tx); err != nil {
-		// The end of ctx also ends tx.
-		isDone := errors.Is(tx.Rollback(), sql.ErrTxDone) && ctx.Err() == nil
-		if strings.Contains(err.Error(), noCommit) || isDone && errors.Is(err, sql.ErrTxDone) {
-			return ended(err)
-		}
+	if err := t.addGate(ctx); err != nil {
+		return err
+	}
+	if err := change(t.tx); err != nil {
+		return err
+	}
+	rest, err := t.closeRows(ctx)
+	if err != nil {
 		return err
 	}
 	var failure interface{ SQLState() string }
-	switch err := allowCommit(ctx, tx, id); {
+	switch err := allowCommit(ctx, rest, id); {
 	case err == nil:
-		return tx.Commit()
-	case errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil:
-		return ended(err)
+		return t.commit()
 	case errors.As(err, &failure) && failure.SQLState() == inFailedTransaction:
 		// This rolls back. Programs compare the result with the error that their driver has for that.
-		return cmp.Or(tx.Commit(), err)
+		return cmp.Or(t.commit(), err)
 	default:
 		return err
 	}
 }
 
 // allowCommit checks that tx is still in the transaction with this id, and closes the cursor of forbidCommit.
-func allowCommit(ctx context.Context, tx *sql.Tx, id string) error {
+func allowCommit(ctx context.Context, tx querier, id string) error {
 	var current sql.NullString
 	err := tx.QueryRowContext(ctx, transactionID+" FROM pg_cursors WHERE name = 'lockmgr_guard'").Scan(&current)
 	switch {

@@ -1,5 +1,5 @@
 // What the guard for PostgreSQL needs from a driver, and how it watches a connection while it uses it. Only `query` is
-// required. With node-postgres it also uses the events of the client, and its queue of statements.
+// required. With node-postgres it also uses `end`, the events of the client, and its queue of statements.
 
 import { LockError } from "../errors.cts";
 
@@ -32,6 +32,7 @@ type StatusListener = (message: { readonly status: string }) => void;
 
 /** What a client of node-postgres has beside `query`. */
 interface NodePostgresClient extends PostgresConnection {
+  end?(): unknown;
   on?(event: "error", listener: () => void): unknown;
   off?(event: "error", listener: () => void): unknown;
   readonly connection?: {
@@ -138,6 +139,34 @@ export async function lend<Result>(
   } finally {
     isLent = false;
   }
+}
+
+/** The connections whose ROLLBACK has failed. */
+export const broken: WeakSet<PostgresConnection> = new WeakSet();
+
+/**
+ * G8: rolls back, or else closes the connection. A failed ROLLBACK can leave a working connection in its transaction:
+ * after `query_timeout`, node-postgres drops a statement that is still queued. Never rejects, because the caller must
+ * get the error that caused the rollback.
+ */
+export async function rollBack(client: NodePostgresClient): Promise<void> {
+  try {
+    await client.query("ROLLBACK");
+  } catch (failure) {
+    broken.add(client);
+    const outcome = await close(client).then(
+      () => "the guard has closed the connection",
+      (error: unknown) => `close the connection, because the guard could not (${error})`,
+    );
+    process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
+      code: "LOCKMGR_ROLLBACK",
+    });
+  }
+}
+
+async function close(client: NodePostgresClient): Promise<void> {
+  if (typeof client.end !== "function") throw new TypeError("it has no method end");
+  await client.end();
 }
 
 const listeners = new WeakMap<PostgresConnection, () => void>();

@@ -5,6 +5,7 @@ import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 import {
   type Begin,
+  broken,
   checkIdle,
   forbidWritesAfterEnd,
   hasSqlState,
@@ -14,6 +15,7 @@ import {
   type PostgresConnection,
   type PostgresPool,
   type PostgresResult,
+  rollBack,
   rowOf,
   surviveErrors,
 } from "./postgres-connection.cts";
@@ -51,9 +53,6 @@ const readOnly = "25006";
 /** The connections that a guard is using. */
 const inUse = new WeakSet<PostgresConnection>();
 
-/** The connections whose ROLLBACK has failed. */
-const broken = new WeakSet<PostgresConnection>();
-
 /**
  * Takes a connection from the pool, and runs `change` with it in a new transaction, which only commits if no greater
  * fencing token has been used. `change` must not commit or roll back.
@@ -78,6 +77,7 @@ export function fencedPostgresTransaction<Result, Connection extends PooledPostg
 ): Promise<Result>;
 /**
  * Runs `change` in a fenced transaction on one connection, which no other job may use meanwhile. Prefer a pool.
+ * If the rollback fails, for example after `query_timeout`, the guard closes the connection with its method `end`.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. Nothing has been written then.
  * @throws LockError `INVALID` if the connection is already in a transaction, or if `change` has ended the fenced one.
@@ -95,7 +95,7 @@ export async function fencedPostgresTransaction<Result>(
   tokenText(options.token);
   if (!isPool(database)) return useAlone(database, options, change);
   if (change.length === 0) {
-    const remedy = "declare a parameter for the connection, and send all statements through it";
+    const remedy = "declare one for the connection (not `...args`), and send all statements through it";
     throw new LockError("INVALID", `the function has no parameter, and queries of a pool have no fence: ${remedy}`);
   }
   const connection = await database.connect();
@@ -132,13 +132,11 @@ async function runTransaction<Result>(
   options: FencedTransactionOptions,
   change: () => Promise<Result>,
 ): Promise<Result> {
-  // If this fails too, the connection is broken, and PostgreSQL rolls back.
-  const rollBack = () => connection.query("ROLLBACK").catch(() => broken.add(connection));
   const { id, taken } = await begin()
     .catch((error: unknown) => (hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error)))
     .then(async (isOwn) => (isOwn ? rowOf(await connection.query(claim)) : { id: null, taken: true }))
     .catch(async (error: unknown) => {
-      await rollBack();
+      await rollBack(connection);
       throw error;
     });
   if (taken === true) throw alreadyOpen();
@@ -152,12 +150,16 @@ async function runTransaction<Result>(
     await allowCommit(connection, id);
   } catch (error) {
     watch.stop();
-    await rollBack();
+    await rollBack(connection);
     const isTrapped = error instanceof Error && error.message.includes(noCommit);
     throw isTrapped || (watch.hasEnded() && hasSqlState(error, readOnly)) ? ended(error) : error;
   }
   watch.stop();
-  const { command } = await connection.query("COMMIT");
+  const { command } = await connection.query("COMMIT").catch(async (error: unknown) => {
+    // After a timeout, the COMMIT may not have been sent.
+    await rollBack(connection);
+    throw error;
+  });
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
   if (command === "ROLLBACK") throw rolledBack();
   // G7: after a ROLLBACK of another job, COMMIT succeeds too.

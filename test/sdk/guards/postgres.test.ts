@@ -1,4 +1,4 @@
-import { EventEmitter } from "node:events";
+import { EventEmitter, on } from "node:events";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -71,20 +71,23 @@ test("a stale token rolls back before the change, and the error names the latest
   assert.is(connection.statements.at(-1), "ROLLBACK");
 });
 
-test("an error in the change rolls back, and hides an error of the rollback", async () => {
-  const connection = scripted({
-    "INSERT INTO lock_fences": raised,
-    "SELECT txid": inside,
-    ROLLBACK: new Error("the connection is gone"),
+for (const [what, methods, outcome] of [
+  ["closes the connection", { end: async () => undefined }, /has closed the connection/],
+  ["cannot close a connection without `end`", {}, /close the connection.*no method end/],
+  ["cannot close a connection whose `end` fails", { end: () => Promise.reject(new Error("busy")) }, /could not.*busy/],
+] as const) {
+  test(`after a failed rollback, the caller gets its error, and a warning says that the guard ${what}`, async () => {
+    const connection = { ...working({ ROLLBACK: new Error(what) }), ...methods };
+    const warnings = on(process, "warning");
+    const error = await rejection(
+      fencedPostgresTransaction(connection, fence, () => Promise.reject(new Error("no room"))),
+    );
+    assert.is(error.message, "no room");
+    for await (const [{ message }] of warnings) {
+      if (message.includes(`failed (Error: ${what})`)) return assert.match(message, outcome);
+    }
   });
-  const error = await rejection(
-    fencedPostgresTransaction(connection, fence, async () => {
-      throw new Error("no room");
-    }),
-  );
-  assert.is(error.message, "no room");
-  assert.is(connection.statements.at(-1), "ROLLBACK");
-});
+}
 
 test("a COMMIT that ends in a rollback is an error", async () => {
   const connection = scripted({

@@ -5,11 +5,13 @@ in comments are rules of docs/internals/GUARDS.md.
 """
 
 import importlib
+import inspect
 import json
+import logging
 import math
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from typing import Any, Protocol
 
 from ._errors import LockError
@@ -22,6 +24,7 @@ POSTGRES_FENCE_TABLE = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PR
 _TOKEN_MAX = 2**63 - 1
 _IDLE_SECONDS_MAX = 24 * 24 * 3600  # PostgreSQL counts milliseconds in 31 bits.
 _STATUSES_IN_TRANSACTION = (1, 2, 3)  # PQTRANS_ACTIVE, PQTRANS_INTRANS and PQTRANS_INERROR of libpq.
+_STATUS_CLOSED = 4  # PQTRANS_UNKNOWN
 _ALREADY_OPEN = "the connection is already in a transaction: end it first, or call raise_postgres_fence in it"
 _ENDED = "the block has ended the fenced transaction: it must not commit or roll back"
 _TRANSACTION_ID = "SELECT txid_current()::text"
@@ -35,6 +38,15 @@ _RAISE = """
     INSERT INTO lock_fences AS fence (resource, token) SELECT %s::text, %s::bigint WHERE txid_current()::text = %s
     ON CONFLICT (resource) DO UPDATE SET token = GREATEST(fence.token, EXCLUDED.token) RETURNING token::text
 """
+
+# The attributes of psycopg2 that it keeps as settings of the session while autocommit is on.
+_SESSION_DEFAULTS = {
+    "isolation_level": "default_transaction_isolation",
+    "readonly": "default_transaction_read_only",
+    "deferrable": "default_transaction_deferrable",
+}
+
+_logger = logging.getLogger("lockmgr")
 
 # The ids of the connections that a guard is using.
 _in_use: set[int] = set()
@@ -55,6 +67,7 @@ def fenced_postgres_transaction(
 
     It protects what the block reads and writes on this connection, which is one of psycopg 3, psycopg2 or Django. The
     block must neither commit nor roll back. An exception rolls back, and so does a failed statement that it has caught.
+    If the rollback fails, or autocommit cannot be restored, the guard closes the connection and logs the cause.
 
     PostgreSQL ends a transaction that is idle for `idle_max` seconds, and its connection. Without that limit, a holder
     that is paused in the block blocks the next one.
@@ -65,6 +78,7 @@ def fenced_postgres_transaction(
         # Django gives each thread its own connection behind the same object.
         if not is_django:
             stack.enter_context(_use_alone(connection))
+            stack.enter_context(_without_autocommit(connection))
         with _django_transaction(connection) if is_django else _psycopg_transaction(connection):
             transaction_id = _raise_fence(connection, resource, token, idle_max)
             _execute(connection, _FORBID_COMMIT)
@@ -92,7 +106,7 @@ def raise_postgres_fence(
 
 
 def _check(connection: object, resource: object, token: object, idle_max: object) -> None:
-    if not hasattr(connection, "cursor") or hasattr(connection, "__aenter__"):
+    if not hasattr(connection, "cursor") or _is_asynchronous(connection):
         kind = type(connection).__name__
         raise LockError("INVALID", f"invalid connection: {kind} (expected one synchronous DB-API connection)")
     if not isinstance(resource, str) or not resource:
@@ -101,6 +115,12 @@ def _check(connection: object, resource: object, token: object, idle_max: object
         raise LockError("INVALID", f"invalid fencing token: {token!r} (expected a whole number from 1 to {_TOKEN_MAX})")
     if idle_max is not None and not (isinstance(idle_max, int | float) and 0 < idle_max <= _IDLE_SECONDS_MAX):
         raise LockError("INVALID", f"invalid idle_max: {idle_max!r} (expected seconds above 0, at most 24 days)")
+
+
+def _is_asynchronous(connection: object) -> bool:
+    """A connection of asyncpg is no context manager, and its pool wraps the methods."""
+    execute: Any = getattr(connection, "execute", None)
+    return hasattr(connection, "__aenter__") or inspect.iscoroutinefunction(inspect.unwrap(execute))
 
 
 def _raise_fence(connection: PostgresConnection, resource: str, token: int, idle_max: float | None) -> str | None:
@@ -130,16 +150,10 @@ def _allow_commit(connection: PostgresConnection, transaction_id: str | None) ->
 
 def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     """G7: after a rollback by another thread, a commit succeeds too."""
-    autocommit = connection.autocommit
     try:
-        connection.autocommit = True
-        status = _query(connection, "SELECT txid_status(%s::bigint)", transaction_id)
+        status = _query_between_transactions(connection, "SELECT txid_status(%s::bigint)", transaction_id)
     except connection.Error as error:
         raise LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data") from error
-    finally:
-        # This fails only if the connection is broken.
-        with suppress(connection.Error):
-            connection.autocommit = autocommit
     if status == "aborted":
         raise LockError("INVALID", _ENDED)
 
@@ -154,10 +168,21 @@ def _query(connection: PostgresConnection, statement: str, *values: object) -> s
     with closing(connection.cursor()) as cursor:
         cursor.execute(statement, values)
         row = cursor.fetchone()
-    if row is None or isinstance(row, str):
-        return row
-    (value,) = row.values() if isinstance(row, Mapping) else row
-    return str(value)
+    if row is None:
+        return None
+    if not isinstance(row, str | bytes):
+        (row,) = row.values() if isinstance(row, Mapping) else row
+    # With the encoding SQL_ASCII, psycopg 3 returns text as bytes.
+    return row.decode() if isinstance(row, bytes) else str(row)
+
+
+def _query_between_transactions(connection: Any, statement: str, *values: object) -> str | None:
+    """Ends the transaction that the query begins. Inside `with connection`, psycopg2 begins one despite autocommit."""
+    if _status_of(connection) in _STATUSES_IN_TRANSACTION:
+        # G3: another thread has begun this one.
+        return _query(connection, statement, *values)
+    with _psycopg_transaction(connection):
+        return _query(connection, statement, *values)
 
 
 def _status_of(connection: object) -> object:
@@ -178,27 +203,54 @@ def _use_alone(connection: object) -> Iterator[None]:
 
 
 @contextmanager
-def _psycopg_transaction(connection: Any) -> Iterator[None]:
+def _without_autocommit(connection: Any) -> Iterator[None]:
+    """After a plain BEGIN, a block that ends the transaction would commit its further statements without a fence."""
     status = _status_of(connection)
     if status is None:
         message = "only psycopg and Django show whether a transaction is open: begin one, and call raise_postgres_fence"
         raise LockError("UNSUPPORTED", message)
     if status in _STATUSES_IN_TRANSACTION:
         raise LockError("INVALID", _ALREADY_OPEN)
-    # After a plain BEGIN, a block that ends the transaction would commit its further statements without a fence.
-    autocommit, connection.autocommit = connection.autocommit, False
+    autocommit = connection.autocommit
+    # psycopg2 resets these settings when autocommit is turned off, and does not set them when it is turned on.
+    settings = {
+        name: _query_between_transactions(connection, f"SHOW {name}")
+        for attribute, name in _SESSION_DEFAULTS.items()
+        if autocommit and hasattr(connection, "set_session") and getattr(connection, attribute) is not None
+    }
+    connection.autocommit = False
+    try:
+        yield
+    finally:
+        if _status_of(connection) != _STATUS_CLOSED:
+            with _closing_on_failure(connection, "restore autocommit"):
+                if connection.autocommit != autocommit:
+                    connection.autocommit = autocommit
+                for name, value in settings.items():
+                    _query_between_transactions(connection, "SELECT set_config(%s, %s, false)", name, value)
+
+
+@contextmanager
+def _psycopg_transaction(connection: Any) -> Iterator[None]:
     try:
         yield
         connection.commit()
     except BaseException:
-        # If this fails too, the connection is broken, and PostgreSQL rolls back.
-        with suppress(connection.Error):
+        with _closing_on_failure(connection, "roll back"):
             connection.rollback()
         raise
-    finally:
-        # After a commit, the same failure reaches the caller from _confirm_commit.
-        with suppress(connection.Error):
-            connection.autocommit = autocommit
+
+
+@contextmanager
+def _closing_on_failure(connection: Any, step: str) -> Iterator[None]:
+    """G8. The error is logged, because the caller must get the outcome of the transaction."""
+    try:
+        yield
+    except BaseException as error:
+        connection.close()
+        if not isinstance(error, connection.Error):
+            raise
+        _logger.warning("the guard could not %s, and has closed the connection: %s", step, error)
 
 
 @contextmanager

@@ -17,6 +17,8 @@ const commitAllowed = "the block can commit";
 const endUnnoticed = "the end of the transaction is not noticed";
 const lateRollback = "a rollback just before the commit is not noticed";
 const unconfirmed = "an unconfirmed commit is reported as invalid";
+const settingLasts = "a setting outlasts the transaction";
+const staysOpen = "a connection whose rollback fails stays open";
 const idleLasts = "the idle limit outlasts the transaction";
 const outside = "a fence is raised outside a transaction";
 
@@ -31,12 +33,18 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       ["G1", unchecked, " WHERE fence.token <= EXCLUDED.token", ""],
       ["G2", ownSnapshot, "WHERE fence.token <=", `WHERE COALESCE(${earlierFence}, 0) <=`],
       ["G4", noClaim, "if (taken === true)", "if (false)"],
-      ["G5", errorCommits, 'connection.query("ROLLBACK")', 'connection.query("CLOSE ALL; COMMIT")'],
       ["G6", commitAllowed, "await connection.query(forbidCommit);", ""],
       ["G7", endUnnoticed, "if (now.id !== id)", "if (false)"],
       ["G7", lateRollback, 'if (status === "aborted")', "if (false)"],
       ["G7", unconfirmed, '"UNKNOWN_OUTCOME"', '"INVALID"'],
       ["G8", "the connection stays claimed", "inUse.delete(connection);", ""],
+      ["G8", "a commit that was not sent leaves its transaction", "sent.\n    await rollBack(connection);", "sent."],
+      [
+        "G8",
+        settingLasts,
+        "'lockmgr.claimed', 'on', true)",
+        "'lockmgr.claimed', 'on', true), set_config('work_mem', '1MB', false)",
+      ],
       ["G9", idleLasts, "$1, true)", "$1, false)"],
       ["G9", "a closed connection ends the process", "= surviveErrors(connection);", "= () => undefined;"],
       ["G9", "the limit in the caller's transaction ends the process", "    surviveErrors(connection);", ""],
@@ -45,7 +53,15 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ...inFile("src/client/guards/postgres-connection.cts", [
       ["G3", openAccepted, 'if (status === "I")', "if (true)"],
       ["G3", "a wrapper in a transaction is accepted", "open === true ? null", "open === true ? async () => true"],
+      ["G5", errorCommits, 'client.query("ROLLBACK")', 'client.query("CLOSE ALL; COMMIT")'],
       ["G7", "a write after a rollback commits by itself", 'if (status !== "I") return;', "return;"],
+      ["G8", staysOpen, "await client.end();", ""],
+      [
+        "G8",
+        "the guard closes a connection after every error",
+        'client.query("ROLLBACK")',
+        'client.query("ROLLBACK; SELECT 1 / 0")',
+      ],
     ]),
   ],
   python: inFile("clients/python/src/lockmgr/guards.py", [
@@ -53,25 +69,41 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ["G2", ownSnapshot, greatest, earlierGreatest],
     ["G3", openAccepted, "if status in _STATUSES_IN_TRANSACTION:", "if False:"],
     ["G3", "a BEGIN statement in Django is accepted", "_status_of(connection.connection)", "None"],
+    [
+      "G3",
+      "the confirmation commits the transaction of another job",
+      "if _status_of(connection) in _STATUSES_IN_TRANSACTION:",
+      "if False:",
+    ],
     ["G4", noClaim, "if id(connection) in _in_use:", "if False:"],
     ["G5", errorCommits, "connection.rollback()", '_execute(connection, "CLOSE ALL"); connection.commit()'],
     ["G6", commitAllowed, "_execute(connection, _FORBID_COMMIT)", "pass"],
     ["G7", endUnnoticed, "elif _query(connection, _TRANSACTION_ID) != transaction_id:", "elif False:"],
     ["G7", lateRollback, 'if status == "aborted":', "if False:"],
     ["G7", unconfirmed, '"UNKNOWN_OUTCOME"', '"INVALID"'],
-    ["G8", "autocommit stays off", "= connection.autocommit, False", "= False, False"],
+    ["G8", "autocommit stays off", "autocommit = connection.autocommit\n", "autocommit = False\n"],
+    [
+      "G8",
+      "autocommit stays on",
+      "connection.autocommit = autocommit",
+      "connection.autocommit = autocommit\n                connection.autocommit = True",
+    ],
+    [
+      "G8",
+      "the confirmation leaves its transaction",
+      "with _psycopg_transaction(connection):\n        return",
+      "if True:\n        return",
+    ],
+    ["G8", "psycopg2 loses its isolation level", "in settings.items():", "in ():"],
+    ["G8", staysOpen, "connection.close()", "pass"],
     ["G9", idleLasts, "%s, true)", "%s, false)"],
     ["G10", outside, "WHERE txid_current()::text = %s", "WHERE %s::text IS NOT NULL"],
   ]),
   go: inFile("clients/go/guards/postgres.go", [
     ["G1", unchecked, "latest != fence.Token", "latest == 0"],
     ["G2", ownSnapshot, greatest, earlierGreatest],
-    [
-      "G5",
-      errorCommits,
-      "errors.Is(tx.Rollback(), sql.ErrTxDone)",
-      "allowCommit(ctx, tx, id) == nil && tx.Commit() != nil",
-    ],
+    ["G5", errorCommits, "failure := t.rollback()", 't.tx.Exec("CLOSE ALL")\nfailure := t.commit()'],
+    ["G5", "open rows fail the guard", "t.addGate(ctx)", "ctx.Err()"],
     ["G6", commitAllowed, "tx.ExecContext(ctx, forbidCommit)", 'tx.ExecContext(ctx, "SELECT")'],
     ["G7", endUnnoticed, "current.String != id", "false"],
     [
@@ -104,7 +136,13 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ["G7", endUnnoticed, "!transactionId.equals(query(connection, TRANSACTION_ID))", "false"],
     ["G7", lateRollback, '"aborted".equals(', '"".equals('],
     ["G7", unconfirmed, "Code.UNKNOWN_OUTCOME", "Code.INVALID"],
-    ["G8", "auto-commit stays off", "connection.setAutoCommit(true);\n      if (", "if ("],
+    [
+      "G8",
+      "auto-commit stays off",
+      "try {\n      connection.setAutoCommit(true);",
+      "try {\n      connection.getAutoCommit();",
+    ],
+    ["G8", staysOpen, "failure);\n      discard(connection, error);", "failure);"],
     ["G9", idleLasts, "?, true)", "?, false)"],
     ["G10", outside, "if (connection.getAutoCommit()) {", "if (false) {"],
   ]),

@@ -5,6 +5,10 @@
 //   open CONNECTION LIBRARY URL ROUTE     ROUTE is "direct" or "pgbouncer", which has no prepared statements
 //   close CONNECTION
 //   sql CONNECTION STATEMENT              responds with the first value of the result
+//   unread CONNECTION STATEMENT           leaves the result of the query open, with rows that were not read
+//   hurry CONNECTION STATEMENT            sends it with a short time limit of the library, which may last as long as
+//                                         the guard
+//   autocommit CONNECTION                 responds with that setting of the library, if it has one
 //   begin, commit, rollback CONNECTION    in the way that the library offers
 //   raise CONNECTION RESOURCE TOKEN IDLE  IDLE is the idle limit in microseconds, or empty
 //   guard CONNECTION RESOURCE TOKEN IDLE  responds "inside" from the block, which then runs the commands of the job
@@ -12,6 +16,7 @@
 //   throw                                 the same with the job's last error, or else with the error "thrown"
 //   pause CONNECTION POINT                the next guard responds "paused" before it will "begin", "commit", or
 //                                         "confirm" its commit, and continues at `leave`
+//   sabotage CONNECTION VERB              the next "commit" or "rollback" fails with "sabotaged", and is not sent
 //   table                                 responds with the statement that creates the table of fences
 //
 // The outcome is "ok", the code of an error of lockmgr, or "error". A driver adds no listener or handler that a

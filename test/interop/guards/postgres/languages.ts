@@ -37,24 +37,34 @@ interface Build {
 export const libraries: Readonly<Record<Language, readonly Library[]>> = {
   typescript: [
     { name: "client", kind: "connection" },
+    { name: "client of a pool", kind: "connection", isDirect: true },
     { name: "pool", kind: "pool" },
-    { name: "only query", kind: "connection", missesRollback: "always" },
+    { name: "only query", kind: "connection", missesRollback: "always", cannotClose: true },
   ],
   python: [
     { name: "psycopg", kind: "connection", isManual: true },
     { name: "psycopg with autocommit", kind: "connection" },
+    { name: "psycopg from its pool", kind: "connection", isManual: true, isDirect: true },
     { name: "psycopg2", kind: "connection", isManual: true, missesRollback: "statement" },
     { name: "psycopg2 with autocommit", kind: "connection", missesRollback: "statement" },
+    { name: "psycopg2 inside with", kind: "connection", isManual: true, missesRollback: "statement", isDirect: true },
+    { name: "psycopg2 with autocommit inside with", kind: "connection", missesRollback: "statement", isDirect: true },
     { name: "django", kind: "thread" },
   ],
-  go: [{ name: "pgx", kind: "pool", missesRollback: "statement" }],
-  java: [{ name: "jdbc", kind: "connection" }],
+  go: [
+    { name: "pgx", kind: "pool", missesRollback: "statement" },
+    { name: "lib/pq", kind: "pool", missesRollback: "statement", isDirect: true },
+  ],
+  java: [
+    { name: "jdbc", kind: "connection" },
+    { name: "hikari", kind: "connection", isDirect: true },
+  ],
 };
 
 const guardsFolder = join(root, "test", "interop", "guards");
 const folderOf = (language: Language) => join(guardsFolder, "postgres", language);
 export const noteFolder: string = join(root, "examples", "fenced-write");
-const jdbcDriver = "org.postgresql:postgresql:42.7.8";
+const jars = ["org.postgresql:postgresql:42.7.8", "com.zaxxer:HikariCP:7.0.2", "org.slf4j:slf4j-api:2.0.17"];
 
 /** Writes the text into a new folder, and returns the path. */
 function saved(name: string, text: string): string {
@@ -116,7 +126,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
           await develop("ruff", ["format", "--diff", ...files]);
           await develop("ruff", ["check", ...files]);
           const cache = `--cache-dir=${mypyCache("guards")}`;
-          // Django and psycopg2 have no types.
+          // Django, psycopg2 and asyncpg have no types.
           const flags = [cache, "--disable-error-code=import-untyped", "--follow-imports=silent"];
           const MYPYPATH = join(root, sources);
           await develop("mypy", [...flags, "--python-executable", python, tests, noteFolder], { MYPYPATH });
@@ -125,29 +135,31 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
     };
   },
   go: async () => {
-    const cwd = noteFolder;
-    const problem = isInstalled("go") ? await fetchStep("go", ["mod", "download"], { cwd }) : "go is not installed";
-    if (problem !== null) return problem;
-    const [driver, tests] = [join(folderOf("go"), "driver.go"), join(folderOf("go"), "library_test.go")];
-    const build = async (...args: readonly string[]) => {
+    if (!isInstalled("go")) return "go is not installed";
+    const cwd = folderOf("go");
+    for (const folder of [cwd, noteFolder]) {
+      const problem = await fetchStep("go", ["mod", "download"], { cwd: folder });
+      if (problem !== null) return problem;
+    }
+    const build = async (folder: string, ...args: readonly string[]) => {
       const program = join(temporaryDirectory(), "program");
-      await go("build", ["-o", program, ...args], { cwd });
+      await go("build", ["-o", program, ...args, "."], { cwd: folder });
       return ["env", "GORACE=halt_on_error=1", program];
     };
     return {
-      driver: await build(driver),
+      driver: await build(cwd),
       driverWith: (file, text) => {
         const overlay = JSON.stringify({ Replace: { [join(root, file)]: saved(file, text) } });
-        return build("-overlay", saved("overlay.json", overlay), driver);
+        return build(cwd, "-overlay", saved("overlay.json", overlay));
       },
-      example: () => build("."),
+      example: () => build(noteFolder),
       check: async (report, { env }) => {
-        await report.rule("go: the guard handles panics, contexts and bad arguments", async () => {
-          await go("test", ["-count=1", "-vet=off", `-timeout=${patienceMs}ms`, tests], { cwd, env });
+        await report.rule("go: the guard handles panics, contexts, open rows, pools and bad arguments", async () => {
+          await go("test", ["-count=1", "-vet=off", `-timeout=${patienceMs}ms`, "."], { cwd, env });
         });
         await report.rule("go: gofmt and go vet find nothing in the tests and the example of the guard", async () => {
-          equal((await run("gofmt", ["-d", folderOf("go"), noteFolder])).output, "");
-          for (const files of [["."], [driver, tests]]) await go("vet", files, { cwd });
+          equal((await run("gofmt", ["-d", cwd, noteFolder])).output, "");
+          for (const folder of [cwd, noteFolder]) await go("vet", ["."], { cwd: folder });
         });
       },
     };
@@ -155,11 +167,14 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
   java: async () => {
     const { folder, reason } = await buildJava();
     if (folder === null) return reason;
-    const jdbc = cachedFolder("jdbc", jdbcDriver);
+    const jdbc = cachedFolder("jdbc", jars.join(" "));
     const problem = await installOnce(jdbc, async (cwd) => {
       const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy";
-      const { code, output } = await maven([goal, `-Dartifact=${jdbcDriver}`, `-DoutputDirectory=${cwd}`], { cwd });
-      return code === 0 ? null : output;
+      for (const jar of jars) {
+        const { code, output } = await maven([goal, `-Dartifact=${jar}`, `-DoutputDirectory=${cwd}`], { cwd });
+        if (code !== 0) return output;
+      }
+      return null;
     });
     if (problem !== null) return problem;
     const [client, classes, cwd] = [join(folder, "client"), temporaryDirectory(), folderOf("java")];

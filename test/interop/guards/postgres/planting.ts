@@ -33,7 +33,9 @@ export async function runGuardBugs(report: Report, word: string): Promise<void> 
       const correct = new Player(build.driver, libraries[language], direct);
       for (const bug of own) {
         await report.rule(`found in ${nameOf(language, bug)}`, async () => {
-          const changed = new Player(await build.driverWith(bug.file, planted(bug)), libraries[language], direct);
+          const driver = await build.driverWith(bug.file, planted(bug));
+          // The check of G8 must not find a bug in place of a script of another rule.
+          const changed = new Player(driver, libraries[language], direct, bug.rule === "G8");
           await correct.play(await firstFailure(changed, bug).finally(() => changed.stop()));
         });
       }

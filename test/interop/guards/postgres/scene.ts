@@ -15,6 +15,10 @@ export interface Library {
   readonly isManual?: boolean;
   /** G7: the library commits each statement by itself after a ROLLBACK statement, or after every rollback. */
   readonly missesRollback?: "statement" | "always";
+  /** G8: the guard has no way to close the connection. */
+  readonly cannotClose?: boolean;
+  /** Not played through PgBouncer, to save time. */
+  readonly isDirect?: boolean;
 }
 
 export interface Route {
@@ -27,6 +31,14 @@ export const writesTables = `CREATE TABLE writes (id serial, scene text, word te
   CREATE TABLE protected () INHERITS (writes);
   CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON protected
     EXECUTE FUNCTION require_fence()`;
+
+/** The open cursors, and the settings that differ from those of a new session. PgBouncer changes the name. */
+const showSession = `SELECT concat_ws(', ',
+  (SELECT string_agg(name, ', ') FROM pg_cursors WHERE name <> ''),
+  (SELECT string_agg(name || '=' || setting, ', ' ORDER BY name) FROM pg_settings
+    WHERE setting <> reset_val AND name <> 'application_name'),
+  (SELECT string_agg(name, ', ') FROM unnest('{claimed, fenced, late, probe}'::text[]) AS name
+    WHERE current_setting('lockmgr.' || name, true) <> ''))`.replace(/\s+/g, " ");
 
 export class Scene {
   readonly id: string = randomUUID();
@@ -49,9 +61,50 @@ export class Scene {
   async connect(): Promise<Job> {
     const name = `job${this.#owners.length}`;
     const job = new Job(this, name, name);
-    await job.does("open", this.library.name, this.#route.url, this.#route.name);
+    await job.does("open", this.library.name, `${this.#route.url}&application_name=${this.id}`, this.#route.name);
     this.#owners.push(job);
     return job;
+  }
+
+  /** What G8 compares, apart from the transaction. */
+  async stateOf(job: Job): Promise<string> {
+    const state = `autocommit: ${await job.does("autocommit")}; ${await job.does("sql", showSession)}`;
+    if (this.library.isManual) await job.does("rollback");
+    return state;
+  }
+
+  /** G8: each connection has the `state` of a new one, and works like one. If `mayBeClosed`, it can also be closed. */
+  async checkConnections(state: string, mayBeClosed: boolean): Promise<void> {
+    const open = "SELECT FROM pg_stat_activity WHERE application_name = $1 AND xact_start IS NOT NULL";
+    const isIdle = async () => (await this.#observer.query(open, [this.id])).rows.length === 0;
+    // PostgreSQL notices a closed connection a little later. A pool may close one after any error.
+    if (mayBeClosed || this.library.kind === "pool") await until("G8: no transaction is left", isIdle);
+    else assert.ok(await isIdle(), "G8: a transaction is left");
+    await this.#observer.query("DELETE FROM writes WHERE scene = $1", [this.id]);
+    const kept: string[] = [];
+    for (const job of this.#owners) {
+      const { outcome, text } = await job.triesWrite("plain");
+      if (mayBeClosed && outcome === "error" && /closed|not queryable/.test(text)) continue;
+      assert.equal(outcome, "ok", `G8: the connection does not work: ${text}`);
+      if (this.library.isManual) await job.does("rollback");
+      else kept.push("plain");
+      assert.equal(await this.stateOf(job), state);
+      if (!this.library.isManual) {
+        await job.does("begin");
+        await job.writes("undone");
+        await job.does("rollback");
+      }
+      await this.hasCommitted(...kept);
+    }
+  }
+
+  /** Runs `use` with a statement that does not end before `use` does. */
+  async withEndlessStatement(use: (statement: string) => Promise<void>): Promise<void> {
+    const key = `hashtextextended('${this.id}', 0)`;
+    await this.#observer.query(`SELECT pg_advisory_lock(${key})`);
+    await use(`SELECT pg_advisory_xact_lock(${key})::text`).finally(() =>
+      this.#observer.query(`SELECT pg_advisory_unlock(${key})`),
+    );
   }
 
   async close(): Promise<void> {

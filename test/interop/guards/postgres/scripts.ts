@@ -1,5 +1,6 @@
 // The scripts for the rules of docs/internals/GUARDS.md. Each is played to every library of every language, directly
 // and through PgBouncer. A script in which the guard refuses is followed by the innocent situation that is most alike.
+// G8 is checked after every script, so a script ends the transactions that it begins itself.
 
 import assert from "node:assert/strict";
 import { postgresFenceTable } from "../../../../src/client/guards/index.cts";
@@ -10,6 +11,8 @@ export interface Script {
   readonly rule: string;
   /** The libraries with which this can happen. Default: all. */
   readonly only?: (library: Library) => boolean;
+  /** A connection may be closed afterwards. Otherwise all must still work. */
+  readonly mayClose?: boolean;
   /** `job` has its own connection. */
   readonly run: (job: Job, scene: Scene) => Promise<void>;
 }
@@ -17,12 +20,15 @@ export interface Script {
 const isShared = ({ kind }: Library) => kind === "connection";
 const isPool = ({ kind }: Library) => kind === "pool";
 const isNoPool = ({ kind }: Library) => kind !== "pool";
+const canClose = ({ cannotClose }: Library) => cannotClose !== true;
 
 const alreadyOpen = /already in a transaction/;
 const ended = /has ended the fenced transaction/;
+const failedTransaction = /aborted|rolled back|rollback|failed transaction/;
 const top = 2n ** 63n - 1n;
 const showIdleLimit = "SHOW idle_in_transaction_session_timeout";
 const disconnect = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
+const manyRows = "SELECT generate_series(1, 1000)";
 const tenMinutes = 600_000_000;
 
 /** The ways to end a transaction, as commands for a driver. */
@@ -82,7 +88,9 @@ export const scripts: readonly Script[] = [
         await expect(job.triesFence("guard", 2), "INVALID", alreadyOpen);
         await job.writes("after");
         await scene.hasCommitted();
-        await (who === "the library" ? job.does("commit") : job.does("sql", "COMMIT"));
+        if (who === "a statement") await job.does("sql", "COMMIT");
+        // psycopg2 does not notice that statement.
+        if (who === "the library" || scene.library.isManual) await job.does("commit");
         await scene.hasCommitted("before", "after");
       },
     }),
@@ -90,11 +98,29 @@ export const scripts: readonly Script[] = [
   {
     rule: "G3 a failed transaction is refused, and stays failed",
     only: isNoPool,
-    run: async (job) => {
+    run: async (job, scene) => {
       await job.does("sql", "BEGIN");
       await expect(job.tries("sql", "SELECT 1 / 0"), "error");
       await expect(job.triesFence("guard", 1), "INVALID", alreadyOpen);
       await expect(job.triesWrite("after"), "error", /aborted/);
+      await job.does("sql", "ROLLBACK");
+      // psycopg2 does not notice that statement.
+      if (scene.library.isManual) await job.does("rollback");
+    },
+  },
+  {
+    rule: "G3 a transaction that another job begins just after the commit stays as it is",
+    // The exit from `with connection` would commit it.
+    only: ({ isManual, isDirect }) => isManual === true && isDirect !== true,
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.does("pause", "confirm");
+      await expect(job.tries("leave"), "paused");
+      await job.writes("foreign");
+      await job.does("leave");
+      await scene.hasCommitted();
+      await job.does("commit");
+      await scene.hasCommitted("foreign");
     },
   },
   {
@@ -116,8 +142,13 @@ export const scripts: readonly Script[] = [
       await job.does("sql", `BEGIN; ${scene.insert("abandoned")}`);
       // The guard refuses the connection, unless the pool replaces it.
       const entry = job.triesFence("guard", 1);
-      if ((await entry).outcome === "inside") await job.does("leave");
-      else await expect(entry, "INVALID", alreadyOpen);
+      const { outcome, text } = await entry;
+      if (outcome === "inside") await job.does("leave");
+      else if (outcome === "error") assert.match(text, /pq: unexpected transaction status/);
+      else {
+        await expect(entry, "INVALID", alreadyOpen);
+        await job.does("sql", "ROLLBACK");
+      }
       await scene.hasCommitted();
     },
   },
@@ -190,7 +221,7 @@ export const scripts: readonly Script[] = [
       await job.enters(1);
       await job.writes("half");
       await expect(job.tries("sql", "SELECT 1 / 0"), "error");
-      await expect(job.tries("leave"), "error", /aborted|rolled back|rollback/);
+      await expect(job.tries("leave"), "error", failedTransaction);
       await job.commits(1, "next");
       await scene.hasCommitted("next");
     },
@@ -206,6 +237,26 @@ export const scripts: readonly Script[] = [
       await job.does("sql", "ROLLBACK TO attempt");
       await writeAndLeave(job, "after");
       await scene.hasCommitted("before", "after");
+    },
+  },
+  {
+    rule: "G5 a block that leaves a result unread commits",
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.writes("read");
+      await job.does("unread", manyRows);
+      await job.does("leave");
+      await scene.hasCommitted("read");
+    },
+  },
+  {
+    rule: "G5 a block that leaves a result unread and fails rolls back",
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.writes("half");
+      await job.does("unread", manyRows);
+      await expect(job.tries("throw"), "error", /thrown/);
+      await scene.hasCommitted();
     },
   },
   {
@@ -288,6 +339,17 @@ export const scripts: readonly Script[] = [
     }),
   ),
   {
+    rule: "G7 an unread result does not hide that the block has begun another transaction",
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.does("sql", "ROLLBACK AND CHAIN");
+      await job.writes("unfenced");
+      await job.does("unread", manyRows);
+      await expect(job.tries("leave"), "INVALID", ended);
+      await scene.hasCommitted();
+    },
+  },
+  {
     rule: "G7 after the library's rollback in the block, a stale write is not committed",
     only: ({ missesRollback }) => missesRollback !== "always",
     run: (job, scene) => writeAfter(["rollback"], job, scene),
@@ -312,6 +374,7 @@ export const scripts: readonly Script[] = [
   },
   {
     rule: "G7 a commit has an unknown outcome only if it cannot be confirmed",
+    mayClose: true,
     only: isShared,
     run: async (job, scene) => {
       for (const outcome of ["ok", "UNKNOWN_OUTCOME"]) {
@@ -333,23 +396,74 @@ export const scripts: readonly Script[] = [
       await job.enters(2);
       await expect(job.tries("throw"), "error");
       await job.commits(2, "again");
-      await job.writes("plain");
-      await scene.hasCommitted("fenced", "again", ...(scene.library.isManual ? [] : ["plain"]));
-      assert.equal(await job.does("sql", "SELECT count(*)::text FROM pg_cursors WHERE name <> ''"), "0");
+      await scene.hasCommitted("fenced", "again");
+    },
+  },
+  {
+    rule: "G8 after a timeout of PostgreSQL, the connection still works",
+    run: (job, scene) =>
+      scene.withEndlessStatement(async (statement) => {
+        await job.enters(1);
+        await job.writes("half");
+        await job.does("sql", "SET LOCAL statement_timeout = 10");
+        await expect(job.tries("sql", statement), "error", /statement timeout/);
+        await expect(job.tries("throw"), "error", /statement timeout/);
+        await scene.hasCommitted();
+      }),
+  },
+  {
+    rule: "G8 a connection whose rollback fails is closed, and the error of the block reaches the caller",
+    only: (library) => isShared(library) && canClose(library),
+    mayClose: true,
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.writes("half");
+      await job.does("sabotage", "rollback");
+      await expect(job.tries("throw"), "error", /thrown/);
+      await expect(job.triesWrite("later"), "error", /closed/);
+      await scene.hasCommitted();
+    },
+  },
+  {
+    rule: "G8 after a commit that was not sent, the guard rolls back, and the connection still works",
+    only: isShared,
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.writes("half");
+      await job.does("sabotage", "commit");
+      await expect(job.tries("leave"), "error", /sabotaged/);
+      await scene.hasCommitted();
+    },
+  },
+  {
+    rule: "G8 after a timeout of the library, the next holder gets in",
+    only: canClose,
+    mayClose: true,
+    run: async (job, scene) => {
+      await scene.withEndlessStatement(async (statement) => {
+        await job.enters(1);
+        await job.writes("half");
+        await expect(job.tries("hurry", statement), "error");
+        await expect(job.tries("throw"), "error");
+      });
+      await (await scene.connect()).commits(1, "next");
+      await scene.hasCommitted("next");
     },
   },
   {
     rule: "G9 the idle limit is rounded up, and ends with the transaction",
-    run: async (job) => {
+    run: async (job, scene) => {
       await job.enters(1, { idleMicroseconds: tenMinutes - 900 });
       assert.equal(await job.does("sql", showIdleLimit), "10min");
       await job.does("leave");
       assert.equal(await job.does("sql", showIdleLimit), "0");
+      if (scene.library.isManual) await job.does("rollback");
     },
   },
   ...(["leave", "throw"] as const).map(
     (exit): Script => ({
       rule: `G9 the idle limit lets the next holder in, and the paused one gets an error at \`${exit}\``,
+      mayClose: true,
       run: async (job, scene) => {
         await job.enters(1, { idleMicroseconds: tenMinutes });
         await job.writes("paused");
@@ -363,17 +477,20 @@ export const scripts: readonly Script[] = [
   ),
   {
     rule: "G9 the idle limit in the caller's transaction gives an error too",
+    mayClose: true,
     run: async (job, scene) => {
       await job.does("begin");
       await expect(job.triesFence("raise", 1, { idleMicroseconds: tenMinutes }), "ok");
       await becomeIdle(job);
       await (await scene.connect()).commits(2, "successor");
       await expect(job.triesWrite("stale"), "error");
+      await job.tries("rollback");
       await scene.hasCommitted("successor");
     },
   },
   {
     rule: "G9 a connection that PostgreSQL closes during a statement gives an error",
+    mayClose: true,
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("half");
@@ -393,6 +510,7 @@ export const scripts: readonly Script[] = [
         await job.does("sql", "COMMIT");
       }
       await expect(job.triesFence("raise", 1), "INVALID", /inside a transaction/);
+      if (isPool(scene.library)) await job.tries("rollback");
     },
   },
   {
@@ -460,6 +578,7 @@ export const scripts: readonly Script[] = [
         await job.does(token === 2 ? "commit" : "rollback");
       }
       await expect(job.tries("sql", scene.insert("outside", "protected")), "error", /needs a fenced transaction/);
+      if (scene.library.isManual) await job.does("rollback");
       await scene.hasCommitted("guard", "own");
     },
   },

@@ -49,9 +49,13 @@ export class Player {
   readonly #command: readonly string[];
   readonly #libraries: readonly Library[];
   readonly #database: Database;
+  readonly #checksConnections: boolean;
+  /** The state of a new connection, for each library and route. */
+  readonly #states = new Map<string, string>();
   #driver: Driver | null = null;
 
-  constructor(command: readonly string[], libraries: readonly Library[], database: Database) {
+  constructor(command: readonly string[], libraries: readonly Library[], database: Database, checksConnections = true) {
+    this.#checksConnections = checksConnections;
     this.#command = command;
     this.#libraries = libraries;
     this.#database = database;
@@ -61,15 +65,22 @@ export class Player {
     return this.#libraries.filter((library) => only?.(library) ?? true);
   }
 
-  /** Plays the script with each library on each route. Rejects at the first failure, with its transcript. */
+  /**
+   * Plays the script with each library on each route, and checks G8 after it. Rejects at the first failure, with its
+   * transcript.
+   */
   async play(script: Script): Promise<void> {
     for (const library of this.librariesFor(script)) {
-      for (const route of this.#database.routes) {
+      for (const route of this.#database.routes.filter(({ name }) => name === "direct" || !library.isDirect)) {
         this.#driver ??= new Driver(this.#command);
         const driver = this.#driver;
         const scene = new Scene(driver, library, route, this.#database.observer);
         try {
-          await script.run(await scene.connect(), scene);
+          const [job, key] = [await scene.connect(), `${library.name}, ${route.name}`];
+          const state = this.#states.get(key) ?? (await scene.stateOf(job));
+          this.#states.set(key, state);
+          await script.run(job, scene);
+          if (this.#checksConnections) await scene.checkConnections(state, script.mayClose === true);
           await scene.close();
           driver.takeTranscript();
         } catch (error) {

@@ -1,5 +1,5 @@
-// The driver for Go's guard, as ../driver.ts describes it. It is built in the module of examples/fenced-write, so that
-// the module of the client needs no database driver.
+// The driver for Go's guard, as ../driver.ts describes it. It has its own module, so that the module of the client
+// needs no database driver.
 package main
 
 import (
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/lib/pq"
 
 	"lockmgr"
 	"lockmgr/guards"
@@ -67,7 +68,7 @@ func (j *job) respond(outcome, text string) {
 
 func (j *job) run(operation, name string, args []string) (text string, err error) {
 	if operation == "open" {
-		return "", open(name, args[1], args[2])
+		return "", open(name, args[0], args[1], args[2])
 	}
 	stored, _ := databases.Load(name)
 	db, ctx := stored.(*sql.DB), context.Background()
@@ -80,6 +81,19 @@ func (j *job) run(operation, name string, args []string) (text string, err error
 		return "", db.Close()
 	case "sql":
 		return j.query(db, args[0])
+	case "unread":
+		rows, err := j.tx.Query(args[0])
+		if err == nil && !rows.Next() {
+			err = cmp.Or(rows.Err(), sql.ErrNoRows)
+		}
+		return "", err
+	case "hurry":
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+		defer cancel()
+		_, err = j.tx.ExecContext(ctx, args[0])
+		return "", err
+	case "autocommit":
+		return "", nil
 	case "begin":
 		j.tx, err = db.Begin()
 		return "", err
@@ -124,11 +138,14 @@ func (j *job) query(db *sql.DB, statement string) (text string, err error) {
 	return text, err
 }
 
-func open(name, url, route string) error {
+func open(name, library, url, route string) error {
 	if route == "pgbouncer" {
 		url += "&default_query_exec_mode=exec"
 	}
-	db, err := sql.Open("pgx", url)
+	if library == "lib/pq" {
+		library, url = "postgres", url+"&sslmode=disable"
+	}
+	db, err := sql.Open(library, url)
 	databases.Store(name, db)
 	return err
 }

@@ -6,10 +6,12 @@ import (
 	"database/sql"
 	"errors"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/lib/pq"
 
 	"lockmgr"
 	"lockmgr/guards"
@@ -54,6 +56,78 @@ func TestACancelledContextIsNoMistakeOfTheChange(t *testing.T) {
 		cancel()
 		return nil
 	})
+}
+
+// withEachDriver passes a pool of one connection, so that a guard hangs if it needs a second or has not returned it.
+func withEachDriver(t *testing.T, test func(*testing.T, *sql.DB)) {
+	for _, name := range []string{"pgx", "postgres"} {
+		t.Run(name, func(t *testing.T) {
+			db, err := sql.Open(name, "sslmode=disable")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			db.SetMaxOpenConns(1)
+			test(t, db)
+		})
+	}
+}
+
+func TestAPreparedStatementOfThePoolCommitsWithoutAScan(t *testing.T) {
+	withEachDriver(t, func(t *testing.T, db *sql.DB) {
+		insert, err := db.Prepare("INSERT INTO writes (scene) VALUES ($1) RETURNING id")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = guards.FencedPostgresTransaction(t.Context(), db, valid, func(tx *sql.Tx) error {
+			return tx.Stmt(insert).QueryRow(t.Name()).Err()
+		})
+		var count int
+		err = errors.Join(err, db.QueryRow("SELECT count(*) FROM writes WHERE scene = $1", t.Name()).Scan(&count))
+		if err != nil || count != 1 {
+			t.Errorf("got %v and %d rows; expected 1 row", err, count)
+		}
+	})
+}
+
+func TestAnErrorInUnreadRowsFailsTheGuard(t *testing.T) {
+	expect(t.Context(), t, pgx.ErrTxCommitRollback, valid, func(tx *sql.Tx) error {
+		_, err := tx.Query("SELECT 1 / (3 - n) FROM generate_series(1, 3) AS n")
+		return err
+	})
+}
+
+// pgx notices a broken connection only after it has been idle for a second.
+func TestAConnectionThatHasBrokenInThePoolIsSkipped(t *testing.T) {
+	db, err := sql.Open("postgres", "sslmode=disable application_name=broken")
+	other, otherError := sql.Open("pgx", "")
+	if err := errors.Join(err, otherError, db.Ping()); err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	defer other.Close()
+	_, err = other.Exec("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE application_name = 'broken'")
+	err = errors.Join(err, guards.FencedPostgresTransaction(t.Context(), db, valid, func(*sql.Tx) error { return nil }))
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAFailedRollbackIsReportedBesideTheErrorOfTheChange(t *testing.T) {
+	db, err := sql.Open("postgres", "sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	failure := errors.New("a failure")
+	err = guards.FencedPostgresTransaction(t.Context(), db, valid, func(tx *sql.Tx) error {
+		tx.Exec("ROLLBACK") // lib/pq refuses a second one.
+		return failure
+	})
+	open := db.Stats().OpenConnections
+	if !errors.Is(err, failure) || !strings.Contains(err.Error(), "the rollback failed") || open != 0 {
+		t.Errorf("got %v and %d connections", err, open)
+	}
 }
 
 func TestBadArgumentsAreInvalid(t *testing.T) {

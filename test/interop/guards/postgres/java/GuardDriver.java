@@ -1,3 +1,4 @@
+import com.zaxxer.hikari.HikariDataSource;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -12,6 +13,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.FutureTask;
@@ -25,6 +27,11 @@ public final class GuardDriver {
 
   /** The job that pauses at the next call of the method with this name. */
   private static final Map<String, GuardDriver> PAUSES = new ConcurrentHashMap<>();
+
+  /** The methods whose next call fails. */
+  private static final Set<String> SABOTAGED = ConcurrentHashMap.newKeySet();
+
+  private static final Map<String, HikariDataSource> POOLS = new ConcurrentHashMap<>();
 
   private final String name;
   private final BlockingQueue<List<String>> commands = new LinkedBlockingQueue<>();
@@ -85,11 +92,29 @@ public final class GuardDriver {
     switch (operation) {
       case "open" -> {
         hasBegun = false;
-        CONNECTIONS.put(id, open(args.get(1), args.get(2)));
+        CONNECTIONS.put(id, intercepted(open(id, args.get(0), args.get(1), args.get(2))));
       }
-      case "close" -> connection.close();
+      case "close" -> {
+        try (var pool = POOLS.remove(id)) {
+          if (pool == null) {
+            connection.close();
+          }
+        }
+      }
       case "sql" -> {
         return query(connection, args.get(0));
+      }
+      case "unread" -> {
+        var statement = connection.createStatement();
+        statement.setFetchSize(1);
+        return String.valueOf(statement.executeQuery(args.get(0)).next());
+      }
+      case "hurry" -> {
+        connection.setNetworkTimeout(Runnable::run, 20);
+        return query(connection, args.get(0));
+      }
+      case "autocommit" -> {
+        return String.valueOf(connection.getAutoCommit());
       }
       case "begin" -> {
         hasBegun = true;
@@ -106,6 +131,7 @@ public final class GuardDriver {
       case "raise" -> fenceOf(args).raise(connection);
       case "guard" -> fenceOf(args).transaction(connection, () -> block("inside"));
       case "pause" -> PAUSES.put(args.get(0).equals("commit") ? "commit" : "setAutoCommit", this);
+      case "sabotage" -> SABOTAGED.add(args.get(0));
       case "table" -> {
         return PostgresFence.TABLE;
       }
@@ -121,14 +147,30 @@ public final class GuardDriver {
     }
   }
 
-  private static Connection open(String url, String route) throws SQLException {
+  private static Connection open(String id, String library, String url, String route)
+      throws SQLException {
     var threshold = route.equals("direct") ? 1 : 0;
-    var connection = DriverManager.getConnection("jdbc:" + url + "&prepareThreshold=" + threshold);
+    var named = url.replace("application_name", "ApplicationName");
+    var address = "jdbc:" + named + "&prepareThreshold=" + threshold;
+    if (library.equals("jdbc")) {
+      return DriverManager.getConnection(address);
+    }
+    var pool = new HikariDataSource();
+    pool.setJdbcUrl(address);
+    pool.setMaximumPoolSize(1);
+    POOLS.put(id, pool);
+    return pool.getConnection();
+  }
+
+  private static Connection intercepted(Connection connection) {
     InvocationHandler pausing =
         (proxy, method, args) -> {
           var job = PAUSES.remove(method.getName());
           if (job != null) {
             job.block("paused");
+          }
+          if (SABOTAGED.remove(method.getName())) {
+            throw new SQLException("sabotaged");
           }
           try {
             return method.invoke(connection, args);

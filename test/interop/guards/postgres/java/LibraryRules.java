@@ -1,3 +1,5 @@
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -28,11 +30,28 @@ public final class LibraryRules {
           "has ended",
           () -> greater.transaction(db, () -> turnAutoCommitOn(db)));
       check(
-          "has rolled both back, and returns the result of the change",
+          "keeps the connection if the change turns auto-commit on after a rollback",
+          "has ended",
+          () ->
+              greater.transaction(
+                  db,
+                  () -> {
+                    db.rollback();
+                    return turnAutoCommitOn(db);
+                  }));
+      check(
+          "has rolled all back, and returns the result of the change",
           "the result",
           () -> FENCE.transaction(db, () -> "the result"));
       db.setReadOnly(true);
       check("keeps a connection read-only", "read-only", () -> FENCE.transaction(db, () -> ""));
+    }
+    try (var db = DriverManager.getConnection(System.getenv("JDBC_URL"))) {
+      check(
+          "reports that it cannot restore auto-commit",
+          "could not be confirmed",
+          () -> FENCE.transaction(refusingAutoCommit(db), () -> ""));
+      check("has closed that connection", "true", db::isClosed);
     }
     check("rejects an empty resource", "invalid resource", () -> PostgresFence.of("", 1));
     check("rejects an idle limit of 0", "invalid idleMax", () -> FENCE.idleMax(Duration.ZERO));
@@ -42,6 +61,18 @@ public final class LibraryRules {
   private static String turnAutoCommitOn(Connection db) throws SQLException {
     db.setAutoCommit(true);
     return "committed";
+  }
+
+  private static Connection refusingAutoCommit(Connection db) {
+    InvocationHandler refusing =
+        (proxy, method, args) -> {
+          if (method.getName().equals("setAutoCommit") && args[0].equals(true)) {
+            throw new SQLException("refused");
+          }
+          return method.invoke(db, args);
+        };
+    var loader = LibraryRules.class.getClassLoader();
+    return (Connection) Proxy.newProxyInstance(loader, new Class<?>[] {Connection.class}, refusing);
   }
 
   /** The result or the exception of the call must contain the words. */

@@ -4,14 +4,16 @@ import os
 import queue
 import sys
 import threading
-from collections.abc import Callable, Mapping
-from contextlib import closing
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 import django.db
 import psycopg
 import psycopg2.extras
+import psycopg2.pool
+import psycopg_pool
 from django.conf import settings
 from django.utils.connection import ConnectionProxy
 
@@ -23,9 +25,11 @@ django.setup()
 
 
 class Pausable:
-    """Calls `pauses[point]` once, before the first statement, before the commit or after it."""
+    """Calls `pauses[point]` once, before the first statement, before the commit, after it, or before the rollback."""
 
-    pauses: dict[str, Callable[[], None]]
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self.pauses: dict[str, Callable[[], None]] = {}
 
     def cursor(self, *args: Any, **options: Any) -> Any:
         self.pauses.pop("begin", lambda: None)()
@@ -36,6 +40,10 @@ class Pausable:
         super().commit()  # type: ignore[misc]
         self.pauses.pop("confirm", lambda: None)()
 
+    def rollback(self) -> None:
+        self.pauses.pop("rollback", lambda: None)()
+        super().rollback()  # type: ignore[misc]
+
 
 class Psycopg(Pausable, psycopg.Connection[Any]):
     pass
@@ -45,7 +53,7 @@ class Psycopg2(Pausable, psycopg2.extensions.connection):  # type: ignore[misc]
     pass
 
 
-def connect(name: str, library: str, url: str, route: str) -> Any:
+def connect(name: str, stack: ExitStack, library: str, url: str, route: str) -> Any:
     if library == "django":
         address = urlsplit(url)
         database = {
@@ -54,22 +62,56 @@ def connect(name: str, library: str, url: str, route: str) -> Any:
             "PORT": address.port,
             "NAME": address.path[1:],
             "USER": parse_qs(address.query)["user"][0],
+            "OPTIONS": {"application_name": parse_qs(address.query)["application_name"][0]},
         }
         alias = f"{name} {route}"
         django.db.connections.settings[alias] = django.db.connections.configure_settings({"default": database})[
             "default"
         ]
         return ConnectionProxy(django.db.connections, alias)
-    has_autocommit = library.endswith("autocommit")
+    has_autocommit = "autocommit" in library
     connection: Any
-    if library.startswith("psycopg2"):
+    if library == "psycopg from its pool":
+        pool = stack.enter_context(
+            psycopg_pool.ConnectionPool(url, connection_class=Psycopg, min_size=1, num_workers=1)
+        )
+        connection = pool.getconn()
+    elif library.startswith("psycopg2"):
         cursors = psycopg2.extras.RealDictCursor if has_autocommit else None
-        connection = psycopg2.connect(url, connection_factory=Psycopg2, cursor_factory=cursors)
+        connection = psycopg2.pool.SimpleConnectionPool(
+            0, 1, url, connection_factory=Psycopg2, cursor_factory=cursors
+        ).getconn()
     else:
         connection = Psycopg.connect(url, prepare_threshold=0 if route == "direct" else None)
-    connection.pauses = {}
     connection.autocommit = has_autocommit
+    if library.endswith("inside with"):
+        # This level behaves like the default, so only the setting shows it.
+        connection.set_session(isolation_level="READ UNCOMMITTED")
+        in_with.add(connection)
     return connection
+
+
+def surroundings(connection: Any) -> AbstractContextManager[object]:
+    """`with connection` cannot be nested, and would end a transaction of the script."""
+    if connection in in_with and connection.info.transaction_status == psycopg2.extensions.TRANSACTION_STATUS_IDLE:
+        return entered(connection)
+    return nullcontext()
+
+
+@contextmanager
+def entered(connection: Any) -> Iterator[None]:
+    in_with.remove(connection)
+    try:
+        with ExitStack() as stack:
+            stack.enter_context(connection)
+            try:
+                yield
+            finally:
+                # On a closed connection, the exit would replace the error of the guard with its own.
+                if connection.closed:
+                    stack.pop_all()
+    finally:
+        in_with.add(connection)
 
 
 def query(connection: Any, statement: str) -> object:
@@ -80,14 +122,40 @@ def query(connection: Any, statement: str) -> object:
     return next(iter(row.values() if isinstance(row, Mapping) else row))
 
 
+def hurry(connection: Any, statement: str) -> object:
+    """psycopg has no time limit, so a program cancels from another thread. Only a running statement is cancelled."""
+    cancel = (connection.connection if isinstance(connection, ConnectionProxy) else connection).cancel
+    has_ended = threading.Event()
+
+    def cancel_until_ended() -> None:
+        while not has_ended.wait(0.02):
+            cancel()
+
+    timer = threading.Thread(target=cancel_until_ended)
+    timer.start()
+    try:
+        return query(connection, statement)
+    finally:
+        has_ended.set()
+        timer.join()
+
+
+def sabotage(connection: Any) -> None:
+    raise connection.OperationalError("sabotaged")
+
+
 def set_autocommit(connection: Any, value: bool) -> None:
     if isinstance(connection, ConnectionProxy):
         connection.set_autocommit(value)
+    elif isinstance(connection, Psycopg2):
+        connection.set_session(isolation_level=connection.isolation_level, autocommit=value)
     else:
         connection.autocommit = value
 
 
 connections: dict[str, Any] = {}
+pools: dict[str, ExitStack] = {}
+in_with: set[Any] = set()
 
 
 class Job:
@@ -119,7 +187,8 @@ class Job:
 
     def run(self, operation: str, name: str, *args: str) -> object:
         if operation == "open":
-            connections[name] = connect(name, *args)
+            pools[name] = ExitStack()
+            connections[name] = connect(name, pools[name], *args)
             self.has_suspended_autocommit = False
             return ""
         connection = connections[name]
@@ -127,10 +196,20 @@ class Job:
         match operation, args:
             case "close", _:
                 connection.close()
+                pools[name].close()
                 if is_django:
                     del django.db.connections[connection.alias]
             case "sql", [statement]:
                 return query(connection, statement)
+            case "unread", [statement]:
+                # A cursor with a name stays open in PostgreSQL.
+                self.unread = (connection.connection if is_django else connection).cursor("unread")
+                self.unread.execute(statement)
+                self.unread.fetchone()
+            case "hurry", [statement]:
+                return hurry(connection, statement)
+            case "autocommit", _:
+                return connection.get_autocommit() if is_django else connection.autocommit
             case "begin", _:
                 self.has_suspended_autocommit = is_django or connection.autocommit
                 set_autocommit(connection, False)
@@ -143,10 +222,13 @@ class Job:
             case "raise", [resource, token, idle]:
                 raise_postgres_fence(connection, resource, int(token), idle_max=seconds(idle))
             case "guard", [resource, token, idle]:
-                with fenced_postgres_transaction(connection, resource, int(token), idle_max=seconds(idle)):
+                guard = fenced_postgres_transaction(connection, resource, int(token), idle_max=seconds(idle))
+                with nullcontext() if is_django else surroundings(connection), guard:
                     self.block("inside")
             case "pause", [point]:
                 connection.pauses[point] = lambda: self.block("paused")
+            case "sabotage", [verb]:
+                connection.pauses[verb] = lambda: sabotage(connection)
             case "table", _:
                 return POSTGRES_FENCE_TABLE
             case _:

@@ -2,11 +2,13 @@
 
 import asyncio
 import os
+import signal
 import uuid
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
 
+import asyncpg
 import django.db
 import psycopg
 import psycopg2
@@ -25,6 +27,10 @@ DRIVERS: dict[str, Any] = {
     "psycopg": psycopg.connect,
     "psycopg with scalars": lambda: psycopg.connect(row_factory=psycopg.rows.scalar_row),
     "psycopg with dicts": lambda: psycopg.connect(row_factory=psycopg.rows.dict_row),
+    "psycopg with bytes": lambda: psycopg.connect(client_encoding="SQL_ASCII"),
+    "psycopg with scalar bytes": lambda: psycopg.connect(
+        client_encoding="SQL_ASCII", row_factory=psycopg.rows.scalar_row
+    ),
     "psycopg2": lambda: psycopg2.connect(""),
     "django": lambda: django.db.connection,
 }
@@ -80,6 +86,38 @@ def test_a_transaction_block_of_psycopg_is_a_savepoint_inside_the_guard(db: Any,
     assert committed(name) == (1, "kept")
 
 
+@only("psycopg")
+def test_an_alarm_during_a_statement_closes_the_connection(
+    db: Any, name: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    def interrupt(*_: object) -> None:
+        if db.info.transaction_status == psycopg.pq.TransactionStatus.ACTIVE:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            raise TimeoutError
+
+    signal.signal(signal.SIGALRM, interrupt)
+    with psycopg.connect() as other:
+        other.execute("SELECT pg_advisory_lock(hashtext(%s))", (name,))
+        with pytest.raises(TimeoutError), fenced_postgres_transaction(db, name, 1):
+            # psycopg handles signals only after 0.1 s without one.
+            signal.setitimer(signal.ITIMER_REAL, 0.02, 0.5)
+            db.execute("SELECT pg_advisory_lock(hashtext(%s))", (name,))
+    assert db.closed
+    assert "could not roll back, and has closed the connection" in caplog.text
+
+
+def test_a_connection_whose_autocommit_cannot_be_restored_is_closed(name: str) -> None:
+    class Shared(psycopg.Connection[Any]):
+        def commit(self) -> None:
+            super().commit()
+            self.execute("SELECT 'a statement of another thread'")
+
+    db = Shared.connect(autocommit=True)
+    with fenced_postgres_transaction(db, name, 1):
+        write(db, name, "kept")
+    assert (db.closed, committed(name)) == (True, (1, "kept"))
+
+
 @only("django")
 def test_a_server_side_cursor_of_django_survives_the_guard(db: Any, name: str) -> None:
     with db.chunked_cursor() as cursor:
@@ -107,6 +145,23 @@ class TestOfAnApplication(DjangoCase):  # type: ignore[misc]
             pass
         with pytest.raises(LockError, match="STALE_TOKEN"):
             raise_postgres_fence(django.db.connection, "test case", 1)
+
+
+def test_both_functions_name_a_connection_of_asyncpg_as_the_cause() -> None:
+    def check(connection: Any) -> None:
+        with pytest.raises(LockError, match=r"INVALID.*synchronous"), fenced_postgres_transaction(connection, "a", 1):
+            pass
+        with pytest.raises(LockError, match=r"INVALID.*synchronous"):
+            raise_postgres_fence(connection, "a", 1)
+
+    async def main() -> None:
+        plain = await asyncpg.connect()
+        check(plain)
+        await plain.close()
+        async with asyncpg.create_pool(min_size=1) as pool, pool.acquire() as pooled:
+            check(pooled)
+
+    asyncio.run(main())
 
 
 @only("psycopg")

@@ -66,17 +66,22 @@ class Job {
         return database.pool.end();
       case "sql":
         return Object.values((await connection.query(first)).rows?.[0] ?? {})[0];
+      case "unread":
+        return void connection.query(first);
+      case "hurry":
+        return this.#hurry(connection, first);
+      case "autocommit":
+        return "";
       case "begin":
         if (database.library === "pool") database.own = await database.pool.connect();
         return connectionOf(database).query("BEGIN");
       case "commit":
       case "rollback":
-        await connection.query(operation);
-        if (database.library === "pool") {
+        return void (await connection.query(operation).finally(() => {
+          if (database.library !== "pool") return;
           database.own?.release();
           database.own = null;
-        }
-        return "";
+        }));
       case "raise":
         return guards.raisePostgresFence(connection, fence());
       case "guard":
@@ -88,10 +93,11 @@ class Job {
           return this.#block("inside").finally(() => (this.#lent = null));
         });
       case "pause":
-        return this.#pauseBefore(
-          (database as { client: Postgres }).client,
-          first === "confirm" ? "SELECT txid_status" : first.toUpperCase(),
+        return before(database, first === "confirm" ? "SELECT txid_status" : first.toUpperCase(), () =>
+          this.#block("paused"),
         );
+      case "sabotage":
+        return before(database, first.toUpperCase(), () => Promise.reject(new Error("sabotaged")));
       case "table":
         return guards.postgresFenceTable;
       default:
@@ -99,20 +105,33 @@ class Job {
     }
   }
 
-  #pauseBefore(client: Postgres, statement: string): void {
-    const { query } = client;
-    client.query = async (text, values) => {
-      if (text.startsWith(statement)) {
-        client.query = query;
-        await this.#block("paused");
-      }
-      return query.call(client, text, values);
-    };
+  /** The limit also applies to the guard's ROLLBACK. From the start, it could end any statement on a busy machine. */
+  #hurry(connection: Guards.PostgresConnection, statement: string): Promise<unknown> {
+    const { connectionParameters } = connection as unknown as { connectionParameters: { query_timeout: number } };
+    connectionParameters.query_timeout = 20;
+    return connection.query(statement);
   }
+}
+
+/** Runs `action` once, before the next statement that begins with this text. */
+function before(database: Database, statement: string, action: () => Promise<void>): void {
+  const { client } = database as { client: Postgres };
+  const { query } = client;
+  client.query = async (text, values) => {
+    if (text.startsWith(statement)) {
+      client.query = query;
+      await action();
+    }
+    return query.call(client, text, values);
+  };
 }
 
 async function open(library: string, url: string): Promise<Database> {
   if (library === "pool") return { library, pool: new pg.Pool({ connectionString: url }), own: null };
+  if (library === "client of a pool") {
+    const client = await new pg.Pool({ connectionString: url }).connect();
+    return { library: "client", client: client as unknown as Postgres };
+  }
   const client = new pg.Client(url);
   await client.connect();
   if (library === "client") return { library, client };

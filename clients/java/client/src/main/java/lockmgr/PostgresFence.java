@@ -85,7 +85,8 @@ public final class PostgresFence {
   /**
    * Runs the change in a new transaction, and returns its result. This protects what it reads and
    * writes on the connection. An exception rolls back, and so does a failed statement that the
-   * change has caught.
+   * change has caught. If the rollback fails, or auto-commit cannot be restored, the guard closes
+   * the connection.
    *
    * @throws LockException {@code STALE_TOKEN} if a greater token has been used. {@code INVALID} if
    *     the change commits or rolls back, or if the connection is in a transaction or has
@@ -132,13 +133,7 @@ public final class PostgresFence {
       allowCommit(connection, transactionId);
       connection.commit();
     } catch (Throwable error) {
-      try {
-        connection.rollback();
-        // Only after the rollback has succeeded, because this commits an open transaction.
-        connection.setAutoCommit(true);
-      } catch (SQLException broken) {
-        error.addSuppressed(broken);
-      }
+      rollBack(connection, error);
       if (String.valueOf(error.getMessage()).contains(NO_COMMIT)) {
         throw ended(error);
       }
@@ -148,16 +143,50 @@ public final class PostgresFence {
     return result;
   }
 
+  private static void rollBack(Connection connection, Throwable error) {
+    try {
+      // The change may have turned auto-commit on, with which JDBC refuses a rollback.
+      connection.setAutoCommit(false);
+      connection.rollback();
+      // Only after the rollback has succeeded, because this commits an open transaction.
+      connection.setAutoCommit(true);
+    } catch (SQLException | RuntimeException failure) {
+      suppress(error, failure);
+      discard(connection, error);
+    }
+  }
+
   /** G7: after a rollback by another thread, a commit succeeds too. */
   private static void confirmCommit(Connection connection, String transactionId) {
     try {
       connection.setAutoCommit(true);
+    } catch (SQLException | RuntimeException cause) {
+      var error = unconfirmed(cause);
+      discard(connection, error);
+      throw error;
+    }
+    try {
       if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
         throw ended(null);
       }
     } catch (SQLException cause) {
-      var message = "the commit was sent, but could not be confirmed: check the data";
-      throw new LockException(LockException.Code.UNKNOWN_OUTCOME, message, cause);
+      throw unconfirmed(cause);
+    }
+  }
+
+  /** G8: {@code close} alone would give the connection back to its pool as it is. */
+  private static void discard(Connection connection, Throwable error) {
+    try (connection) {
+      connection.abort(Runnable::run);
+    } catch (SQLException | RuntimeException failure) {
+      suppress(error, failure);
+    }
+  }
+
+  /** A broken connection may throw the same exception again, which cannot suppress itself. */
+  private static void suppress(Throwable error, Exception failure) {
+    if (!failure.equals(error)) {
+      error.addSuppressed(failure);
     }
   }
 
@@ -199,6 +228,11 @@ public final class PostgresFence {
 
   private static LockException alreadyOpen(String why) {
     return invalid("the connection is already in a transaction (" + why + "): use raise");
+  }
+
+  private static LockException unconfirmed(Exception cause) {
+    var message = "the commit was sent, but could not be confirmed: check the data";
+    return new LockException(LockException.Code.UNKNOWN_OUTCOME, message, cause);
   }
 
   private static LockException ended(Throwable cause) {
