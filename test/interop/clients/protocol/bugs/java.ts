@@ -143,7 +143,7 @@ export const javaBugs: readonly Bug[] = [
     file: `${folder}/LockRequest.java`,
     search: " || options.within != null",
     replace: "",
-    rule: "N5 a request enters the block",
+    rule: "N5 a request enters the block,",
   },
   {
     name: "a request within a lock shares its task",
