@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -346,9 +345,11 @@ class WithinTest extends NodeTestBase {
       lock.close();
       lock = next;
     }
-    client.check(name);
-    System.gc();
-    assertNull(first.get());
+    until(
+        () -> {
+          System.gc();
+          return first.get() == null;
+        });
     lock.close();
   }
 }
