@@ -8,7 +8,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { type Client, connect } from "../../../src/client/index.ts";
-import { type Release, releasedFile } from "../../../tools/releases.ts";
+import { isSince, type Release, releasedFile } from "../../../tools/releases.ts";
 import { cachedFolder, emptyBuildFolder } from "../../support/cache.ts";
 import { at, type Cluster, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
@@ -275,6 +275,7 @@ export async function runReleasedApplication(release: Release, folder: string, e
     connectTimeoutMs: patienceMs,
     requestTimeoutMs: patienceMs,
   });
+  const reentered = isSince("c571f2e0", release) ? "order/7 " : "";
   const instances = [folder, javaFolder].map((each) =>
     start([classes, springClasspath(each)].join(delimiter), endpoint),
   );
@@ -284,7 +285,7 @@ export async function runReleasedApplication(release: Release, folder: string, e
       runner.send("examples");
       assert.equal(
         await runner.next("worked"),
-        "worked report billing/invoice/7 rates exports account/1 account/2 scheduler",
+        `worked report ${reentered}billing/invoice/7 rates exports account/1 account/2 scheduler`,
       );
       runner.send("tick");
       const outcome = await outcomeOf(runner);
