@@ -40,6 +40,7 @@ class Examples {
     observer = client;
     lockRegistry(endpoints).close();
     waitForLock(client);
+    lockWithin(client);
     lockAgain(client);
     reenter(registry);
     takeOtherModes(client);
@@ -51,6 +52,15 @@ class Examples {
   private void waitForLock(LockClient client) throws InterruptedException {
     try (HeldLock lock = client.acquire(LockRequest.of("report").waitAtMost(Duration.ofSeconds(30)))) {
       buildReport(lock.token());
+    }
+  }
+
+  private void lockWithin(LockClient client) throws InterruptedException {
+    var order = LockRequest.of("order/7");
+    try (HeldLock outer = client.acquire(order)) {
+      try (HeldLock inner = client.acquire(order.within(outer))) {
+        ship(inner.token());
+      }
     }
   }
 

@@ -104,7 +104,7 @@ async function runApplications(
 
   for (const instance of [first, second]) {
     instance.send("examples");
-    const worked = "worked report order/7 billing/invoice/7 rates exports account/1 account/2 scheduler";
+    const worked = "worked report order/7 order/7 billing/invoice/7 rates exports account/1 account/2 scheduler";
     assert.equal(await instance.next("worked"), worked);
   }
   report.pass("spring: the examples for Redisson and Curator work with both versions of Spring");
