@@ -1,5 +1,6 @@
 // The one rule for repeats: a failed check runs again only if the machine, or one of its processes, has stalled during
 // it. A stall is measured with this process's timer and with /proc, and never concluded from the error.
+// No stall excuses an unsafe answer.
 
 import type { ChildProcess } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -32,6 +33,16 @@ export function noteRepeat(line: string): void {
 
 export const repeatCount = (): number => repeats;
 
+class UnsafeError extends Error {}
+
+/** For a condition that no pause of any process can break. Its failure is final, also as the `cause` of another error. */
+export function assertSafe(isSafe: boolean, problem: string): asserts isSafe {
+  if (!isSafe) throw new UnsafeError(`unsafe: ${problem}`);
+}
+
+const isUnsafe = (error: unknown): boolean =>
+  error instanceof UnsafeError || (error instanceof Error && isUnsafe(error.cause));
+
 interface Options {
   /** The processes of the check, whose descendants count too. Default: all that this process has started. */
   readonly pids?: () => readonly number[];
@@ -39,7 +50,7 @@ interface Options {
   readonly prepare?: (isRepeat: boolean) => Promise<unknown>;
 }
 
-/** Runs a check. If it fails during a stall, it must then pass twice in a row. Every other failure is final. */
+/** Runs a check. If it fails during a stall, and not by `assertSafe`, it must then pass twice in a row. */
 export async function despiteStalls<Result>(
   name: string,
   check: () => Promise<Result>,
@@ -53,7 +64,7 @@ export async function despiteStalls<Result>(
       if (--passesLeft === 0) return result;
     } catch (error) {
       const stall = meter.read();
-      if (stall === null || ++failures > repeatsMax) throw error;
+      if (stall === null || isUnsafe(error) || ++failures > repeatsMax) throw error;
       passesLeft = passesAfterStall;
       noteRepeat(`\nagain ${name} (${stall}): ${inOneLine(error)}`);
     } finally {

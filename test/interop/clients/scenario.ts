@@ -7,13 +7,14 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
+import { inspect } from "node:util";
 import { type Client, connect, type Leader } from "../../../src/client/index.ts";
 import { at, type Cluster, until, untilStatusOf } from "../../support/nodes/cluster.ts";
 import type { CollectedSpan } from "../../support/nodes/collector.ts";
 import { startProxy, type TcpProxy } from "../../support/nodes/tcp-proxy.ts";
 import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
-import { despiteStalls } from "../../support/stalls.ts";
+import { assertSafe, despiteStalls } from "../../support/stalls.ts";
 import type {
   CampaignFields,
   Command,
@@ -134,10 +135,28 @@ const tidyMsMax = 1_000;
 /** The lease outlasts the scenario, so that its expiry cannot hide a waiter or a grant that was left behind. */
 export const patient = { ttlMs: 4 * patienceMs, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
 
-/** Asserts that the response has these fields, and no error unless they name one. */
+/** A grant in place of one of these errors has two holders, or comes too early. */
+const refusals: readonly Response["error"][] = ["LOCKED", "LOCK_DELAYED", "DEADLOCK", "NOT_HELD", "LOST"];
+
+const isUnsafe = (actual: Response, expected: Response): boolean =>
+  (actual.held === true && expected.held === false) ||
+  (actual.current === true && expected.current === false) ||
+  ((actual.token ?? actual.ticket) !== undefined && refusals.includes(expected.error)) ||
+  (actual.token !== undefined && actual.token < (expected.token ?? 0));
+
+/**
+ * Asserts that the response has these fields, and no error unless they name one. An unsafe response is final, so the
+ * reason for an expected refusal must outlast every pause: a short lease does not.
+ */
 export async function expect(response: Promise<Response>, fields: Response = {}): Promise<void> {
-  const actual = { error: undefined, ...(await response) };
+  const received = await response;
+  assertSafe(!isUnsafe(received, fields), `expected ${inspect(fields)}, but got ${inspect(received)}`);
+  const actual = { error: undefined, ...received };
   assert.deepEqual(actual, { ...actual, error: undefined, ...fields });
+}
+
+export function assertNewer(token: number, earlier: number): void {
+  assertSafe(token > earlier, `the token ${token} follows the token ${earlier}`);
 }
 
 /** Loads the code of a new driver, which would otherwise use up a short lease. */
@@ -245,10 +264,15 @@ function newContext(parts: Pick<Context, "driver" | "other" | "cluster" | "spans
     watch: (fields = { prefix: name }) => startReader(driver, { op: "watch", ...fields }),
     observe: (election = name) => startReader(driver, { op: "observe", name: election }),
     enqueue: async (fields) => {
-      const before = (await other.check(name)).queueLength;
+      const checkedAt = performance.now();
+      const { queueLength: before, holders } = await other.check(name);
       const waiting = request(fields);
       const queued = until("the request waits", async () => (await other.check(name)).queueLength > before);
-      assert.equal(await Promise.race([queued, waiting.response]), undefined);
+      const response = await Promise.race([queued.then(() => undefined), waiting.response]);
+      // A short lease may have expired in a pause.
+      const isHeld = holders.some(({ remainingMs }) => remainingMs > performance.now() - checkedAt);
+      assertSafe(response?.token === undefined || !isHeld, "a request that must wait is granted beside the holder");
+      assert.equal(response, undefined);
       return waiting;
     },
     hold: async (fields) => {
@@ -259,6 +283,8 @@ function newContext(parts: Pick<Context, "driver" | "other" | "cluster" | "spans
     untilLockHas: ({ holders, waiters }) =>
       until(`the lock has ${holders} holders and ${waiters} waiters`, async () => {
         const lock = await other.check(name);
+        const isExclusive = lock.holders.some(({ mode }) => mode === "exclusive");
+        assertSafe(!isExclusive || lock.holders.length === 1, `two holders: ${inspect(lock.holders)}`);
         return lock.holders.length === holders && lock.queueLength === waiters;
       }),
   };

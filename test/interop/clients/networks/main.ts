@@ -50,7 +50,8 @@ async function runRule(rule: Rule, command: readonly string[], drivers: Driver[]
   try {
     await Promise.race([rule({ ...world, name: `${randomUUID()}.locks.test`, start }), failure]);
   } catch (error) {
-    throw new Error([(error as Error).stack, ...drivers.map((driver) => driver.stderr().slice(-1_000))].join("\n"));
+    const logs = drivers.map((driver) => driver.stderr().slice(-1_000));
+    throw new Error([(error as Error).stack, ...logs].join("\n"), { cause: error });
   } finally {
     clearTimeout(timer);
     await Promise.all(drivers.splice(0).map((driver) => driver.kill()));

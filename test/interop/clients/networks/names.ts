@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../../support/nodes/cluster.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { expect } from "../scenario.ts";
 import { type Rule, slowLookUpMs } from "./rule.ts";
 import { startTap } from "./tap.ts";
@@ -87,6 +88,6 @@ export const nameRules: Readonly<Record<string, Rule>> = {
     const remote = await startTap(firstIp, await freePort(), healthy);
     // A client may also reject the name at once, or take it for 127.0.0.1.
     await start().fail({ endpoints: `${name}.localhost:${remote.port}`, token }, /token|refused/i);
-    assert.equal(remote.received(), "");
+    assertSafe(remote.received() === "", "the token has gone to another machine");
   },
 };

@@ -6,6 +6,7 @@ import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { until } from "../../../support/nodes/cluster.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { expect } from "../scenario.ts";
 import { type Rule, slowLookUpMs } from "./rule.ts";
 import { type Destination, startTap, type Tap } from "./tap.ts";
@@ -195,7 +196,7 @@ const fallbackRule =
       .filter((line) => warning.test(line));
     assert.equal(warnings.length, 1, user.stderr());
     assert.match(warnings.join(), /HTTPS_PROXY\)?(: \w| does not respond)/);
-    assert.ok(!user.stderr().includes(login.password));
+    assertSafe(!user.stderr().includes(login.password), "the client has logged the password");
   };
 
 export const proxyRules: Readonly<Record<string, Rule>> = {
@@ -212,7 +213,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
       // Silence counts after a sixth of the ttl, which must fit into the timeout together with the start of the client.
       const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090`, ttlMs: 6_000 }, ...named);
       assert.equal(error, "UNREACHABLE");
-      assert.doesNotMatch(message, /wrong-word/);
+      assertSafe(!message.includes("wrong-word"), `the error has the password: ${message}`);
     }
   },
 
@@ -220,7 +221,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     const user = context.start({ https_proxy: urlOf(1080).replace("http", "socks5") });
     const { error, message = "" } = await user.fail({ endpoints: `${context.name}:9090` }, /https_proxy/);
     assert.equal(error, "UNREACHABLE");
-    assert.ok(!message.includes(login.password), message);
+    assertSafe(!message.includes(login.password), `the error has the password: ${message}`);
     await expect(user.connect({ endpoints: `127.0.0.1:${context.healthy}` }));
     assert.doesNotMatch(user.stderr(), warning);
   },
@@ -301,7 +302,7 @@ export const proxyRules: Readonly<Record<string, Rule>> = {
     for (const host of ["localhost", "127.0.0.1"]) {
       await expect(user.connect({ endpoints: `${host}:${healthy}`, token }));
     }
-    assert.equal(tap.connections(), 0);
+    assertSafe(tap.connections() === 0, "the token has gone through the proxy");
   },
 
   "a lock survives a new tunnel with TLS to a name that only the proxy resolves": async (context) => {

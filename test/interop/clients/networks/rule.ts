@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { assertSafe } from "../../../support/stalls.ts";
 import type { ConnectFields, Driver, Response } from "../driver.ts";
 import { expect, patient } from "../scenario.ts";
 import type { World } from "./world.ts";
@@ -44,8 +45,8 @@ export function newUser({ send, stderr }: Driver): User {
     },
     fail: async (fields, ...parts) => {
       const response = await connect({ ...fields, connectTimeoutMs: failingMs });
-      const message = response.message ?? assert.fail(`connected to ${fields.endpoints}`);
-      for (const part of parts) assert.match(message, part);
+      assertSafe(response.error !== undefined, `connected to ${fields.endpoints}`);
+      for (const part of parts) assert.match(response.message ?? "", part);
       return response;
     },
   };

@@ -8,6 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../../support/nodes/cluster.ts";
 import { type Call, ScriptedNode, type Stream } from "../../../support/scripted-node/node.ts";
 import { noLeader } from "../../../support/scripted-node/table.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import type { CampaignFields, Command, ConnectFields, Driver, LockFields, Response } from "../driver.ts";
 import type { Loan } from "../reuse.ts";
 import {
@@ -73,8 +74,14 @@ export const pauseUntil = (time: number): Promise<void> => pause(Math.max(0, tim
 /** Gives the client time to do what it must not. A slow client can only pass by mistake, and never fail. */
 export const linger = (ms = 500): Promise<void> => pause(ms);
 
+/** For a span that begins before its cause, so that a pause can only lengthen it. A failure is final. */
 export function assertAtLeast(spanMs: number, minimumMs: number): void {
-  assert.ok(spanMs + roundingMs >= minimumMs, `too early: after ${spanMs.toFixed(0)} ms (minimum ${minimumMs})`);
+  assertSafe(spanMs + roundingMs >= minimumMs, `too early: after ${spanMs.toFixed(0)} ms (minimum ${minimumMs})`);
+}
+
+/** For a span that a pause can shorten: it delays the first of two arrivals, or makes the client search and resend. */
+export function assertPaced(spanMs: number, minimumMs: number): void {
+  assert.ok(spanMs + roundingMs >= minimumMs, `too fast: after ${spanMs.toFixed(0)} ms (minimum ${minimumMs})`);
 }
 
 export function assertAtMost(spanMs: number, maximumMs: number): void {
@@ -85,15 +92,35 @@ export async function assertPending(response: Promise<Response>, ms?: number): P
   assert.equal(await Promise.race([response, linger(ms)]), undefined, "the call of the program has ended too early");
 }
 
+/** For a client without a close timeout, one of whose blocks still runs. */
+export async function assertStillClosing(closed: Promise<Response>, ms?: number): Promise<void> {
+  const response = await Promise.race([closed, linger(ms)]);
+  assertSafe(response === undefined, `closing has ended before a block: ${JSON.stringify(response)}`);
+}
+
+/** Asserts that the client has neither ended the grant of a running block, nor revoked its lease. */
+export async function assertNotGivenAway(node: ScriptedNode, lock: Request): Promise<void> {
+  const token = BigInt(await lock.token());
+  const grant = node.table.grants.find(({ holder }) => holder.token === token);
+  const isRevoked = node.values("revokeLease").some(({ leaseId }) => leaseId === grant?.holder.leaseId);
+  assertSafe(grant !== undefined && !isRevoked, `the grant with token ${token} has ended before its block`);
+}
+
 export async function assertKept(lock: Request, ms?: number): Promise<void> {
   await linger(ms);
   await expect(lock.state(), { held: true });
 }
 
-/** Asserts that the node has exactly these grants, and that the client has revoked no lease. */
+/**
+ * Asserts that the node has exactly these grants, and that the client has revoked no lease. A pause can delay the end of
+ * a grant. An end that comes too early is final, so no timer may be about to end one of these.
+ */
 export function assertGranted(node: ScriptedNode, ...names: readonly string[]): void {
   const granted = node.table.grants.map(({ name }) => name);
-  assert.deepEqual({ granted, revocations: node.all("revokeLease").length }, { granted: names, revocations: 0 });
+  const revocations = node.all("revokeLease").length;
+  const ended = names.filter((name) => revocations > 0 || !granted.includes(name));
+  assertSafe(ended.length === 0, `released or revoked too early: ${ended.join(", ")}`);
+  assert.deepEqual({ granted, revocations }, { granted: names, revocations: 0 });
 }
 
 const withoutDefaults = (_: string, value: unknown) =>

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { connect } from "../../../../src/client/index.ts";
 import { patient } from "../../../sdk/time.ts";
 import { at } from "../../../support/nodes/cluster.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { type Context, expect, replaceNode, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 
@@ -29,8 +30,7 @@ async function wipe(context: Context, { outlastsLease }: { readonly outlastsLeas
     await post(context, `/v1/locks/${name}-${used}:acquire`, { lease_id: leaseId });
   await post(context, `/v1/locks/${name}:acquire`, { lease_id: leaseId });
   await using observer = await connect(at(cluster.sites, 0).grpc, patient);
-  const successor = async () => at((await observer.check(name)).holders, 0);
-  const before = await successor();
+  const before = at((await observer.check(name)).holders, 0);
   const since = performance.now();
   assert.deepEqual([before.leaseId, before.token], [leaseId, token]);
 
@@ -41,8 +41,8 @@ async function wipe(context: Context, { outlastsLease }: { readonly outlastsLeas
   await expect((await hold({ names: [`${name}/later`] })).unlock());
 
   const passedMs = performance.now() - since;
-  const after = await successor();
-  assert.deepEqual([after.leaseId, after.token], [leaseId, token]);
+  const [after] = (await observer.check(name)).holders;
+  assertSafe(after?.leaseId === leaseId && after.token === token, "the client has ended the grant of its successor");
   // Each pause of the node extends all leases.
   const metrics = await (await fetch(`${at(cluster.sites, 0).http}/metrics`)).text();
   const pausedMs = 1_000 * Number(/^lockmgr_lease_stalled_seconds\S* (\S+)$/m.exec(metrics)?.[1]);

@@ -10,6 +10,7 @@ import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { protect } from "../../../support/protection.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { brief, expect, optionsFor, patient, type Scenario } from "../scenario.ts";
 
 export const connectionScenarios: readonly Scenario[] = [
@@ -25,7 +26,7 @@ export const connectionScenarios: readonly Scenario[] = [
       await expect(driver.send({ op: "connect", endpoints }).response, { error: "UNREACHABLE" });
       const start = performance.now();
       await expect(connect({ endpoints, connectTimeoutMs: 500 }), { error: "UNREACHABLE" });
-      assert.ok(performance.now() - start >= 490);
+      assertSafe(performance.now() - start >= 490, "the client has given up too early");
       await expect(connect({ endpoints: `${endpoints},127.0.0.1:${proxy.port}` }));
       await hold();
     },

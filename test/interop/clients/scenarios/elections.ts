@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { Leader, Leadership } from "../../../../src/client/index.ts";
 import { until } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
-import { brief, type Context, expect, type Scenario } from "../scenario.ts";
+import { assertSafe } from "../../../support/stalls.ts";
+import { assertNewer, brief, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader } from "./disturbances.ts";
 
 const hourMs = 3_600_000;
@@ -13,6 +15,11 @@ const hourMs = 3_600_000;
 /** The owner, token and value of each holder of the election. */
 const leadersOf = async ({ name, other }: Context) =>
   (await other.check(name)).holders.map(({ owner, token, metadata }) => [owner, token, metadata]);
+
+async function assertStillLeads(context: Context, { token }: Leadership, value: string): Promise<void> {
+  const leaders = await leadersOf(context);
+  assertSafe(isDeepStrictEqual(leaders, [["other", token, value]]), `a former leader has left [${leaders.join("; ")}]`);
+}
 
 /** How an observer sees a leadership of the other client. */
 const seen = ({ token, lock }: Leadership, value: string): Leader => ({
@@ -38,7 +45,7 @@ export const electionScenarios: readonly Scenario[] = [
       const successor = await next;
       await expect(leader.resign());
       await expect(leader.proclaim("late"), { error: "NOT_HELD" });
-      assert.deepEqual(await leadersOf(context), [["other", successor.token, ""]]);
+      await assertStillLeads(context, successor, "");
     },
   },
   {
@@ -54,7 +61,7 @@ export const electionScenarios: readonly Scenario[] = [
         return error === "WAIT_TIMEOUT";
       });
       await first.resign();
-      assert.ok((await candidate.token()) > first.token);
+      assertNewer(await candidate.token(), first.token);
       assert.deepEqual(await leadersOf(context), [[name, await candidate.token(), "second"]]);
     },
   },
@@ -115,11 +122,12 @@ export const electionScenarios: readonly Scenario[] = [
       const unaware = leader.proclaim("unaware");
       await until("the client has sent more", () => proxy.arrived("there") > before);
       proxy.treat("back", passes);
+      assertSafe((await unaware).error !== undefined, "a former leader has proclaimed a value");
       assert.match((await unaware).error ?? "", /^(LOST|NOT_HELD|STALE_TOKEN)$/);
       await expect(leader.lost(), { reason: "forced" });
       await expect(leader.proclaim("aware"), { error: "LOST", reason: "forced" });
       await expect(leader.resign());
-      assert.deepEqual(await leadersOf(context), [["other", successor.token, "successor"]]);
+      await assertStillLeads(context, successor, "successor");
     },
   },
   {

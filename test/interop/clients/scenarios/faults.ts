@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { at, until } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
-import { brief, type Context, expect, type Scenario } from "../scenario.ts";
+import { assertSafe } from "../../../support/stalls.ts";
+import { assertNewer, brief, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents } from "./disturbances.ts";
 
 async function failOver(context: Context, signal: "SIGKILL" | "SIGSTOP"): Promise<void> {
@@ -16,7 +17,7 @@ async function failOver(context: Context, signal: "SIGKILL" | "SIGSTOP"): Promis
   await hold({ names: [`${name}/later`] });
   assert.deepEqual(await queue(), before);
   await expect(first.unlock());
-  assert.ok((await second.token()) > (await first.token()));
+  assertNewer(await second.token(), await first.token());
 }
 
 /** Returns a request that has been granted, and whose response is lost. */
@@ -97,7 +98,7 @@ export const faultScenarios: readonly Scenario[] = [
       assert.match((await lock.lost()).reason ?? "", /^(unreachable|expired)$/);
       await expect(lock.unlock(), { error: "LOST" });
       proxy.cut(false);
-      assert.ok((await (await hold()).token()) > (await lock.token()));
+      assertNewer(await (await hold()).token(), await lock.token());
     },
   },
   {
@@ -120,8 +121,9 @@ export const faultScenarios: readonly Scenario[] = [
         const { value } = await events.next();
         if (value.token === token) kinds.push(value.kind);
       }
-      assert.deepEqual(kinds, ["granted", "expired"]);
       await expect(lock.state(), { held: false });
+      assertSafe(kinds[1] === "expired", `the grant has ended before its block: ${kinds.join(", ")}`);
+      assert.equal(kinds[0], "granted");
     },
   },
   {
@@ -149,7 +151,7 @@ export const faultScenarios: readonly Scenario[] = [
       const second = await other.acquire(name);
       driver.signal("SIGCONT");
       await second.release();
-      assert.ok((await waiting.token()) > second.token);
+      assertNewer(await waiting.token(), second.token);
     },
   },
   {

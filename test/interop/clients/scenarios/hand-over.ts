@@ -1,7 +1,8 @@
 // Re-entrance and hand-over with a real node.
 
 import assert from "node:assert/strict";
-import { expect, type Scenario } from "../scenario.ts";
+import { assertSafe } from "../../../support/stalls.ts";
+import { assertNewer, expect, type Scenario } from "../scenario.ts";
 
 const forMs = 3_600_000;
 
@@ -15,7 +16,7 @@ export const handOverScenarios: readonly Scenario[] = [
       const inner = await hold({ inside: outer.id, reentrant: true });
       assert.equal(await inner.token(), await outer.token());
       for (const lock of [inner, outer]) await expect(lock.unlock());
-      assert.ok((await beside.token()) > (await outer.token()));
+      assertNewer(await beside.token(), await outer.token());
     },
   },
   {
@@ -29,6 +30,7 @@ export const handOverScenarios: readonly Scenario[] = [
       await expect(request({ ticket, shared: true }).response, { error: "INVALID" });
       const workers = [request({ ticket }), request({ ticket })];
       const errors = await Promise.all(workers.map(async ({ response }) => (await response).error));
+      assertSafe(errors.some(Boolean), "both workers hold the lock");
       assert.deepEqual(new Set(errors), new Set([undefined, "NOT_HELD"]));
       await untilLockHas({ holders: 1, waiters: 1 });
       await workers[errors.indexOf(undefined)]?.unlock();

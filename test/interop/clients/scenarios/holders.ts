@@ -7,6 +7,7 @@ import { connect as connectOther } from "../../../../src/client/index.ts";
 import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { protect } from "../../../support/protection.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { type Context, expect, patient, type Scenario } from "../scenario.ts";
 import { post } from "./disturbances.ts";
 
@@ -46,7 +47,9 @@ async function takeTurns(context: Context, start: "request" | "campaign"): Promi
   const inner = await other.acquire(workers.name);
   const { response } = context[start]({ workers });
   const queued = until("all workers wait", async () => (await other.check(workers.name)).queueLength === workers.count);
-  assert.equal(await Promise.race([queued, response]), undefined);
+  const early = await Promise.race([queued.then(() => undefined), response]);
+  assertSafe(early?.token === undefined, "the workers have had the inner lock beside its holder");
+  assert.equal(early, undefined);
   await inner.release();
   await expect(response);
 }
@@ -147,8 +150,8 @@ export const holderScenarios: readonly Scenario[] = [
 
       await untilUnused(context, own);
       await hold({ names: [`${name}-later`] });
-      assert.equal((await other.check(own)).delays.length, 1, "the minimum hold has ended");
-      assert.equal((await other.check(foreign)).holders.length, 1);
+      assertSafe((await other.check(own)).delays.length === 1, "the minimum hold has ended");
+      assertSafe((await other.check(foreign)).holders.length === 1, "the grant of another program has ended");
       assert.deepEqual(
         (await other.waiters(name)).map(({ metadata }) => metadata),
         ["child"],
@@ -188,10 +191,10 @@ export const holderScenarios: readonly Scenario[] = [
         await using other = await connectOther(endpoints, { ...patient, tls });
         // A release that the client had sent at the loss would be ahead of this one.
         await expect(third.unlock());
-        assert.equal((await other.check(unlocked)).holders.length, 1);
+        assertSafe((await other.check(unlocked)).holders.length === 1, "the grant has ended before its block");
         await expect(first.unlock(), { error: "LOST", reason: "forced" });
         await untilUnused({ ...context, other }, unlocked);
-        assert.equal((await other.check(closed)).holders.length, 1);
+        assertSafe((await other.check(closed)).holders.length === 1, "the grant has ended before its release");
         await expect(send({ op: "close" }));
         await untilUnused({ ...context, other }, closed);
       });

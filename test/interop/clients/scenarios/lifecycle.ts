@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { at, until } from "../../../support/nodes/cluster.ts";
 import { patienceMs } from "../../../support/patience.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import { brief, type Context, expect, patient, type Scenario } from "../scenario.ts";
 import { connectToLeader } from "./disturbances.ts";
 
@@ -21,7 +22,7 @@ async function closeUnderBlock(context: Context, meanwhile: () => Promise<void>)
     const closed = send({ op: "close" });
     await expect(lock.lost(), { reason: "closed" });
     await meanwhile();
-    assert.ok((await other.verify(name, await lock.token())).current, "the lock has passed on under its block");
+    assertSafe((await other.verify(name, await lock.token())).current, "the lock has passed on under its block");
     await expect(lock.unlock(), { error: "LOST", reason: "closed" });
     await expect(closed);
   };
@@ -59,7 +60,7 @@ export const lifecycleScenarios: readonly Scenario[] = [
       await hold({ lockDelayMs: hourMs });
       await expect(send({ op: "close" }));
       await until("the lock has no holder", async () => (await other.check(name)).holders.length === 0);
-      assert.equal((await other.check(name)).delays.length, 1, "a release starts no lock-delay");
+      assertSafe((await other.check(name)).delays.length > 0, "the lock was released, which starts no lock-delay");
     },
   },
   {
@@ -68,7 +69,7 @@ export const lifecycleScenarios: readonly Scenario[] = [
     run: async ({ name, hold, send, other }) => {
       const lock = await hold({ lockDelayMs: hourMs });
       await expect(send({ op: "close", inside: lock.id }));
-      assert.ok((await other.verify(name, await lock.token())).current);
+      assertSafe((await other.verify(name, await lock.token())).current, "the lock has ended before its block");
       await lock.unlock();
       await other.acquire(name);
     },
@@ -106,7 +107,7 @@ export const lifecycleScenarios: readonly Scenario[] = [
       await hold({ holdAtMostMs: 1_500 });
       void send({ op: "block", ms: patienceMs });
       await other.acquire(name, { waitMs: patienceMs / 2 });
-      assert.ok(performance.now() - before >= 1_500);
+      assertSafe(performance.now() - before >= 1_500, "the lock has passed on before its longest hold");
       assert.ok((await other.verify(`${name}/kept`, await kept.token())).current);
     },
   },

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { at, until } from "../../../support/nodes/cluster.ts";
+import { assertSafe } from "../../../support/stalls.ts";
 import type { LockFields } from "../driver.ts";
 import { expect, type Scenario } from "../scenario.ts";
 
@@ -53,7 +54,7 @@ export const lockScenarios: readonly Scenario[] = [
         await expect(lock.unlock());
         return lock.token();
       });
-      assert.equal(new Set(await Promise.all(tasks)).size, tasks.length);
+      assertSafe(new Set(await Promise.all(tasks)).size === tasks.length, "two tasks have the same token");
     },
   },
   {
@@ -131,7 +132,7 @@ export const lockScenarios: readonly Scenario[] = [
         const start = performance.now();
         const { error = "" } = await request({ waitMs: 500 }).response;
         assert.match(error, /^(WAIT_TIMEOUT|UNREACHABLE|NO_QUORUM)$/);
-        if (error === "WAIT_TIMEOUT") assert.ok(performance.now() - start >= 500);
+        if (error === "WAIT_TIMEOUT") assertSafe(performance.now() - start >= 500, "the wait has ended too early");
         return error === "WAIT_TIMEOUT";
       });
       await untilLockHas({ holders: 1, waiters: 0 });

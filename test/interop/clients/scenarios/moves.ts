@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { at, leaderOf, until } from "../../../support/nodes/cluster.ts";
 import type { TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
-import { type Context, expect, type Scenario } from "../scenario.ts";
+import { assertNewer, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, post } from "./disturbances.ts";
 
 async function rolesIn({ cluster, proxies }: Context) {
@@ -59,7 +59,7 @@ export const moveScenarios: readonly Scenario[] = [
       await untilOnlyAt(roles.node, context, disconnections);
       assert.deepEqual(await queue(), before);
       await expect(first.unlock());
-      assert.ok((await second.token()) > (await first.token()));
+      assertNewer(await second.token(), await first.token());
       await other.forceRelease(name, { reason: "test" });
       await expect(second.lost(), { reason: "forced" });
     },

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
-import { brief, expect, type Scenario } from "../scenario.ts";
+import { assertNewer, brief, expect, type Scenario } from "../scenario.ts";
 
 export const releaseScenarios: readonly Scenario[] = [
   {
@@ -17,7 +17,7 @@ export const releaseScenarios: readonly Scenario[] = [
       await send({ op: "disconnections" });
       proxy.treat("there", passes);
       await expect(verified, { current: false });
-      assert.ok((await next.token()) > token);
+      assertNewer(await next.token(), token);
     },
   },
   {

@@ -3,7 +3,16 @@
 import assert from "node:assert/strict";
 import { at, until } from "../../../../support/nodes/cluster.ts";
 import { expect } from "../../scenario.ts";
-import { assertAtLeast, assertGranted, assertPending, linger, type Script } from "../script.ts";
+import {
+  assertAtLeast,
+  assertGranted,
+  assertNotGivenAway,
+  assertPaced,
+  assertPending,
+  assertStillClosing,
+  linger,
+  type Script,
+} from "../script.ts";
 
 /** A client that waits for the wrong block hangs. */
 const unhurried = { closeTimeoutMs: 3_600_000 };
@@ -43,7 +52,7 @@ export const closingScripts: readonly Script[] = [
         release.respond();
       }
       await closed;
-      assertAtLeast(performance.now() - confirmedAt, 3_000);
+      assertPaced(performance.now() - confirmedAt, 3_000);
       await linger();
       assert.deepEqual(new Set(stderr().match(/lock-\d/g)), new Set([at(node.table.grants, 0).name]));
     },
@@ -67,7 +76,7 @@ export const closingScripts: readonly Script[] = [
       await expect(quick.unlock(), { error: "LOST", reason: "closed" });
       await node.next("release");
       // Longer than the timer of E2, which must not run while no release is open.
-      await assertPending(Promise.race([closed, closedAgain]), 3_500);
+      await assertStillClosing(Promise.race([closed, closedAgain]), 3_500);
       assertGranted(node, "slow");
       await expect(slow.unlock(), { error: "LOST", reason: "closed" });
       await Promise.all([expect(closed), expect(closedAgain), node.next("revokeLease")]);
@@ -99,7 +108,7 @@ export const closingScripts: readonly Script[] = [
       const renewals = () => node.all("renew").filter(({ stream }) => stream !== first);
       await node.until("the client renews on a new session", () => renewals().length > 0);
       assert.equal(node.all("hello").at(-1)?.value.leaseId, 1n);
-      await assertPending(closed);
+      await assertStillClosing(closed);
       assertGranted(node, "a");
       await lock.unlock();
       await expect(closed);
@@ -119,9 +128,7 @@ export const closingScripts: readonly Script[] = [
       const closed = send({ op: "close" });
       await node.next("release");
       await linger();
-      const lost = at(node.table.grants, 0);
-      assert.equal(lost.name, "a");
-      assert.ok(node.all("revokeLease").every(({ value }) => value.leaseId !== lost.holder.leaseId));
+      await assertNotGivenAway(node, lock);
       await lock.unlock();
       await expect(closed);
     },
@@ -138,7 +145,8 @@ export const closingScripts: readonly Script[] = [
         if (headStartMs > 0) await linger(headStartMs);
         const closed = send({ op: "close" });
         if ((await lock.response).token !== undefined) {
-          await assertPending(closed);
+          await assertStillClosing(closed);
+          await assertNotGivenAway(node, lock);
           assert.equal(node.table.grants.length, 1);
           await lock.unlock();
         }
@@ -238,10 +246,10 @@ export const closingScripts: readonly Script[] = [
       const inside = send({ op: "close", inside: own.id });
       await other.lost();
       const outside = send({ op: "close" });
-      await assertPending(inside);
+      await assertStillClosing(inside);
       await other.unlock();
       await Promise.all([expect(inside), node.next("release")]);
-      await assertPending(outside);
+      await assertStillClosing(outside);
       assertGranted(node, "own");
       await own.unlock();
       await expect(outside);

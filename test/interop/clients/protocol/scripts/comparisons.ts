@@ -6,8 +6,9 @@ import type { ServerPayload } from "../../../../../src/client/threads/messages.t
 import { Waiter } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
 import { error, filled, forbidden, unexpected } from "../../../../support/scripted-node/table.ts";
+import { assertSafe } from "../../../../support/stalls.ts";
 import { expect } from "../../scenario.ts";
-import { assertKept, type Context, linger, type Script } from "../script.ts";
+import { assertKept, assertNotGivenAway, type Context, linger, type Script } from "../script.ts";
 
 async function beginTerm({ node, renewal }: Context): Promise<void> {
   node.table.term++;
@@ -117,6 +118,7 @@ export const comparisonScripts: readonly Script[] = [
       await beginTerm(context);
       await expect(lock.lost(), { reason: "forced" });
       await linger();
+      await assertNotGivenAway(node, lock);
       assert.equal(node.all("release").length, 0);
       await expect(lock.unlock(), { error: "LOST" });
       const { value } = await node.next("release");
@@ -159,6 +161,7 @@ export const comparisonScripts: readonly Script[] = [
       }
       await node.until("both are ended", () => node.all("cancel").length > 1 && node.all("release").length > 1);
       await linger();
+      assertSafe(node.table.grants.includes(foreign), "the client has ended the grant of another program");
       assert.deepEqual(node.table.grants, [foreign]);
       for (const { value } of node.all("cancel")) assert.equal(value.requestId, acquire.requestId);
     },
@@ -200,6 +203,7 @@ export const comparisonScripts: readonly Script[] = [
       await linger();
       acquire.respond();
       await expect(lock.response, { token: 2 });
+      await assertNotGivenAway(node, lock);
       await assertKept(lock);
     },
   },

@@ -20,6 +20,7 @@ import {
   assertAtLeast,
   assertAtMost,
   assertKept,
+  assertPaced,
   assertPending,
   type Context,
   linger,
@@ -115,7 +116,7 @@ export const connectionScripts: readonly Script[] = [
       node.withhold("renew", "hello");
       const renew = await renewal();
       const hello = await node.next("hello");
-      assertAtLeast(hello.at - startedAt, patienceMsMax);
+      assertPaced(hello.at - startedAt, patienceMsMax);
       assert.notEqual(hello.stream.node, renew.stream.node);
       assert.equal(await session(), renew.stream);
       node.resume("renew");
@@ -135,7 +136,7 @@ export const connectionScripts: readonly Script[] = [
       node.withhold("hello");
       node.on("renew", ({ respond }) => respond(noLeader));
       await renewal();
-      assertAtLeast((await node.next("hello")).at - startedAt, patienceMsMax);
+      assertPaced((await node.next("hello")).at - startedAt, patienceMsMax);
       assert.equal(await session(), first);
     },
   },
@@ -150,7 +151,7 @@ export const connectionScripts: readonly Script[] = [
       const hellos = [await node.next("hello"), await node.next("hello"), await node.next("hello")];
       assert.equal(new Set(hellos.map(({ stream }) => stream.node)).size, 3);
       assert.equal(at(hellos, 2).stream.node, last.node);
-      for (const [gaps, hello] of hellos.entries()) assertAtLeast(hello.at - endedAt, (gaps * patienceMsMax) / 2);
+      for (const [gaps, hello] of hellos.entries()) assertPaced(hello.at - endedAt, (gaps * patienceMsMax) / 2);
     },
   },
   {
@@ -164,7 +165,7 @@ export const connectionScripts: readonly Script[] = [
       const times: number[] = [];
       while (times.length < 6 * 3 + 1) times.push((await node.next("hello")).at - endedAt);
       assertAtMost(at(times, 2), patienceMsMax / 2);
-      assertAtLeast(at(times, 18), (50 + 100 + 200 + 400 + 800 + 1_600) / 2);
+      assertPaced(at(times, 18), (50 + 100 + 200 + 400 + 800 + 1_600) / 2);
     },
   },
   {
@@ -177,7 +178,7 @@ export const connectionScripts: readonly Script[] = [
       });
       const endedAt = performance.now();
       first.end();
-      for (let pauses = 0; pauses < 6; pauses++) assertAtLeast((await node.next("hello")).at - endedAt, 25 * pauses);
+      for (let pauses = 0; pauses < 6; pauses++) assertPaced((await node.next("hello")).at - endedAt, 25 * pauses);
     },
   },
   {
@@ -207,7 +208,7 @@ export const connectionScripts: readonly Script[] = [
         await expect(connect({ ttlMs: 6_000 }));
         const spanMs = at(node.dials, 1).at - at(node.dials, 0).at;
         // The first attempt has begun some time before its connection arrives.
-        assertAtLeast(spanMs, 0.6 * waitMs);
+        assertPaced(spanMs, 0.6 * waitMs);
         assertAtMost(spanMs, waitMs + 1_800);
       },
     }),
@@ -516,7 +517,7 @@ export const connectionScripts: readonly Script[] = [
       const before = performance.now();
       await endAccess(context);
       await untilWarned(context, /disconnected|not connected/);
-      assertAtLeast(performance.now() - before, patienceMsMax);
+      assertPaced(performance.now() - before, patienceMsMax);
     },
   },
   {

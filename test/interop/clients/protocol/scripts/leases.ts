@@ -22,6 +22,8 @@ import {
   assertAtLeast,
   assertAtMost,
   assertKept,
+  assertNotGivenAway,
+  assertPaced,
   assertPending,
   type Context,
   linger,
@@ -190,7 +192,7 @@ export const leaseScripts: readonly Script[] = [
       node.delayMs = 100;
       await node.until("there are nine renewals", () => node.all("renew").length > 8);
       const spanMs = at(node.all("renew"), 8).at - at(node.all("renew"), 0).at;
-      assertAtLeast(spanMs, 8 * 900);
+      assertPaced(spanMs, 8 * 900);
       assertAtMost(spanMs, 8 * 990);
     },
   },
@@ -198,7 +200,7 @@ export const leaseScripts: readonly Script[] = [
     rule: "L3 a long lease is renewed after 5 s",
     run: async ({ node, startedAt }) => {
       const renew = await node.next("renew");
-      assertAtLeast(renew.at - startedAt, 4_500);
+      assertPaced(renew.at - startedAt, 4_500);
       assertAtMost(renew.at - at(node.all("hello"), 0).at, 8_000);
     },
   },
@@ -223,9 +225,10 @@ export const leaseScripts: readonly Script[] = [
       renew.respond();
       for (const hello of node.all("hello").slice(1)) hello.respond();
       await hold("b");
-      assert.notEqual(at(node.table.grants, 1).holder.leaseId, 1n);
       await expect(lock.state(), { held: false });
       await linger();
+      await assertNotGivenAway(node, lock);
+      assert.notEqual(at(node.table.grants, 1).holder.leaseId, 1n);
       assert.equal(node.all("revokeLease").length, 0);
       await expect(lock.unlock(), { error: "LOST" });
       assert.equal((await node.next("revokeLease")).value.leaseId, 1n);
@@ -274,6 +277,7 @@ export const leaseScripts: readonly Script[] = [
       assert.equal(await current.token(), await former.token());
       await expect(former.unlock(), { error: "LOST" });
       await linger();
+      await assertNotGivenAway(node, current);
       const kinds = ["release", "cancel", "revokeLease", "watch"] as const;
       assert.deepEqual(
         kinds.map((kind) => node.all(kind).length),

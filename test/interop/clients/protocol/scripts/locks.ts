@@ -133,12 +133,13 @@ export const lockScripts: readonly Script[] = [
         const lock = await hold("a", { holdAtMostMs: 1_500, lockDelayMs: 1_000, isPlain });
         const { reason, message = "" } = await lock.lost({ withMessage: true });
         assertAtLeast(performance.now() - before, 1_500);
-        assertGranted(node, "other", "a");
+        const { held } = node.table;
         assert.equal(reason, "expired");
         assert.match(message, /hold_?at_?most/i);
         assert.match(message, /1500|1\.5/);
         await expect(lock.state(), { held: false });
         assertAtLeast((await node.next("release")).at - before, 1_500 + noticeMs + 1_000);
+        assert.deepEqual(held, ["other", "a"]);
         await assertKept(other);
         assertGranted(node, "other");
       },

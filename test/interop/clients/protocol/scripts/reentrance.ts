@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import type { LockFields } from "../../driver.ts";
-import { brief, expect } from "../../scenario.ts";
-import { assertGranted, assertPending, type Script } from "../script.ts";
+import { assertNewer, brief, expect } from "../../scenario.ts";
+import { assertGranted, assertStillClosing, type Script } from "../script.ts";
 
 type Fields = Partial<LockFields>;
 const into = ({ id }: { readonly id: number }, fields?: Fields): Fields => ({ inside: id, reentrant: true, ...fields });
@@ -34,6 +34,7 @@ export const reentranceScripts: readonly Script[] = [
         const outer = await hold("a", held);
         const before = node.all("acquire").length;
         const inner = await hold("a", into(outer, wanted));
+        if (!enters) assertNewer(await inner.token(), await outer.token());
         const seen = [(await inner.token()) === (await outer.token()), node.all("acquire").length === before];
         assert.deepEqual(seen, [enters, enters], JSON.stringify([held, wanted]));
         for (const lock of [inner, outer]) await expect(lock.unlock());
@@ -47,7 +48,8 @@ export const reentranceScripts: readonly Script[] = [
       const middle = await hold("b", into(outer));
       const inner = await hold("a", into(middle));
       const others = [await hold("a", { inside: inner.id }), await hold("a", { reentrant: true })];
-      assert.deepEqual(await Promise.all([inner, ...others].map((lock) => lock.token())), [1, 3, 4]);
+      for (const [index, { response }] of others.entries()) await expect(response, { token: 3 + index });
+      await expect(inner.response, { token: 1 });
       for (const lock of [...others, inner, middle, outer]) await expect(lock.unlock());
     },
   },
@@ -58,7 +60,8 @@ export const reentranceScripts: readonly Script[] = [
       const outer = await hold("b");
       const passedOn = await hold("a", into(outer, { isPlain: true }));
       const next = await hold("a", into(outer, { isPlain: true }));
-      assert.deepEqual([await passedOn.token(), await next.token()], [2, 3]);
+      await expect(passedOn.response, { token: 2 });
+      await expect(next.response, { token: 3 });
       for (const lock of [next, passedOn, outer]) await expect(lock.unlock());
     },
   },
@@ -69,7 +72,7 @@ export const reentranceScripts: readonly Script[] = [
       const outer = await hold("a");
       for (const [index, fields] of [{}, { reentrant: false }, { ticket: "t" }].entries()) {
         const inner = await hold("a", { inside: outer.id, ...fields });
-        assert.equal(await inner.token(), index + 1);
+        await expect(inner.response, { token: index + 1 });
         await expect(inner.unlock());
       }
     },
@@ -128,7 +131,7 @@ export const reentranceScripts: readonly Script[] = [
       const closed = send({ op: "close" });
       for (const lock of [plain, inner, outer]) await expect(lock.lost(), { reason: "closed" });
       await expect(inner.unlock(), { error: "LOST" });
-      await assertPending(closed);
+      await assertStillClosing(closed);
       assertGranted(node, "a");
       await expect(outer.unlock(), { error: "LOST" });
       await expect(closed);

@@ -20,7 +20,15 @@ import {
   waitEnded,
 } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import { assertAtLeast, assertAtMost, assertPending, type Context, patienceMsMax, type Script } from "../script.ts";
+import {
+  assertAtLeast,
+  assertAtMost,
+  assertPaced,
+  assertPending,
+  type Context,
+  patienceMsMax,
+  type Script,
+} from "../script.ts";
 
 const alwaysRetried = [noLeader, error(status.DEADLINE_EXCEEDED, "deadline-exceeded"), rateLimited];
 const timedOut = waitEnded(WaitEnd.WAIT_END_TIMEOUT);
@@ -98,7 +106,7 @@ export const requestScripts: readonly Script[] = [
       await hold("a");
       const spanMs = at(node.all("acquire"), 10).at - at(node.all("acquire"), 0).at;
       const pausesMs = 50 + 100 + 200 + 7 * 300;
-      assertAtLeast(spanMs, pausesMs / 2);
+      assertPaced(spanMs, pausesMs / 2);
       assertAtMost(spanMs, 2 * pausesMs);
     },
   },

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
 import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
+import { assertSafe } from "../../../../support/stalls.ts";
 import { expect, type Request } from "../../scenario.ts";
 import type { Script } from "../script.ts";
 
@@ -14,7 +15,11 @@ import type { Script } from "../script.ts";
  */
 function noteNesting(node: ScriptedNode): string[] {
   const nesting: string[] = [];
+  const noted = new Set<string>();
   node.on("acquire", ({ value, respond }) => {
+    // After a pause, the client may send a request again.
+    if (noted.has(value.requestId)) return respond();
+    noted.add(value.requestId);
     const parties = [{ leaseId: value.under?.value, context: value.context }, ...(value.within?.parties ?? [])];
     const around = node.table.grants.filter(({ holder }) =>
       parties.some(({ leaseId, context }) => leaseId === holder.leaseId && context === holder.context),
@@ -23,6 +28,15 @@ function noteNesting(node: ScriptedNode): string[] {
     respond();
   });
   return nesting;
+}
+
+/** A request that is missing has entered a grant, and so has its token. No pause can cause that. */
+function assertNesting(nesting: readonly string[], expected: readonly string[]): void {
+  assertSafe(
+    nesting.length >= expected.length,
+    `a request has entered a grant; these were sent: ${nesting.join(", ")}`,
+  );
+  assert.deepEqual(nesting, expected);
 }
 
 function assertOwnTasks(node: ScriptedNode): void {
@@ -62,7 +76,7 @@ export const withinScripts: readonly Script[] = [
       const outer = await hold("a", { isPlain: true });
       const workers = [await hold("b", { within: outer.id }), await hold("c", { within: outer.id })];
       const inner = await hold("d", { within: at(workers, 0).id });
-      assert.deepEqual(nesting, ["a", "b in a", "c in a", "d in b in a"]);
+      assertNesting(nesting, ["a", "b in a", "c in a", "d in b in a"]);
       assertOwnTasks(node);
       await unlock(inner, ...workers, outer);
     },
@@ -94,7 +108,7 @@ export const withinScripts: readonly Script[] = [
       for (const { id } of [job, step]) await unlock(await hold("x", { within: id }));
       await unlock(job);
       await unlock(await hold("x", { within: step.id }), step, foreign);
-      assert.deepEqual(nesting, ["x", "b in x", "c in b in x", "x in b in x", "x in c in b in x", "x in c in x"]);
+      assertNesting(nesting, ["x", "b in x", "c in b in x", "x in b in x", "x in c in b in x", "x in c in x"]);
     },
   },
   {
@@ -108,7 +122,7 @@ export const withinScripts: readonly Script[] = [
       await unlock(await hold("x", { inside: job.id }));
       const entry = await hold("a", { inside: job.id });
       assert.equal(await entry.token(), await own.token());
-      assert.deepEqual(nesting, ["x", "a", "x in a", "b in a", "x in b in a"]);
+      assertNesting(nesting, ["x", "a", "x in a", "b in a", "x in b in a"]);
       await unlock(entry, job, own, foreign);
     },
   },
@@ -119,7 +133,7 @@ export const withinScripts: readonly Script[] = [
       const outer = await hold("a", { shared: true });
       await unlock(await hold("a", { within: outer.id, shared: true, reentrant: false }));
       await unlock(await hold("a", { within: outer.id }), outer);
-      assert.deepEqual(nesting, ["a", "a in a", "a in a"]);
+      assertNesting(nesting, ["a", "a in a", "a in a"]);
     },
   },
   {
@@ -131,8 +145,8 @@ export const withinScripts: readonly Script[] = [
       const [entry, other] = [await hold("a", { within: leader.id }), await hold("b", { within: leader.id })];
       assert.equal(await entry.token(), token);
       const candidate = campaign("b", { within: other.id });
-      assert.equal(await candidate.token(), 3);
-      assert.deepEqual(nesting, ["a", "b in a", "b in b in a"]);
+      await expect(candidate.response, { token: 3 });
+      assertNesting(nesting, ["a", "b in a", "b in b in a"]);
       await expect(candidate.resign());
       await unlock(other, entry);
       await expect(leader.resign());
@@ -151,7 +165,7 @@ export const withinScripts: readonly Script[] = [
       const later = await hold("c", { within: ended.id });
       await unlock(await hold("a", { within: later.id }), later, entry);
       await unlock(await hold("b", { within: entry.id }), outer, foreign);
-      assert.deepEqual(nesting, ["x", "a", "b in a", "b", "a", "x", "c", "a in c", "b"]);
+      assertNesting(nesting, ["x", "a", "b in a", "b", "a", "x", "c", "a in c", "b"]);
       assertOwnTasks(node);
     },
   },
@@ -164,7 +178,7 @@ export const withinScripts: readonly Script[] = [
       const inner = await hold("c", { within: middle.id });
       await unlock(middle);
       for (const name of ["a", "b"]) await unlock(await hold(name, { within: inner.id }));
-      assert.deepEqual(nesting, ["a", "b in a", "c in b in a", "b in c in a"]);
+      assertNesting(nesting, ["a", "b in a", "c in b in a", "b in c in a"]);
       await unlock(inner, outer);
     },
   },
