@@ -18,17 +18,20 @@ const wholeSuite = /^npm test *(#.*)?$/gm;
 
 interface PageOptions {
   readonly text?: string;
+  /** The folder that the page calls `examples`. */
+  readonly examples?: string;
   /** Whether a new node already serves the ports that the pages name. */
   readonly isServed?: boolean;
 }
 
 /** Throws an error that names the line of the first example that does not do what the page says. */
-export async function runPage(page: string, { text, isServed = false }: PageOptions = {}): Promise<void> {
+export async function runPage(page: string, options: PageOptions = {}): Promise<void> {
+  const { text, examples = join(root, "examples"), isServed = false } = options;
   const blocks = blocksOf(text ?? readFileSync(join(root, page), "utf8"));
   if (!blocks.some((block) => block.language === "sh" || isProgram(block))) return;
   const distance = isServed ? 0 : await freeDistance();
   const forTest = (example: string) => movePorts(example, distance);
-  const folder = readersFolder(blocks);
+  const folder = readersFolder(blocks, examples);
   let server: Server | null = null;
   const shell = openShell(folder, {
     PATH: `${join(folder, "bin")}:${join(root, "node_modules", ".bin")}:${process.env.PATH}`,
@@ -81,7 +84,7 @@ function check(step: Step, { output, exitCodes }: { output: string; exitCodes: r
 /**
  * A folder like the repository, with `lockmgr` on the path, and with the scripts that the page calls the reader's own.
  */
-function readersFolder(blocks: readonly Block[]): string {
+function readersFolder(blocks: readonly Block[], examples: string): string {
   const folder = temporaryDirectory();
   const program = (name: string, text: string) => {
     writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`);
@@ -89,7 +92,7 @@ function readersFolder(blocks: readonly Block[]): string {
   };
   const hidden = /^(\.|data$|node_modules$)/;
   for (const name of readdirSync(root).filter((entry) => !hidden.test(entry)))
-    symlinkSync(join(root, name), join(folder, name));
+    symlinkSync(name === "examples" ? examples : join(root, name), join(folder, name));
   for (const name of ["bin", "node_modules"]) mkdirSync(join(folder, name));
   for (const name of readdirSync(join(root, "node_modules")))
     symlinkSync(join(root, "node_modules", name), join(folder, "node_modules", name));

@@ -1,6 +1,6 @@
 // Tests real nodes with clients in other languages and with third-party tools.
 //
-//   npm run interop                      all parts except schemathesis and bugs, which take minutes
+//   npm run interop                      all parts except schemathesis, released-examples and bugs, which take minutes
 //   npm run interop -- PART              one part
 //   npm run interop -- LANGUAGE WORD     the rules of one client library that contain the word
 //   npm run interop -- python asyncio    all scenarios with the asyncio client, which otherwise runs a part of them
@@ -10,6 +10,7 @@
 //   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
 
 import { runPage } from "../docs/run-page.ts";
+import { runReleasedExamples } from "../released/programs/examples.ts";
 import { runReleased } from "../released/programs/languages.ts";
 import { at, withCluster } from "../support/nodes/cluster.ts";
 import type { Site } from "../support/nodes/node-process.ts";
@@ -52,6 +53,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
 };
 const allParts: typeof usualParts = {
   ...usualParts,
+  "released-examples": () => runReleasedExamples(report),
   bugs: () => runBugs(report, word),
   "guard-bugs": () => runGuardBugs(report, word),
   schemathesis: () => withNode(async ({ http }) => runSchemathesis(report, await installSchemathesis(), http)),

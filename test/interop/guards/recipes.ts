@@ -3,11 +3,10 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { join } from "node:path";
 import type { PostgresConnection } from "../../../src/client/guards/index.cts";
 import { connect } from "../../../src/client/index.ts";
 import { until } from "../../support/nodes/cluster.ts";
-import { children, root } from "../../support/run.ts";
+import { children } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
 import type { Environment } from "./packages.ts";
 
@@ -64,11 +63,11 @@ export async function checkPausedHolder(
   }
 }
 
-export async function checkShutdown(endpoint: string): Promise<void> {
+export async function checkShutdown(program: string, endpoint: string): Promise<void> {
   const client = await connect(endpoint, patient);
   const workers: ReturnType<typeof start>[] = [];
   const enqueue = async () => {
-    const worker = start([process.execPath, join(root, "examples", "shutdown.mjs")], { LOCKMGR_ENDPOINTS: endpoint });
+    const worker = start([process.execPath, program], { LOCKMGR_ENDPOINTS: endpoint });
     workers.push(worker);
     await until("the worker waits", async () => (await client.check("import")).queueLength === workers.length);
     return worker;

@@ -28,8 +28,8 @@ interface Build {
   readonly driver: Command;
   /** Builds a driver with another text in one source file, whose path begins at the root of the repository. */
   readonly driverWith: (file: string, text: string) => Promise<Command>;
-  /** Builds the program of examples/fenced-write. */
-  readonly example: () => Promise<Command>;
+  /** Builds the program of examples/fenced-write, which is in this folder. */
+  readonly example: (notes: string) => Promise<Command>;
   /** Runs the linters, and the tests of what concerns only this language. */
   readonly check: (report: Report, database: Database) => Promise<void>;
 }
@@ -93,7 +93,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
         writeFileSync(join(copy, "dist", file.replace(/cts$/, "cjs")), code.replaceAll('.cts"', '.cjs"'));
         return driverIn(copy);
       },
-      example: async () => [process.execPath, join(noteFolder, "note.mjs")],
+      example: async (notes) => [process.execPath, join(notes, "note.mjs")],
       check: checkNodePostgres,
     };
   },
@@ -111,7 +111,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
         writeFileSync(join(copy, file), text);
         return [...pythonIn(copy), join(tests, "driver.py")];
       },
-      example: async () => [...pythonIn(root), join(noteFolder, "note.py")],
+      example: async (notes) => [...pythonIn(root), join(notes, "note.py")],
       check: async (report, { env }) => {
         await report.rule("python: the guard works with the features of psycopg 3, psycopg2 and Django", async () => {
           const pytest = ["-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", tests];
@@ -152,7 +152,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
         const overlay = JSON.stringify({ Replace: { [join(root, file)]: saved(file, text) } });
         return build(cwd, "-overlay", saved("overlay.json", overlay));
       },
-      example: () => build(noteFolder),
+      example: (notes) => build(notes),
       check: async (report, { env }) => {
         await report.rule("go: the guard handles panics, contexts, open rows, pools and bad arguments", async () => {
           await go("test", ["-count=1", "-vet=off", `-timeout=${patienceMs}ms`, "."], { cwd, env });
@@ -189,7 +189,11 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
         await javac(path, changed, [saved(file, text)]);
         return ["java", ...quickStart, "-cp", [changed, path].join(delimiter), "GuardDriver"];
       },
-      example: async () => ["java", ...flags, "Note"],
+      example: async (notes) => {
+        const own = temporaryDirectory();
+        await javac(path, own, [join(notes, "Note.java")]);
+        return ["java", ...quickStart, "-cp", [own, path].join(delimiter), "Note"];
+      },
       check: async (report, database) => {
         const env = { JDBC_URL: `jdbc:${postgresUrl(database.env)}` };
         report.program("LibraryRules.java", await run("java", [...flags, "LibraryRules"], { env }));

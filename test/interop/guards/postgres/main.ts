@@ -24,10 +24,20 @@ export async function runPostgres(
     if (typeof build === "string") return report.skip(`${language}: the guard works with PostgreSQL`, build);
     checks.push(playAll(report, language, new Player(build.driver, libraries[language], database)));
     checks.push(contained(report, `${language}: the check of its libraries`, build.check(report, database)));
-    examples.push({ language, command: await build.example() });
+    examples.push({ language, command: await build.example(noteFolder) });
   };
   await Promise.all(languages.map((language) => contained(report, `${language}: the build`, start(language))));
   examples.sort((one, other) => languages.indexOf(one.language) - languages.indexOf(other.language));
+  await Promise.all([...checks, fencedWrites(report, examples, database, endpoint)]);
+}
+
+/** Each program fences out the one before it. The tables of schema.sql must exist. */
+export async function fencedWrites(
+  report: Report,
+  examples: readonly Example[],
+  database: Database,
+  endpoint: string,
+): Promise<void> {
   const env = { ...database.env, JDBC_URL: `jdbc:${postgresUrl(database.env)}`, LOCKMGR_ENDPOINTS: endpoint };
   // Each pair mostly waits for a lease to expire.
   const pairs = examples.map((paused, index) => {
@@ -36,10 +46,10 @@ export async function runPostgres(
       checkPausedHolder({ paused: paused.command, next: next.command }, database.observer, env),
     );
   });
-  await Promise.all([...checks, ...pairs]);
+  await Promise.all(pairs);
 }
 
-interface Example {
+export interface Example {
   readonly language: Language;
   readonly command: readonly string[];
 }

@@ -1,0 +1,112 @@
+// The examples, the recipes and the tutorial of a release are programs for that release. They run unchanged with today's
+// libraries and node, against real stores and queues. It is a part of the nightly tier, so a missing tool is a failure.
+
+import assert from "node:assert/strict";
+import { cpSync, readFileSync, symlinkSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { buildRelease, isSince, type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
+import { runPage } from "../../docs/run-page.ts";
+import { go } from "../../interop/clients/go.ts";
+import { dependenciesOf, javaFolder, quickStart } from "../../interop/clients/java-build.ts";
+import { languages } from "../../interop/clients/languages.ts";
+import { pythonCommand } from "../../interop/clients/python.ts";
+import { checkReplica, replicaRule } from "../../interop/clients/replica.ts";
+import { migration, otherExamples, storeExample } from "../../interop/guards/examples.ts";
+import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
+import { contained, type Example, fencedWrites } from "../../interop/guards/postgres/main.ts";
+import { withDatabase } from "../../interop/guards/postgres/suite.ts";
+import { findOrInstall, redis } from "../../support/debian.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import type { Report } from "../../support/report.ts";
+import { startRedis, startS3 } from "../../support/servers.ts";
+import { installExamples, installS3Server } from "../../support/toolchains.ts";
+import { uniqueJobs } from "./unique-job.ts";
+
+/** `folder` has the examples of the release, and `endpoint` is today's node. */
+type Group = (report: Report, folder: string, endpoint: string) => Promise<void>;
+
+export async function runReleasedExamples(all: Report): Promise<void> {
+  await installExamples();
+  for (const release of testedReleases.filter((name) => isSince("c571f2e0", name))) {
+    const report: Report = { ...all, rule: (name, check) => all.rule(`${release}: ${name}`, check) };
+    const folder = await examplesOf(release);
+    for (const page of ["docs/use/RECIPES.md", "docs/use/TUTORIAL.md"]) {
+      await report.rule(`the examples of ${page} do what it says`, async () =>
+        runPage(page, { text: await releasedFile(release, page), examples: folder }),
+      );
+    }
+    await withCluster({ size: 1 }, async ({ sites }) => {
+      for (const [name, group] of Object.entries({ withoutStores, withPostgres, withRedis, withS3 })) {
+        await contained(report, `${release}: the group ${name}`, group(report, folder, at(sites, 0).grpc));
+      }
+    });
+  }
+}
+
+/** Copies the examples to a place where their imports, and the `replace` in go.mod, find today's libraries. */
+async function examplesOf(release: Release): Promise<string> {
+  const checkout = temporaryDirectory();
+  cpSync(join(await buildRelease(release), "examples"), join(checkout, "examples"), { recursive: true });
+  for (const path of ["clients", "examples/node_modules"]) symlinkSync(join(root, path), join(checkout, path));
+  return join(checkout, "examples");
+}
+
+const withoutStores: Group = async (report, folder, endpoint) => {
+  await otherExamples(report, endpoint, folder);
+  const [replicas, client] = [join(folder, "replica"), join(javaFolder, "client")];
+  const commands = {
+    python: async () => pythonCommand(join(replicas, "replica.py")),
+    go: async () => {
+      const program = join(temporaryDirectory(), "replica");
+      await go("build", ["-o", program, join(replicas, "replica.go")]);
+      return [program];
+    },
+    java: async () => {
+      const classpath = [join(client, "target", "classes"), dependenciesOf(client)].join(delimiter);
+      return ["java", ...quickStart, "-cp", classpath, join(replicas, "Replica.java")];
+    },
+  };
+  for (const language of ["python", "go", "java"] as const) {
+    await report.rule(`${language}: ${replicaRule}`, async () => {
+      const { command, reason } = await languages[language].driver();
+      assert.ok(command !== null, reason);
+      await checkReplica(await commands[language](), endpoint);
+    });
+  }
+};
+
+const withPostgres: Group = (report, folder, endpoint) =>
+  withDatabase(report, async (database) => {
+    const notes = join(folder, "fenced-write");
+    const sqlOf = (file: string) => readFileSync(join(notes, file), "utf8");
+    // The triggers of the release take the place of today's, and reject a note that is written without a fence.
+    await database.observer.query(`DROP FUNCTION note_fence, require_fence CASCADE;
+      ${sqlOf("schema.sql")} ${sqlOf("require-fence.sql")}
+      CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE ON notes EXECUTE FUNCTION require_fence()`);
+    // As after every upgrade of a module, Go raises the versions in go.mod to those that today's client requires.
+    await go("list", ["-mod=mod", "-deps", "."], { cwd: notes });
+    const examples: Example[] = [];
+    for (const language of Object.keys(builds) as Language[]) {
+      const build = await builds[language]();
+      if (typeof build === "string") assert.fail(build);
+      examples.push({ language, command: await build.example(notes) });
+    }
+    const env = { ...database.env, LOCKMGR_ENDPOINTS: endpoint };
+    await fencedWrites(report, examples, database, endpoint);
+    await Promise.all([storeExample(report, "postgres", env, folder), migration(report, env, folder)]);
+  });
+
+const withRedis: Group = async (report, folder, endpoint) => {
+  const programs = await findOrInstall(redis);
+  const server = await startRedis(programs.folder ?? assert.fail(programs.reason));
+  const env = { ...server.env, LOCKMGR_ENDPOINTS: endpoint };
+  await Promise.all([storeExample(report, "redis", env, folder), uniqueJobs(report, folder, env)]).finally(server.stop);
+};
+
+const withS3: Group = async (report, folder, endpoint) => {
+  const { command, reason } = await installS3Server();
+  const server = await startS3(command?.[0] ?? assert.fail(reason));
+  await storeExample(report, "s3", { ...server.env, LOCKMGR_ENDPOINTS: endpoint }, folder);
+  await server.stop();
+};
