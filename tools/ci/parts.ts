@@ -234,6 +234,7 @@ export const parts: readonly Part[] = [
     [
       "npm test -- --medium --long test/released/ mixed-cluster",
       "npm run interop -- released",
+      "npm run interop -- released-examples",
       "npm run interop -- pages",
       "npm run charts",
     ].map((command) => `RELEASES=all ${command}`),
