@@ -151,7 +151,7 @@ export const broken: WeakSet<PostgresConnection> = new WeakSet();
  */
 export async function rollBack(client: NodePostgresClient): Promise<void> {
   try {
-    await client.query("ROLLBACK");
+    await (typeof client.end === "function" ? client.query("ROLLBACK") : insistOnRollback(client));
   } catch (failure) {
     broken.add(client);
     const outcome = await close(client).then(
@@ -161,6 +161,27 @@ export async function rollBack(client: NodePostgresClient): Promise<void> {
     process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
       code: "LOCKMGR_ROLLBACK",
     });
+  }
+}
+
+/**
+ * For a wrapper that the guard cannot close. A slow connection would acknowledge later writes in the open transaction,
+ * so this only gives up when the driver refuses without any waiting, as it does once the connection is gone.
+ */
+async function insistOnRollback(client: PostgresConnection): Promise<unknown> {
+  for (;;) {
+    let hasWaited = false;
+    // Two turns, because a wrapper may defer its statements by one.
+    setImmediate(() =>
+      setImmediate(() => {
+        hasWaited = true;
+      }),
+    );
+    try {
+      return await client.query("ROLLBACK");
+    } catch (failure) {
+      if (!hasWaited) throw failure;
+    }
   }
 }
 

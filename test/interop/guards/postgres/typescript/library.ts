@@ -87,6 +87,35 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     deepEqual([inside, outside], ["INVALID", "no error"]);
   });
 
+  for (const [fate, expected] of [
+    ["only slow", 1],
+    ["gone", 0],
+  ] as const) {
+    await report.rule(`typescript: a wrapper without end loses no later write if it is ${fate}`, async () => {
+      const own = new Client(postgresUrl(env));
+      await own.on("error", () => undefined).connect();
+      await client.query("SELECT pg_advisory_lock(8)");
+      let rollbacks = 0;
+      const query: PostgresConnection["query"] = async (text, values) => {
+        if (text === "ROLLBACK" && ++rollbacks === 3) {
+          if (fate === "gone") await own.end();
+          else await client.query("SELECT pg_advisory_unlock(8)");
+        }
+        const isHasty = text.includes("advisory") || (text === "ROLLBACK" && rollbacks < 3);
+        return own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
+      };
+      const change = () => query("SELECT pg_advisory_xact_lock(8)");
+      await rejects(fencedPostgresTransaction({ query }, { resource: fate, token: 1 }, change), /timeout/);
+      await client.query("SELECT pg_advisory_unlock_all()");
+      const acknowledged = await query(insert, [fate]).then(
+        () => 1,
+        () => 0,
+      );
+      await own.end();
+      deepEqual([acknowledged, await writesOf(fate)], [expected, expected]);
+    });
+  }
+
   await report.rule("typescript: a COMMIT that another job has only queued is awaited", async () => {
     await client.query("BEGIN");
     const committed = client.query("COMMIT");
