@@ -529,7 +529,7 @@ def _refusal(response: wire.AcquireResponse, name: str) -> LockError:
             cycle = [f"{wait.waiter.owner} (task {wait.waiter.context}) waits for {wait.lock!r}" for wait in waits]
             message = f"waiting for {name!r} would close a cycle: {', '.join(cycle)}"
             if len(waits) == 1:
-                message += "; by default, locks are not reentrant: set `reentrant`, or give other work its `context`"
+                message += "; a lock is not reentrant by itself: pass it as `within`, or give other work its `context`"
             return LockError("DEADLOCK", message, {"lock": name, "cycle": cycle})
         case "grant_ended":
             reason = _LOSSES.get(response.grant_ended.how, "forced")
