@@ -55,7 +55,7 @@ function scriptedAcquire(options: LockOptions) {
     warn: () => undefined,
     closed,
   };
-  const again = () => acquire(parts, { demands: [] } as never, options);
+  const again = () => acquire(parts, { spec: { demands: [] } } as never, options);
   return { closed, again, pending: again(), receive: (message: CallMessage) => onMessage(message) };
 }
 
