@@ -1,7 +1,7 @@
 // Invalid arguments are rejected in the program's thread, and never reach the worker thread that keeps the locks.
 
 import * as assert from "uvu/assert";
-import { type Client, connect, LockError } from "../../src/client/index.ts";
+import { acquireTicket, type Client, connect, createClient, LockError } from "../../src/client/index.ts";
 import { rejection } from "../support/promises.ts";
 import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
@@ -27,6 +27,17 @@ const mistakes: Readonly<Record<string, (client: Client) => Promise<unknown>>> =
   "owner must be well-formed": (client) => client.leases({ owner: "\ud800" }),
   "name must be a string": (client) => client.releaseGrant({ leaseId: 1, token: 1, name: wrong(noText) }),
   "owner must have 1 to 512": (client) => client.cancel({ requestId: "r", owner: "" }),
+  "cancel needs either leaseId or owner": (client) => client.cancel(wrong({ requestId: "r" })),
+  "withLock needs a function": (client) => client.withLock("a", wrong({})),
+  "limit needs a semaphore": (client) => client.acquire("a", wrong({ mode: "shared", limit: 2 })),
+  "within must be a list of up to 64": (client) =>
+    client.acquire("a", { within: Array(65).fill({ leaseId: 1, context: "" }) }),
+  "a detached lock has no lockDelayMs": (client) => acquireTicket(client, "a", 5_000, wrong({ lockDelayMs: 1 })),
+  "must be a client from connect": () => acquireTicket(wrong({}), "a", 5_000),
+  "the listener must be a function": async (client) => client.on("reconnected", wrong("text")),
+  "logger must be an object with a method": () => connect("127.0.0.1:1", { logger: wrong({}) }),
+  "profile must be the path of a folder": () => connect("127.0.0.1:1", { profile: "" }),
+  "lease: false holds no locks": () => createClient("127.0.0.1:1", { lease: false }).acquire("a"),
 };
 
 test("errors name the invalid argument, and the locks of the client stay held", () =>

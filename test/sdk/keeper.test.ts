@@ -809,4 +809,110 @@ for (const [name, denial, outcome] of denials) {
   });
 }
 
+test("a request is refused during closing, and beyond 9 000 open ones", () => {
+  const spec = specOf(demandsOf("b"), {}, "");
+  const [closing, busy] = [closingUnderBlock(), acquiring()];
+  assert.equal(closing.step({ type: "acquire", call: 2, spec }), ["CLOSED"]);
+  for (let call = 2; call < 9_000; call += 1) busy.step({ type: "acquire", call, spec });
+  assert.equal(busy.step({ type: "acquire", call: 9_000, spec }), ["acquire"]);
+  assert.equal(busy.step({ type: "acquire", call: 9_001, spec }), ["OVERLOADED"]);
+});
+
+test("closing fails the queries for which a block may wait, and releases a lock when its last block leaves (N3)", () => {
+  const { step, respond } = acquiring({}, 1);
+  respond("acquire", granted);
+  step({ type: "entered", call: 1, block: 2 });
+  step({ type: "query", call: 2, payload: { $case: "check", value: { lock: "a" } }, timeoutMs: null });
+  assert.equal(step({ type: "close", timeoutMs: 500_000 }), ["forget", "CLOSED"]);
+  assert.equal(step({ type: "left", call: 1, block: 1 }), []);
+  assert.equal(step({ type: "left", call: 1, block: 2 }), ["release"]);
+});
+
+const releaseEndings: readonly (readonly [name: string, ServerPayload, ending: string])[] = [
+  ["released by another client", { $case: "released", value: { how: 1, alreadyReleased: true } }, "forced"],
+  ["granted again", error(9, "stale-token"), "forced"],
+  ["free", error(9, "not-held"), "expired"],
+  ["without its lease", error(9, "lease-ended"), "revoked"],
+];
+for (const [name, response, ending] of releaseEndings) {
+  test(`a release that finds its lock ${name} ends as ${ending}`, () => {
+    const { keeper, news, step, respond } = acquiring();
+    respond("acquire", granted);
+    step({ type: "release", call: 1 });
+    respond("release", response);
+    assert.equal(
+      [news.filter(({ type }) => type === "ended"), keeper.locks.size],
+      [[{ type: "ended", call: 1, ending }], 0],
+    );
+  });
+}
+
+test("a renewal is retried after every error but the end of its lease", () => {
+  for (const [response, locks] of [
+    [error(13, "unexpected"), 1],
+    [error(9, "lease-ended"), 0],
+  ] as const) {
+    const { keeper, step, respond } = acquiring();
+    respond("acquire", granted);
+    step({ type: "timeout", timer: "renewal", id: 60_000 });
+    respond("renew", response);
+    const renewals = [...keeper.calls.values()].filter(({ purpose }) => purpose.type === "renew");
+    assert.equal([keeper.locks.size, renewals.length], [locks, locks]);
+  }
+});
+
+test("a request with an unknown response is cancelled, because it may have been granted", () => {
+  assert.ok(
+    acquiring()
+      .respond("acquire", { $case: "acquired", value: { result: undefined } })
+      .includes("cancel"),
+  );
+});
+
+test("a disconnection by a change of access is routine until the patience is used up (C12)", () => {
+  const { news, step } = acquiring();
+  step({ type: "broken", error: { code: 14, message: "", reason: "access-changed" } });
+  step({ type: "timeout", timer: "routine", id: 0 });
+  step({ type: "timeout", timer: "routine", id: 0 });
+  assert.equal(
+    news.flatMap((each) => (each.type === "disconnected" ? each.isRoutine : [])),
+    [true, false],
+  );
+});
+
+/** A keeper whose lock is granted, and that waits for its ticket. */
+function detaching(): Client {
+  const client = acquiring();
+  client.respond("acquire", error(3, "invalid"));
+  client.step({ type: "acquire", call: 2, spec: { ...specOf(demandsOf("a"), {}, ""), detachMs: 5_000 } });
+  assert.equal(client.respond("acquire", granted), ["detach"]);
+  return client;
+}
+const cancelled: ServerPayload = { $case: "cancelled", value: { token: 0n } };
+
+const failedDetaches: Readonly<Record<string, (client: Client) => string[]>> = {
+  "its grant was taken": ({ respond }) => [
+    ...respond("detach", error(9, "stale-token")),
+    ...respond("release", confirmed),
+  ],
+  "its lease was revoked": ({ respond, reconnect }) => [...respond("detach", error(9, "lease-ended")), ...reconnect()],
+};
+for (const [name, fail] of Object.entries(failedDetaches)) {
+  test(`a detach is cancelled and fails with LOST if ${name} (H2)`, () => {
+    const sent = fail(detaching());
+    assert.ok(sent.includes("cancel") && sent.includes("LOST"), sent.join());
+  });
+}
+
+test("closing waits for the cancel of a detach, and names the lock if it is not confirmed (H2)", () => {
+  const [answered, silent] = [detaching(), detaching()];
+  for (const { step, respond } of [answered, silent]) {
+    step({ type: "close" });
+    assert.equal(respond("release", confirmed), ["CLOSED"]);
+  }
+  assert.equal(answered.respond("cancel", cancelled), ["revokeLease"]);
+  silent.step({ type: "timeout", timer: "close", id: 0 });
+  assert.equal(silent.news.at(-1), { type: "closed", left: [{ lock: "a", heldMs: 5_000, hasDelay: false }] });
+});
+
 test.run();

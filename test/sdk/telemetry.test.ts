@@ -1,6 +1,6 @@
 // What a client reports about itself: events, log messages and spans.
 
-import { trace } from "@opentelemetry/api";
+import { context, trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
 import * as assert from "uvu/assert";
 import { rejection } from "../support/promises.ts";
@@ -74,6 +74,16 @@ test("waiting and holding are spans in the trace of the caller, and the work is 
         ["job", undefined, {}],
       ],
     );
+  }));
+
+test("a tracer that throws does not hold back a release", () =>
+  withClient(async (client, node) => {
+    const lock = await client.acquire("a");
+    const spanContext = () => {
+      throw new Error("the tracer is broken");
+    };
+    await context.with(trace.setSpan(context.active(), { spanContext } as never), () => lock.release());
+    assert.is(node.values("release").length, 1);
   }));
 
 test.run();

@@ -62,4 +62,13 @@ test("a principal has a number of watches, and a watch counts until it ends", ()
   assert.is(open(6), "open");
 });
 
+test("a watch counts as a request", () => {
+  const state = gatewayAfter(...leading);
+  const options = { what: { lock: "x" }, after: logIndex(1) };
+  const quotas = quotasOf("anna", { perSecond: 1 });
+  const isRejectedAt = (moment: number, call: CallId) =>
+    isRejected(state, moment, { type: "watch", call, options, quotas }, { type: "rateLimited", limit: 1 });
+  assert.equal([0, 999, 2_000].map(isRejectedAt), [false, true, false]);
+});
+
 test.run();

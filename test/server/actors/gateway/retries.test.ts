@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import type { Effect } from "../../../../src/actors/core/actor.ts";
 import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { gateway } from "../../../../src/actors/gateway/receive.ts";
+import { configOf } from "../config.ts";
 import {
   acquireAll,
   applied,
@@ -171,6 +172,16 @@ test("100 000 waiting requests cost only a reminder each while the leader stays 
   assert.is(reminders, 100_000);
   assert.ok(runs <= 501, `${runs} runs`);
   assert.ok(state.timers.resend.due.heap.length <= 2 * state.waiting + 1025);
+});
+
+test("at most 16 calls wait for the response to one request", () => {
+  const state = gateway.start(configOf({}));
+  for (const message of leading) receive(state, message, at(0));
+  for (let call = 1; call <= 16; call += 1) {
+    const effects = receive(state, request(call, operation, { id: "r" }), at(0));
+    assert.not.ok(effects.some((effect) => effect.type === "send" && effect.to === "clients"));
+  }
+  expect(state, 0, request(17, operation, { id: "r" }), [responded(17, refusal("overloaded"))]);
 });
 
 test.run();

@@ -2,11 +2,13 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { firstLeaderTime } from "../../../../src/actors/rules/leader-time.ts";
 import {
   alarmCancelled,
   alarmSet,
   changed,
   ended,
+  following,
   leader,
   leading,
   type Node,
@@ -34,6 +36,17 @@ test("an alarm is proposed when its span has passed, without any allowance", () 
   const replica = leaderWith("w:r", 1_000);
   assert.equal(passTime(replica, 999), []);
   assert.equal(passTime(replica, 1_000), [proposesAlarms(1, "w:r")]);
+});
+
+test("a failed transfer pauses an alarm, which keeps its remaining time", () => {
+  const replica = leaderWith("w:r", 1_000);
+  receive(replica, changed({ type: "leaderTimeLoaded", part: firstLeaderTime }));
+  passTime(replica, 400);
+  receive(replica, following(1));
+  replica.now = 3_000;
+  receive(replica, leading(1));
+  assert.equal(passTime(replica, 3_599), []);
+  assert.equal(passTime(replica, 3_600), [proposesAlarms(1, "w:r")]);
 });
 
 test("a cancelled alarm is not proposed", () => {

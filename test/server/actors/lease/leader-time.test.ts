@@ -76,6 +76,16 @@ test("the first renewal in a term waits for its log entry, and later ones need n
   assert.equal(receive(replica, confirmed(2)), [results(["r1", renewedResult(1, ttl)])]);
 });
 
+test("a renewal that waits for its log entry is proposed again if raft has dropped it", () => {
+  const replica = thirdLeader();
+  receive(replica, renew(1));
+  receive(replica, confirmed(1));
+  const sent = receive(replica, leading(3)).filter(({ type }) => type === "send");
+  assert.equal(sent, [proposal({ type: "renew", leases: [1] }), confirm(2)]);
+  assert.equal(receive(replica, confirmed(2)), []);
+  assert.equal(receive(replica, changed(renewedInLog(1, 1))), [results(["r1", renewedResult(1, ttl)])]);
+});
+
 test("a silent lease that ends before its renewal is acknowledged is reported as ended", () => {
   for (const changes of [[ended(1)], [renewedInLog(1, 1), ended(1)]]) {
     const replica = thirdLeader();

@@ -71,6 +71,7 @@ testCases(test, {
     [take(2), "ticketDiffers"],
     [take(2, ["x", "y"]), "ticketDiffers"],
     [take(9, ["x", shared("y")]), "leaseUnknown"],
+    [takeOver(2, acquireAll(2, ["x", shared("y")], { owner: "carl" })), { type: "leaseOfAnother", owner: "bert" }],
     [take(2, [shared("y"), "x"]), "granted"],
   ],
   "a release by ticket serves the queue, and its late retry succeeds": [
@@ -137,6 +138,21 @@ testCases(test, {
     [by("jobs", acquireAll(1, "y"), oneLock), "quota"],
     [by("jobs", take(2), oneLock), "granted"],
     [by("jobs", acquireAll(1, "y"), oneLock), "quota"],
+  ],
+  "a lock from before the access file needs room in the quota to be detached": [
+    [acquireAll(1, "x"), "granted"],
+    [by("jobs", acquireAll(2, "y")), "granted"],
+    [by("jobs", detach(1, 1), oneLock), "quota"],
+    holders("x", "anna 1"),
+    [by("jobs", detach(1, 1), { quotas: { locks: 2 } }), "granted"],
+  ],
+  "a take-over with a ttl gets a lease of its own": [
+    ...detached(),
+    [takeOver(2, acquireAll(2, "x", { ttl: 5_000 })), granted(implicitLeaseId(3), 3, 5_000)],
+    [expire(implicitLeaseId(2)), null],
+    holders("x", "bert 3"),
+    [expire(implicitLeaseId(3)), null],
+    holders("x"),
   ],
   "a ticket from before the access file needs the right for its locks, and room in the quota": [
     ...detached(),

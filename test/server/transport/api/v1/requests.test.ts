@@ -189,6 +189,20 @@ test("the error for an invalid field has its name, value and limit", () => {
       problems(rows.listLeases, { pageSize: 1, pageToken: "x" }),
       "invalid page_token: not the next_page_token of an earlier page",
     ],
+    [problems(rows.listLeases, { order: 9 as never }), "invalid order: 9 (use LEASE_ORDER_ID or LEASE_ORDER_LOCKS)"],
+    [
+      problems(rows.listQueues, { order: 9 as never }),
+      "invalid order: 9 (use QUEUE_ORDER_LENGTH, QUEUE_ORDER_WAITING_TIME or QUEUE_ORDER_STALLED)",
+    ],
+    [
+      problems(rows.rankLocks, { order: 9 as never }),
+      "invalid order: 9 (use RANK_ORDER_WAITED, RANK_ORDER_REFUSALS or RANK_ORDER_LOSSES)",
+    ],
+    [
+      problems(rows.getWaitGraph, { locks: ["a"], pageToken: "1-1" }),
+      "page_token cannot be combined with locks, which has only one page",
+      "conflict",
+    ],
     [problems(rows.getWaitGraph, { limit: 10_001 }), "invalid limit: 10001 (maximum 10000)"],
     [problems(rows.campaign, { owner: "me", leaseId: 7n }), "invalid election: missing (1 to 512 bytes of UTF-8)"],
   ];

@@ -35,7 +35,7 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   assert.equal(watch, {
     type: "watch",
     call: harness.lastCall("watch"),
-    options: { what: { holder: 7 }, after: null },
+    options: { what: { holder: 7 }, after: null, isStreamed: true },
   });
   harness.watched(20);
   const [welcome, ...others] = harness.takeFrames().flat();
@@ -70,7 +70,11 @@ test("hello with a lease renews it and resumes its events", () => {
   harness.send(hello(7n, 15n));
   assert.equal(harness.requests().at(-1)?.operation, { type: "renewLease", lease: 7 });
   harness.result({ type: "leaseRenewed", lease: leaseId(7), ttl: millis(10_000) });
-  assert.equal((harness.messages.at(-1) as { options?: object }).options, { what: { holder: 7 }, after: 15 });
+  assert.equal((harness.messages.at(-1) as { options?: object }).options, {
+    what: { holder: 7 },
+    after: 15,
+    isStreamed: true,
+  });
   harness.watched(18, [event(16)]);
   const [welcome, events] = harness.takeFrames().flat();
   assert.ok(welcome?.message?.$case === "welcome" && events?.message?.$case === "events");
@@ -347,6 +351,22 @@ test("messages wait while connections arrive, also the last ones of a client", a
   assert.equal([checked(), harness.pipe.ended], [[], undefined]);
   await until("the connections are in", () => !intake.isAccepting);
   assert.equal(checked(), ["a", "b"]);
+});
+
+test("a call with the id of the service's pings and an invalid watch fail, and the session continues", () => {
+  const harness = newOpenSession();
+  harness.session.received({ messages: [{ id: 0n, message: check("a") }] }, 100);
+  harness.send({ $case: "watch", value: { what: undefined, afterRevision: 0n, recent: 10_001 } });
+  const messages = harness
+    .takeFrames()
+    .flat()
+    .map(({ message }) => message?.$case === "error" && message.value.message);
+  assert.equal(messages, [
+    "invalid id: missing (0 is reserved for pings of the service)",
+    "invalid recent: 10001 (maximum 10000)",
+  ]);
+  harness.send(check("a"));
+  assert.is(harness.requests().at(-1)?.operation.type, "inspect");
 });
 
 test.run();
