@@ -113,7 +113,7 @@ function report({ file, seconds, code, output }) {
   repeats += output.match(/^again /gm)?.length ?? 0;
   if (problem !== null) print(output.trimEnd());
   // Tests report on such lines what this machine does not allow them to test, and what they repeat after a stall.
-  else for (const [line] of output.matchAll(/^(NOT TESTED|again ).*$/gm)) print(line);
+  else for (const [line] of output.matchAll(/^(SKIP|again) .*$/gm)) print(line);
   const place = `${durations.length} of ${files.length}`;
   print(`${problem === null ? "ok  " : "FAIL"} ${place}  ${file}  ${problem ?? `${good} passed`}  ${seconds} s`);
 }

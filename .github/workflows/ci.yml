@@ -46,7 +46,11 @@ jobs:
       - uses: ./.github/actions/tools
         with:
           part: ${{ matrix.part }}
-      - run: .ci/run ${{ matrix.part }}
+      - if: matrix.part != 'cli'
+        run: .ci/run ${{ matrix.part }}
+      # Its tests of `lockmgr run` change the user.
+      - if: matrix.part == 'cli'
+        run: .github/as-root .ci/run cli
 
   test:
     name: tests (Node.js ${{ matrix.node }})

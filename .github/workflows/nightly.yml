@@ -24,4 +24,4 @@ jobs:
       - uses: ./.github/actions/tools
         with:
           part: ${{ matrix.part }}
-      - run: .ci/run ${{ matrix.part }}
+      - run: .github/as-root .ci/run ${{ matrix.part }}

@@ -19,7 +19,7 @@ jobs:
       - uses: ./.github/actions/tools
         with:
           part: all
-      - run: .ci/run all
+      - run: .github/as-root .ci/run all
 
   build:
     name: archive and wheel (${{ matrix.runner }})

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { classpathGoal, dependenciesOf, javac, maven } from "../../test/interop/clients/java-build.ts";
 import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/support/cache.ts";
 import { fetchStep } from "../../test/support/fetching.ts";
+import { Missing } from "../../test/support/needs.ts";
 import { type RunResult, root, run } from "../../test/support/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../test/support/toolchains.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
@@ -56,7 +57,7 @@ export const python: Language = {
   warmUpSeconds: 10,
   build: async (release) => {
     const found = await pythonEnvironment("bench-python", requirementsIn(join(folder, "python", "requirements.txt")));
-    if (found.folder === null) throw new Error(found.reason);
+    if (found.folder === null) throw new Missing(found.reason);
     const path = `PYTHONPATH=${join(await sourcesOf(release), "clients", "python", "src")}`;
     return ["env", path, "PYTHONDONTWRITEBYTECODE=1", join(found.folder, "python"), join(folder, "python", "pairs.py")];
   },

@@ -1,10 +1,11 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { findOrInstall, fish, zsh } from "../support/debian.ts";
+import { skippedWithout } from "../support/needs.ts";
 import { command } from "./commands.ts";
 
 const scriptOf = async (shell: string) => (await command(["completion", shell])).stdout;
-const isInstalled = (shell: string) => spawnSync(shell, ["--version"]).error === undefined;
 
 const test = suite("cli/completion");
 
@@ -47,19 +48,16 @@ test("bash completes the command after --", async () => {
   assert.ok((await completionsOf("lockmgr", "run", "x", "--", "bas")).includes("bash"));
 });
 
-for (const shell of ["zsh", "fish"]) {
-  if (!isInstalled(shell))
-    console.log(`NOT TESTED: ${shell} is not installed, so its completion script was not checked`);
-  else {
-    test(`${shell} can parse its script`, async () => {
-      // Node.js passes input through a socket, which fish 3.6 cannot read.
-      const parse = (text: string) => spawnSync(shell, ["-n", "-c", text], { encoding: "utf8" });
-      const script = await scriptOf(shell);
-      const { status, stderr } = parse(script);
-      assert.equal([status, stderr], [0, ""]);
-      assert.is.not(parse(`${script}\n'`).stderr, "");
-    });
-  }
+for (const wanted of [zsh, fish]) {
+  const shell = wanted.program;
+  skippedWithout((await findOrInstall(wanted)).reason, test)(`${shell} can parse its script`, async () => {
+    // Node.js passes input through a socket, which fish 3.6 cannot read.
+    const parse = (text: string) => spawnSync(shell, ["-n", "-c", text], { encoding: "utf8" });
+    const script = await scriptOf(shell);
+    const { status, stderr } = parse(script);
+    assert.equal([status, stderr], [0, ""]);
+    assert.is.not(parse(`${script}\n'`).stderr, "");
+  });
 }
 
 test("the scripts of all shells contain every command", async () => {

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { needing } from "../support/needs.ts";
 import { at, startSites, until } from "../support/nodes/cluster.ts";
 import { mountSmallDisks } from "../support/nodes/full-disk.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
@@ -10,9 +11,8 @@ import { command } from "./commands.ts";
 
 const test = suite("cli/full-disk");
 
-test("commands read, repair and back up while the disk is full", async () => {
+needing("namespaces", test)("commands read, repair and back up while the disk is full", async () => {
   const mounted = await mountSmallDisks(1);
-  if (typeof mounted === "string") return console.error(`\nNOT TESTED: a full disk cannot be mounted here: ${mounted}`);
   const { site, fill } = at(mounted.disks, 0);
   const cluster = await startSites([site]);
   const lockmgr = (words: string) => command(words.split(" "), { LOCKMGR_ENDPOINTS: site.grpc });

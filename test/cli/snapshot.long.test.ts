@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { summaryOf } from "../../src/storage/backup/summary.ts";
+import { needing } from "../support/needs.ts";
 import { type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { suite } from "../support/suite.ts";
@@ -41,11 +42,8 @@ for (const script of [
   });
 }
 
-test("a terminal gets no backup", async () => {
-  const { code, stdout } = await shell(
-    `command -v script >/dev/null || exit 99; script -qec "'$node' '$program' snapshot save -" /dev/null`,
-  );
-  if (code === 99 || process.platform !== "linux") return console.log("NOT TESTED: a terminal, without util-linux");
+needing("script of util-linux", test)("a terminal gets no backup", async () => {
+  const { code, stdout } = await shell(`script -qec "'$node' '$program' snapshot save -" /dev/null`);
   assert.match(stdout, /^lockmgr: a backup is not written to a terminal/);
   assert.is(code, 64);
 });

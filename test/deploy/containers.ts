@@ -34,11 +34,7 @@ await withTools(report, "the image and the compose files work", async () => {
   }
   const engine = await docker("version", "--format", "{{.Server.Version}}");
   if (engine.code === 0) await checkOnEngine(report);
-  else
-    report.skip(
-      "the image builds, and runs alone and with the compose files",
-      `no container engine: ${engine.output.trim()}`,
-    );
+  else report.skip("the image builds, and runs alone and with the compose files", "container-engine");
 });
 console.log(`\n${report.sum()}`);
 process.exit(report.failures() > 0 ? 1 : 0);

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { runPage } from "../docs/run-page.ts";
 import { newAuthority } from "../support/certificates.ts";
 import { runFetching } from "../support/fetching.ts";
+import { Missing } from "../support/needs.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
 import type { Report } from "../support/report.ts";
 import { root, run } from "../support/run.ts";
@@ -23,7 +24,7 @@ type Answer = Readonly<Record<string, unknown>>;
 
 export async function checkOnEngine(report: Report): Promise<void> {
   const grpcurl = await installGrpcurl();
-  if (grpcurl.command === null) throw new Error(`cannot install grpcurl: ${grpcurl.reason}`);
+  if (grpcurl.command === null) throw new Missing(grpcurl.reason);
   process.env.PATH = `${toolsDirectory}:${process.env.PATH}`;
   if (!(await image(report))) return;
   await oneNode(report);

@@ -19,7 +19,7 @@ export async function checkSystemd(report: Report): Promise<void> {
   const rule = "systemd accepts the units without a warning, and rates their exposure at most 1.5";
   try {
     if (isInstalled("systemd-analyze")) await report.rule(rule, () => analyze(folder));
-    else report.skip(rule, "install systemd");
+    else report.skip(rule, "systemd");
     await report.rule("the commands of the units check, start and back up a node", () => runUnits(folder));
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -7,6 +7,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSy
 import { basename, delimiter, dirname, join } from "node:path";
 import { cacheDirectory } from "../../tools/releases.ts";
 import { aptOptions, runFetching } from "../support/fetching.ts";
+import { Missing } from "../support/needs.ts";
 import type { Report } from "../support/report.ts";
 import { isInstalled, run } from "../support/run.ts";
 
@@ -29,17 +30,13 @@ const definitions = {
   "github.com/cert-manager/cert-manager@v1.19.1": "deploy/crds/cert-manager.io_certificates.yaml",
 } as const;
 
-/** This machine lacks a program. The message says what to install. */
-class MissingTool extends Error {}
-
 /** Puts the programs on the PATH of this process. */
 export async function usePrograms(...programs: readonly (keyof typeof packages)[]): Promise<void> {
   const wanted = [...new Set(programs.map((program) => packages[program]))].sort();
   const folder = folderFor("programs", wanted);
   if (!existsSync(folder) && !isInstalled("micromamba")) {
-    const missing = programs.filter((program) => !isInstalled(program));
-    if (missing.length === 0) return;
-    throw new MissingTool(`install micromamba, or put these programs on the PATH: ${missing.join(", ")}`);
+    if (programs.every(isInstalled)) return;
+    throw new Missing("micromamba");
   }
   await fillOnce(folder, async (draft) => {
     console.log(`installing ${wanted.join(", ")} in ${folder}`);
@@ -57,7 +54,7 @@ export async function usePromtool(): Promise<void> {
   if (isInstalled("promtool")) return;
   const folder = folderFor("promtool", ["debian"]);
   await fillOnce(folder, async (draft) => {
-    if (!isInstalled("apt-get")) throw new MissingTool("put promtool, which comes with Prometheus, on the PATH");
+    if (!isInstalled("apt-get")) throw new Missing("promtool");
     mkdirSync(draft);
     if (process.getuid?.() === 0) await download("apt-get", [...aptOptions, "update"]);
     // Later releases of Debian have a separate package.
@@ -74,7 +71,7 @@ export async function usePromtool(): Promise<void> {
 export async function definitionsFolder(): Promise<string> {
   const folder = folderFor("definitions", Object.entries(definitions).flat());
   await fillOnce(folder, async (draft) => {
-    if (!isInstalled("go")) throw new MissingTool("install Go, which downloads the definitions of custom resources");
+    if (!isInstalled("go")) throw new Missing("go");
     mkdirSync(draft);
     for (const [module, file] of Object.entries(definitions)) {
       const { Dir } = JSON.parse(await download("go", ["mod", "download", "-json", module])) as { Dir: string };
@@ -84,12 +81,12 @@ export async function definitionsFolder(): Promise<string> {
   return folder;
 }
 
-/** Runs checks that need tools. If one is missing they are skipped, except in CI, where that is a failure. */
+/** Runs checks that need tools. If one is missing they are skipped. */
 export async function withTools(report: Report, rule: string, checks: () => Promise<void>): Promise<void> {
   try {
     await checks();
   } catch (error) {
-    if (error instanceof MissingTool && process.env.CI !== "true") report.skip(rule, error.message);
+    if (error instanceof Missing) report.skip(rule, error.need);
     else report.fail(rule, (error as Error).message);
   }
 }

@@ -2,9 +2,10 @@
 // `PAGES=HTTP npm test -- test/docs` runs only the pages whose path contains the word.
 
 import * as assert from "uvu/assert";
+import { type Lack, skippedWithout } from "../support/needs.ts";
 import { suite } from "../support/suite.ts";
 import { tracked } from "./references.ts";
-import { runPage } from "./run-page.ts";
+import { preparePage, runPage } from "./run-page.ts";
 
 const test = suite("docs/pages");
 
@@ -21,17 +22,21 @@ test("an example whose output differs from the page fails, and so does one that 
   assert.match(await failure("```sh\nfalse\n```"), /exit codes: 1/);
 });
 
+const lacks: Lack[] = [];
+for (const page of pages) lacks.push(await preparePage(page));
+
 /** Two pages run at a time, because their commands mostly wait. */
 const runs: Promise<Error | null>[] = [];
 for (const [place, page] of pages.entries()) {
+  const lack = lacks[place] ?? "";
   const run = (runs[place - 2] ?? Promise.resolve(null))
-    .then(() => runPage(page))
+    .then(() => (lack === "" ? runPage(page) : undefined))
     .then(
       () => null,
       (error: Error) => error,
     );
   runs.push(run);
-  test(`the examples of ${page} do what it says`, async () => {
+  skippedWithout(lack, test)(`the examples of ${page} do what it says`, async () => {
     const error = await run;
     if (error !== null) throw error;
   });

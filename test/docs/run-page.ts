@@ -2,8 +2,10 @@
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Lack } from "../support/needs.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { isInstalled, root } from "../support/run.ts";
+import { installGrpcurl, pathWithTools } from "../support/toolchains.ts";
 import { type Block, blocksOf, isShown, type Step, stepsOf } from "./page.ts";
 import { compilePrograms } from "./programs.ts";
 import { freeDistance, movePorts, type Server, serverCommand, startServer } from "./servers.ts";
@@ -11,7 +13,7 @@ import { openShell } from "./shell.ts";
 
 const isProgram = ({ language }: Block): boolean => language === "js" || language === "ts";
 /** Programs that a machine may lack. */
-const tools = ["curl", "grpcurl", "jq", "openssl"];
+const tools = ["curl", "jq", "openssl"] as const;
 const usesServer = /localhost|lockmgr|^(node|sh) /m;
 /** Runs this very test. */
 const wholeSuite = /^npm test *(#.*)?$/gm;
@@ -24,6 +26,14 @@ interface PageOptions {
   readonly isServed?: boolean;
 }
 
+/** Installs grpcurl if the page uses it, and returns what is still missing for its examples. */
+export async function preparePage(page: string): Promise<Lack> {
+  const blocks = blocksOf(readFileSync(join(root, page), "utf8"));
+  const uses = (tool: string) => blocks.some(({ language, text }) => language === "sh" && text.includes(`${tool} `));
+  const missing = tools.find((tool) => uses(tool) && !isInstalled(tool));
+  return missing ?? (uses("grpcurl") && !isInstalled("grpcurl") ? (await installGrpcurl()).reason : "");
+}
+
 /** Throws an error that names the line of the first example that does not do what the page says. */
 export async function runPage(page: string, options: PageOptions = {}): Promise<void> {
   const { text, examples = join(root, "examples"), isServed = false } = options;
@@ -34,7 +44,7 @@ export async function runPage(page: string, options: PageOptions = {}): Promise<
   const folder = readersFolder(blocks, examples);
   let server: Server | null = null;
   const shell = openShell(folder, {
-    PATH: `${join(folder, "bin")}:${join(root, "node_modules", ".bin")}:${process.env.PATH}`,
+    PATH: `${join(folder, "bin")}:${join(root, "node_modules", ".bin")}:${pathWithTools()}`,
     HOME: folder,
     LOCKMGR_ENDPOINTS: forTest("localhost:9090"),
     // npm then writes only what its scripts write.
@@ -55,11 +65,7 @@ export async function runPage(page: string, options: PageOptions = {}): Promise<
   try {
     const programs = compilePrograms(blocks.filter(isProgram), folder, forTest);
     for (const block of blocks.map((one) => ({ ...one, text: one.text.replace(wholeSuite, "") }))) {
-      const missing = tools.find(
-        (tool) => block.language === "sh" && block.text.includes(`${tool} `) && !isInstalled(tool),
-      );
-      if (missing !== undefined) console.log(`NOT TESTED: ${page}:${block.line}: ${missing} is not installed`);
-      else if (block.language === "sh") for (const step of stepsOf(block)) await runStep(step);
+      if (block.language === "sh") for (const step of stepsOf(block)) await runStep(step);
       else if (isProgram(block)) await runStep(programs.shift() as Step);
     }
   } catch (error) {

@@ -9,13 +9,12 @@
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
 
-import { runPage } from "../docs/run-page.ts";
 import { runReleasedExamples } from "../released/programs/examples.ts";
 import { runReleased } from "../released/programs/languages.ts";
 import { at, withCluster } from "../support/nodes/cluster.ts";
 import type { Site } from "../support/nodes/node-process.ts";
 import { newReport } from "../support/report.ts";
-import { installGrpcurl, installSchemathesis, pathWithTools } from "../support/toolchains.ts";
+import { installSchemathesis } from "../support/toolchains.ts";
 import { runAllLanguages, runClient, runNetworks, runPages } from "./clients/languages.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
@@ -49,7 +48,6 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   node: () => runNodeVersions(report, word),
   guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),
   queues: () => withNode(({ grpc }) => runQueues(report, grpc)),
-  grpcurl: runGrpcurl,
 };
 const allParts: typeof usualParts = {
   ...usualParts,
@@ -76,14 +74,4 @@ process.exit(report.failures() > 0 ? 1 : 0);
 
 function withNode(use: (site: Site) => Promise<void>): Promise<void> {
   return withCluster({ size: 1 }, ({ sites }) => use(at(sites, 0)));
-}
-
-async function runGrpcurl(): Promise<void> {
-  const { command, reason } = await installGrpcurl();
-  process.env.PATH = pathWithTools();
-  for (const page of ["docs/use/COMPATIBILITY.md", "docs/operate/SECURITY.md"]) {
-    const rule = `grpcurl and curl get the responses that ${page} shows`;
-    if (command === null) report.skip(rule, reason);
-    else await report.rule(rule, () => runPage(page));
-  }
 }

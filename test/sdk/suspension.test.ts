@@ -4,13 +4,14 @@ import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import * as assert from "uvu/assert";
 import { nowMs } from "../../src/client/threads/monotonic.ts";
+import { needing } from "../support/needs.ts";
 import { aborted } from "../support/promises.ts";
 import { suite } from "../support/suite.ts";
 import { patient } from "./time.ts";
 import { withClient } from "./with-client.ts";
 
 const test = suite("a suspended machine");
-const onLinux = process.platform === "linux" ? test : test.skip;
+const onLinux = needing("Linux", test);
 
 const hourMs = 3_600_000;
 /** No timer of this client expires by itself during a test. */

@@ -40,5 +40,10 @@ export async function fetchStep(
   return code === 0 ? null : `${command} ${args.join(" ")}\n${output}`;
 }
 
+/** A failed installation is a failure of the test, and never a skip. */
+export function throwIfFailed(problem: string | null): void {
+  if (problem !== null) throw new Error(problem);
+}
+
 /** Options that let apt wait for its lock and retry downloads. */
 export const aptOptions = ["-o", "DPkg::Lock::Timeout=300", "-o", "Acquire::Retries=3"] as const;

@@ -1,13 +1,15 @@
 // Prints which rules passed, failed or were skipped, and counts them.
 
+import { type Need, skipLine } from "../../tools/ci/needs.ts";
+import { Missing } from "./needs.ts";
 import { noteRepeat, repeatCount } from "./stalls.ts";
 
 export interface Report {
   readonly pass: (rule: string) => void;
   readonly fail: (rule: string, why: string) => void;
   /** Reports a rule that this machine cannot check. */
-  readonly skip: (rule: string, why: string) => void;
-  /** Runs `check`; an error is a failure. */
+  readonly skip: (rule: string, need: Need) => void;
+  /** Runs `check`; an error is a failure, and `Missing` a skip. */
   readonly rule: (name: string, check: () => Promise<void> | void) => Promise<void>;
   /** Reports the lines "ok RULE" and "FAIL RULE: why" of a program, and a failure if it ended early. */
   readonly program: (name: string, ended: { readonly code: number | null; readonly output: string }) => void;
@@ -28,16 +30,17 @@ export function newReport(): Report {
       failed += 1;
       console.log(`FAIL  ${rule}\n      ${why.trimEnd().split("\n").join("\n      ")}`);
     },
-    skip: (rule, why) => {
+    skip: (rule, need) => {
       skipped += 1;
-      console.log(`SKIP  ${rule}\n      ${why.trimEnd().split("\n").join("\n      ")}`);
+      console.log(skipLine(need, rule));
     },
     rule: async (name, check) => {
       try {
         await check();
         report.pass(name);
       } catch (error) {
-        report.fail(name, error instanceof Error ? error.message : String(error));
+        if (error instanceof Missing) report.skip(name, error.need);
+        else report.fail(name, error instanceof Error ? error.message : String(error));
       }
     },
     program: (name, { code, output }) => {

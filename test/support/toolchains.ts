@@ -1,19 +1,18 @@
 // Installs third-party tools into the shared cache, each with the tools of its language, and builds the programs in Go
-// and Python from the .proto files. If an installation fails, the result contains the reason.
+// and Python from the .proto files. Only a missing language is a result. A failed installation or build throws.
 
 import { cpSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildOnce, cachedFolder, emptyBuildFolder, installOnce } from "./cache.ts";
 import type { Found } from "./debian.ts";
-import { fetchStep } from "./fetching.ts";
-import { isInstalled, type RunOptions, type RunResult, root, run } from "./run.ts";
+import { fetchStep, throwIfFailed } from "./fetching.ts";
+import { has, type Need } from "./needs.ts";
+import { type RunOptions, type RunResult, root, run } from "./run.ts";
 
-export interface Toolchain {
-  /** The command that starts the client, or null if it could not be installed. */
-  readonly command: readonly string[] | null;
-  /** Why it could not be installed, or an empty string. */
-  readonly reason: string;
-}
+/** The command that starts a program, or what this machine lacks. */
+export type Toolchain =
+  | { readonly command: readonly string[]; readonly reason: "" }
+  | { readonly command: null; readonly reason: Need };
 
 const stepMsMax = 1_800_000;
 
@@ -34,9 +33,8 @@ const goModule = "lockmgr.test/interop";
 /** The folder that contains grpcurl after `installGrpcurl`. */
 export const toolsDirectory: string = cachedFolder("grpcurl", grpcurl);
 
-const missing = (reason: string): Toolchain => ({ command: null, reason });
+const missing = (reason: Need): Toolchain => ({ command: null, reason });
 
-/** Builds something from the working tree. A failure is a defect, and not a tool that this machine lacks. */
 async function build(command: string, args: readonly string[], options: RunOptions = {}): Promise<void> {
   const { code, output } = await run(command, args, { withinMs: stepMsMax, ...options });
   if (code !== 0) throw new Error(`${command} ${args.join(" ")}\n${output}`);
@@ -60,26 +58,23 @@ export const installS3Server = (): Promise<Toolchain> => goProgram("versitygw", 
 
 async function goProgram(name: string, module: string): Promise<Toolchain> {
   const folder = cachedFolder(name, module);
-  const problem = await installOnce(folder, async (GOBIN) =>
-    isInstalled("go")
-      ? fetchStep("go", ["install", module], { env: { GOBIN } })
-      : `go is not installed, so ${name} cannot be built`,
-  );
-  return problem === null ? { command: [join(folder, name)], reason: "" } : missing(problem);
+  if (!existsSync(folder) && !has("Go")) return missing("go");
+  throwIfFailed(await installOnce(folder, (GOBIN) => fetchStep("go", ["install", module], { env: { GOBIN } })));
+  return { command: [join(folder, name)], reason: "" };
 }
 
-/** Installs the dependencies of `examples` in that folder. Returns null on success, otherwise the error. */
-export const installExamples: () => Promise<string | null> = buildOnce("examples", async () => {
+/** Installs the dependencies of `examples` in that folder. */
+export const installExamples: () => Promise<void> = buildOnce("examples", async () => {
   const folder = join(root, "examples");
   const installed = join(folder, "node_modules", ".package-lock.json");
   const lock = join(folder, "package-lock.json");
-  if (existsSync(installed) && statSync(installed).mtimeMs > statSync(lock).mtimeMs) return null;
-  return fetchStep("npm", ["ci"], { cwd: folder });
+  if (existsSync(installed) && statSync(installed).mtimeMs > statSync(lock).mtimeMs) return;
+  throwIfFailed(await fetchStep("npm", ["ci"], { cwd: folder }));
 });
 
 /** Builds the Go program in `go` with newly generated stubs. */
 export async function buildGoClient(): Promise<Toolchain> {
-  if (!isInstalled("go")) return missing("go is not installed");
+  if (!has("Go")) return missing("go");
   const folder = emptyBuildFolder("go-stubs");
   cpSync(join(root, "test", "interop", "foreign", "go"), folder, { recursive: true });
   const packages = protos.map((proto) => `M${proto}=${goModule}/gen/${proto.replace(/\/[^/]+$/, "")}`);
@@ -96,23 +91,23 @@ export async function buildGoClient(): Promise<Toolchain> {
   const program = join(folder, "client");
   const buf = join(root, "node_modules", ".bin", "buf");
   await build(buf, ["generate", "--template", template, ...paths], { cwd: root });
-  const problem = await fetchStep("go", ["mod", "download"], { cwd: folder });
-  if (problem !== null) return missing(problem);
+  throwIfFailed(await fetchStep("go", ["mod", "download"], { cwd: folder }));
   await build("go", ["build", ...(await goFlags()), "-o", program, "."], { cwd: folder });
   return { command: [program], reason: "" };
 }
 
 /** A Python environment in the shared cache, with the packages that `pip install` installs for these arguments. */
 export async function pythonEnvironment(name: string, packages: readonly string[]): Promise<Found> {
+  if (!has("Python")) return { folder: null, reason: "python" };
   const python = await run("python3", ["-c", "import sys; print(sys.executable, sys.version)"]);
-  if (python.code !== 0) return { folder: null, reason: `python3 does not run: ${python.output}` };
   const folder = cachedFolder(name, python.stdout, ...packages);
   const problem = await installOnce(folder, async (target) => {
     const created = await run("python3", ["-m", "venv", target], { withinMs: stepMsMax });
     if (created.code !== 0) return created.output;
     return fetchStep(join(target, "bin", "pip"), ["install", "--quiet", ...packages]);
   });
-  return problem === null ? { folder: join(folder, "bin"), reason: "" } : { folder: null, reason: problem };
+  throwIfFailed(problem);
+  return { folder: join(folder, "bin"), reason: "" };
 }
 
 /** The packages in a requirements file of pip. */

@@ -5,6 +5,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { type Need, needsIn } from "./needs.ts";
 
 export interface Tally {
   readonly passed: number;
@@ -12,8 +13,8 @@ export interface Tally {
   readonly skipped: number;
   /** How many failed checks were run again after a stall. */
   readonly repeats: number;
-  /** How many checks have passed without testing. A missing tool is left out, because its version is an input. */
-  readonly untested: number;
+  /** The need of each skipped check. */
+  readonly missing: readonly Need[];
   /** For the summary, because a long log is often cut. */
   readonly failures: readonly string[];
 }
@@ -23,7 +24,7 @@ export const sum = (tallies: readonly Partial<Tally>[]): Tally => ({
   failed: tallies.reduce((all, { failed = 0 }) => all + failed, 0),
   skipped: tallies.reduce((all, { skipped = 0 }) => all + skipped, 0),
   repeats: tallies.reduce((all, { repeats = 0 }) => all + repeats, 0),
-  untested: tallies.reduce((all, { untested = 0 }) => all + untested, 0),
+  missing: tallies.flatMap(({ missing = [] }) => missing),
   failures: tallies.flatMap(({ failures = [] }) => failures),
 });
 
@@ -95,14 +96,8 @@ function tallyOf(command: string, lines: readonly string[], code: number | strin
   if (!printsCounts) return code === 0 ? sum([{ passed: 1 }]) : ended;
   const counts = [...lines.join("\n").matchAll(/^(?:[A-Za-z]+: )?(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm)];
   const [passed = 0, failed = 0, skipped = 0] = (counts.at(-1) ?? []).slice(1).map((count) => Number(count ?? 0));
-  const count = (pattern: RegExp) => lines.filter((line) => pattern.test(line)).length;
-  const counted = {
-    passed,
-    failed,
-    skipped,
-    repeats: count(/^again /),
-    untested: count(/^NOT TESTED(?!.*not installed)/),
-  };
+  const repeats = lines.filter((line) => line.startsWith("again ")).length;
+  const counted = { passed, failed, skipped, repeats, missing: needsIn(lines) };
   if (failed > 0) {
     const isShown = (_: string, at: number) => /\bFAIL\b/.test(lines.slice(Math.max(0, at - 4), at + 1).join("\n"));
     const shown = lines.filter(isShown).slice(0, failureLinesMax);
@@ -110,6 +105,10 @@ function tallyOf(command: string, lines: readonly string[], code: number | strin
     return { ...counted, failures: [text] };
   }
   if (code !== 0) return sum([counted, ended]);
+  if (skipped !== counted.missing.length) {
+    const text = `${command}: ${skipped} skipped, but ${counted.missing.length} named a need of tools/ci/needs.ts`;
+    return sum([counted, failure(text)]);
+  }
   return sum([counted, passed + skipped > 0 ? {} : failure(`${command}: ran no test`)]);
 }
 

@@ -55,6 +55,16 @@ export const fingerprintOf = (part: Part, table: readonly Part[], files: Files):
       .join("\n"),
   );
 
+/** The test files of the other languages, and the places where their runners find them. */
+const foreignTests: readonly (readonly [file: RegExp, place: RegExp])[] = [
+  [/_test\.go$/, /^(clients|test\/interop\/guards\/postgres)\/go\//],
+  [/Tests?\.java$/, /^clients\/java\/[\w-]+\/src\/test\/java\//],
+  [
+    /((^|\/)test_[^/]+|_test)\.py$/,
+    /^(clients\/python\/tests\/test_\w+\.py$|test\/interop\/guards\/postgres\/python\/|packages\/wheel\/test_installed)/,
+  ],
+];
+
 /** The test files that no part would run. */
 export function strayTests(table: readonly Part[], files: Files): string[] {
   const known = knownPatterns(table);
@@ -63,6 +73,7 @@ export function strayTests(table: readonly Part[], files: Files): string[] {
   return [...files.keys()].filter((path) => {
     if (/\.(medium|long)\.test\.ts$/.test(path)) return !matches(folders, path);
     if (/\.test\.[cm]?[jt]sx?$/.test(path) && !/^test\/.*\.test\.ts$/.test(path)) return true;
-    return /^test\/|_test\.go$|Test\.java$|(^|\/)test_\w+\.py$/.test(path) && !matches(known, path);
+    if (foreignTests.some(([file, place]) => file.test(path) && !place.test(path))) return true;
+    return path.startsWith("test/") && !matches(known, path);
   });
 }

@@ -2,11 +2,13 @@
 
 import { availableParallelism, constants } from "node:os";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { cacheDirectory, root } from "../releases.ts";
+import { allowedByDefault, isNeed, type Need, remedies } from "./needs.ts";
 import { type Part, parts } from "./parts.ts";
 import { runParts } from "./run.ts";
 
-const words = process.argv.slice(2);
+const { values, positionals: words } = parseArguments();
 const usual = parts.filter(({ when }) => when !== "nightly");
 const groups = new Map<string, readonly Part[]>([
   ["all", usual],
@@ -20,7 +22,20 @@ function refuse(problem: string): never {
   process.exit(64);
 }
 
-if (words.join() === "--list") {
+function parseArguments() {
+  const options = { list: { type: "boolean" }, "allow-missing": { type: "string", multiple: true } } as const;
+  try {
+    return parseArgs({ options, allowPositionals: true });
+  } catch (error) {
+    refuse(`${(error as Error).message}\nusage: .ci/run [--list] [--allow-missing NEED,…] [all | nightly | PART…]`);
+  }
+}
+
+const needOf = (name: string): Need =>
+  isNeed(name) ? name : refuse(`unknown need: ${name} (expected ${Object.keys(remedies).join(", ")})`);
+const allowed = (values["allow-missing"] ?? []).flatMap((names) => names.split(",")).map(needOf);
+
+if (values.list) {
   console.log(JSON.stringify(usual.map(({ name }) => name)));
 } else {
   if (!(secondsMax > 0)) refuse(`invalid CI_SECONDS_MAX: ${process.env.CI_SECONDS_MAX} (expected a number above 0)`);
@@ -37,6 +52,7 @@ if (words.join() === "--list") {
     table: parts,
     selected: words.length === 0 ? usual : [...new Set(named)],
     usesPasses: words.length === 0,
+    allowed: [...new Set([...allowedByDefault, ...allowed])],
     passesFolder: join(cacheDirectory, "passes"),
     limitMs: secondsMax * 1_000,
     print: console.log,

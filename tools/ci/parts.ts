@@ -195,7 +195,7 @@ export const parts: readonly Part[] = [
     ...["packages/", "packages/lockmgr/README.md", "docs/use/SDK.md", "docs/use/TESTING.md"],
   ]),
   suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
-  folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal"]),
+  folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal", "go"]),
   folder("deploy", [...commandLine, "deploy/", "docs/operate/DEPLOYMENT.md", "docs/operate/RUNBOOK.md"], ["terminal"]),
   {
     ...folder("deploy", [...commandLine, "deploy/", "helm/"], ["kubernetes", "python", "go"]),
@@ -222,9 +222,9 @@ export const parts: readonly Part[] = [
     tools: ["python", "go", "java"],
   }),
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
-  interop("foreign", ["stubs", "proxies foreign", "grpcurl"], {
-    tests: ["test/interop/foreign/", "test/interop/proxies/", "test/docs/run-page.ts"],
-    inputs: [...commandLine, "deploy/proxies/", "docs/use/COMPATIBILITY.md", "docs/operate/SECURITY.md"],
+  interop("foreign", ["stubs", "proxies foreign"], {
+    tests: ["test/interop/foreign/", "test/interop/proxies/"],
+    inputs: [...commandLine, "deploy/proxies/"],
     tools: ["python", "go", "proxies", "terminal"],
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),

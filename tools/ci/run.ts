@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { failure, runCommand, sum, type Tally } from "./command.ts";
 import { fingerprintOf, readFiles, strayTests } from "./inputs.ts";
 import { hasSpareTime, runInLanes } from "./lanes.ts";
+import { type Need, remedies } from "./needs.ts";
 import type { Part } from "./parts.ts";
 import { Passes } from "./passes.ts";
 
@@ -15,6 +16,8 @@ export interface Run {
   readonly selected: readonly Part[];
   /** Whether a part is left out if it has passed with the same inputs. */
   readonly usesPasses: boolean;
+  /** A check that is skipped for any other need fails the run. */
+  readonly allowed: readonly Need[];
   readonly passesFolder: string;
   readonly limitMs: number;
   readonly print: (line: string) => void;
@@ -28,7 +31,7 @@ const commandMsMax = 3_600_000;
 const clearedVariables = { PAGES: undefined, RELEASES: undefined, TEST_THREADS: undefined, UPDATE_GOLDENS: undefined };
 
 /** Returns whether all has passed. */
-export async function runParts({ root, table, selected, usesPasses, passesFolder, limitMs, print }: Run) {
+export async function runParts({ root, table, selected, usesPasses, allowed, passesFolder, limitMs, print }: Run) {
   const startedAt = performance.now();
   const files = readFiles(root);
   const earlier = new Passes(passesFolder);
@@ -54,14 +57,15 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
       const options = { cwd: root, env, limitMs: leftMs, printsCounts: part.tests.length > 0 };
       results.push(await runCommand(command, { ...options, print: (line) => print(`[${part.name}] ${line}`) }));
     }
-    const tally = sum(results);
+    const refused = new Set(sum(results).missing.filter((need) => !allowed.includes(need)));
+    const tally = sum([...results, ...[...refused].map((need) => refusal(part, need))]);
     tallies.push(tally);
     times.push(`${secondsSince(partStartedAt).padStart(6)} s  ${part.name}: ${countsOf(tally)}`);
     if (part.when !== "changed") return;
     const fingerprint = fingerprintOf(part, table, files);
     const passes = new Passes(passesFolder);
     // A skipped test may run next time. A file that was saved during the run has not been tested.
-    const isWhole = tally.skipped + tally.untested === 0 && fingerprint === fingerprintOf(part, table, readFiles(root));
+    const isWhole = tally.skipped === 0 && fingerprint === fingerprintOf(part, table, readFiles(root));
     if (tally.failed > 0) passes.remove(part, fingerprint);
     else if (isWhole) passes.add(part, fingerprint);
   }
@@ -79,11 +83,19 @@ export async function runParts({ root, table, selected, usesPasses, passesFolder
     const names = unchanged.map(({ name }) => name).join(", ");
     print(`not run again, and not counted, because they have passed here with the same inputs: ${names}`);
   }
+  const excused = allowed.filter((need) => total.missing.includes(need));
+  if (excused.length > 0) print(`missing, and allowed: ${excused.join(", ")}`);
   for (const text of total.failures) print(`FAILED: ${text.replaceAll("\n", "\n  | ")}`);
   print(`repeats after a stall: ${total.repeats}`);
   print(countsOf(total));
   return total.failed === 0;
 }
+
+const refusal = ({ name }: Part, need: Need): Tally =>
+  failure(
+    `${name}: checks were skipped, because ${need} is missing\n` +
+      `To run them, ${remedies[need]}\nTo allow the skips: .ci/run --allow-missing ${need}`,
+  );
 
 const secondsSince = (start: number): string => ((performance.now() - start) / 1_000).toFixed(0);
 

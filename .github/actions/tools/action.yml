@@ -13,7 +13,12 @@ runs:
       with:
         node-version: 20
         cache: npm
-    # The runner has Maven and GnuPG.
+    # The runner has Go, Python, Maven, GnuPG, Chromium and Docker.
+    - run: |
+        sudo apt-get update
+        sudo apt-get install --yes --no-install-recommends \
+          fish haproxy iproute2 nginx pgbouncer postgresql redis-server tinyproxy-bin zsh
+      shell: bash
     - uses: actions/setup-java@v5
       with:
         distribution: temurin
@@ -30,6 +35,6 @@ runs:
           ~/go/pkg/mod
         key: tools-${{ runner.os }}-${{ inputs.part }}-${{ hashFiles('tools/releases.ts', 'test/support/**', 'test/interop/**', 'test/deploy/**', 'clients/*/go.sum', 'clients/*/requirements*.txt') }}
         restore-keys: tools-${{ runner.os }}-${{ inputs.part }}-
-    # The test of a full disk mounts a small one in a user namespace, which Ubuntu does not allow by default.
+    # The tests of networks and full disks need user namespaces, which Ubuntu does not allow by default.
     - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       shell: bash

@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
+import { has, needing } from "../../support/needs.ts";
 import {
   at,
   type Cluster,
@@ -26,6 +27,7 @@ import { recordFault, recordPhase } from "../recording/recording.ts";
 import { checkRecording, startRecording } from "../recording/recording-check.ts";
 
 const test = suite("cluster/full-disk");
+const withMounts = needing("namespaces", test);
 const locksOf = (name: string): string[] => Array.from({ length: 8 }, (_, n) => `${name}-${n}`);
 const diskFailed = 74;
 const cannotWrite = 73;
@@ -35,11 +37,8 @@ let disks: readonly SmallDisk[] = [];
 let unmount = async () => undefined as unknown;
 
 test.before(async () => {
+  if (!has("namespaces")) return;
   const mounted = await mountSmallDisks(3);
-  if (typeof mounted === "string") {
-    console.error(`\nNOT TESTED: a full disk, because no small file system can be mounted here: ${mounted}`);
-    return;
-  }
   disks = mounted.disks;
   unmount = mounted.unmount;
   cluster = await startSites(disks.map(({ site }) => site));
@@ -52,7 +51,8 @@ test.after(async () => {
 /** Runs `use` with the nodes on small disks, which all tests share. Does nothing if the disks could not be mounted. */
 async function onSmallDisks(use: (cluster: Cluster) => Promise<void>): Promise<void> {
   const nodes = cluster;
-  if (nodes !== null) await withLogsOnFailure(nodes, () => use(nodes));
+  assert.ok(nodes);
+  await withLogsOnFailure(nodes, () => use(nodes));
 }
 
 /** Runs `use` under load, which starts before and ends after it. */
@@ -114,7 +114,7 @@ const isDiskSpaceLow = (node: NodeProcess): boolean => {
   return output.lastIndexOf("disk space is low") > output.lastIndexOf("disk space is sufficient again");
 };
 
-test("a nearly full disk rejects new locks and leases, but not renewals, checks and releases", () =>
+withMounts("a nearly full disk rejects new locks and leases, but not renewals, checks and releases", () =>
   onSmallDisks(async (cluster) => {
     const leader = await leaderOf(cluster);
     for (const node of [leader, at(others(cluster, leader), 0)]) {
@@ -162,9 +162,10 @@ test("a nearly full disk rejects new locks and leases, but not renewals, checks 
       leases.close();
       stateless.close();
     }
-  }));
+  }),
+);
 
-test("a follower with a full disk stops with exit code 74, and starts again when there is space", () =>
+withMounts("a follower with a full disk stops with exit code 74, and starts again when there is space", () =>
   onSmallDisks(async (cluster) => {
     const locks = locksOf("one-full");
     const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
@@ -193,7 +194,8 @@ test("a follower with a full disk stops with exit code 74, and starts again when
     recordPhase(recording, "final");
     await checkAll(recording, cluster.sites, locks);
     checkRecording(recording);
-  }));
+  }),
+);
 
 /** Checks that a node on a full disk exits with an error and adds nothing to its directory. */
 async function assertNoStart(site: Site): Promise<void> {
@@ -204,7 +206,7 @@ async function assertNoStart(site: Site): Promise<void> {
   assert.equal(readdirSync(site.dataDir).sort(), before, "nothing was added");
 }
 
-test("full disks of a quorum stop the service, and lose nothing that was acknowledged", () =>
+withMounts("full disks of a quorum stop the service, and lose nothing that was acknowledged", () =>
   onSmallDisks(async (cluster) => {
     const locks = locksOf("two-full");
     const recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 300_000 });
@@ -231,6 +233,7 @@ test("full disks of a quorum stop the service, and lose nothing that was acknowl
     recordPhase(recording, "final");
     await checkAll(recording, sites, locks);
     checkRecording(recording);
-  }));
+  }),
+);
 
 test.run();

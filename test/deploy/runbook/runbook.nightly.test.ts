@@ -5,7 +5,7 @@ import { equal, fail } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { languages } from "../../interop/clients/languages.ts";
 import { chromium, findOrInstall, iproute } from "../../support/debian.ts";
-import { needing } from "../../support/needs.ts";
+import { lacking, skippedWithout } from "../../support/needs.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { root, run } from "../../support/run.ts";
@@ -13,10 +13,14 @@ import { suite } from "../../support/suite.ts";
 
 const test = suite("the runbook");
 
-needing("namespaces as root", test)(
+const lack =
+  lacking("namespaces as root", "Go", "Java", "Python") ||
+  (await findOrInstall(iproute)).reason ||
+  (await findOrInstall(chromium)).reason;
+
+skippedWithout(lack, test)(
   "four clients keep their locks through all tasks, and continue after a restore",
   async () => {
-    for (const wanted of [iproute, chromium]) equal((await findOrInstall(wanted)).reason, "");
     const drivers: Record<string, readonly string[]> = {};
     for (const [name, { driver }] of Object.entries(languages)) {
       const { command, reason } = await driver();

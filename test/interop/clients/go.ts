@@ -8,9 +8,10 @@ import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../../support/cache.ts";
 import { runFetching } from "../../support/fetching.ts";
+import { has, Missing, throwIfSkipped } from "../../support/needs.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { isInstalled, type RunOptions, type RunResult, root, run } from "../../support/run.ts";
+import { type RunOptions, type RunResult, root, run } from "../../support/run.ts";
 import { goFlags, type Toolchain } from "../../support/toolchains.ts";
 import { kitEnvironment, kitExample } from "./kits.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
@@ -29,18 +30,27 @@ export async function go(command: string, args: readonly string[], options: RunO
   return stdoutOf(await run("go", [command, ...flags, ...args], { cwd: folder, withinMs: compileMsMax, ...options }));
 }
 
+export async function goTest(args: readonly string[], options: RunOptions): Promise<string> {
+  const output = await go("test", ["-count=1", "-vet=off", "-v", `-timeout=${patienceMs}ms`, ...args], options);
+  throwIfSkipped(/^ *--- SKIP: /m.test(output), output);
+  return output;
+}
+
+/** Its tests start their own nodes, and run with its example. */
+const kit = "lockmgr/lockmgrtest";
+
 export async function buildGoDriver(): Promise<Toolchain> {
-  if (!isInstalled("go")) return { command: null, reason: "go is not installed" };
-  const download = await runFetching("go", ["mod", "download"], { cwd: folder });
-  if (download.code !== 0) return { command: null, reason: download.output };
-  if ((await goFlags()).includes("-race=false"))
-    console.log("NOT TESTED: data races in the Go client: cgo is not available");
+  if (!has("Go")) return { command: null, reason: "go" };
+  stdoutOf(await runFetching("go", ["mod", "download"], { cwd: folder }));
   const program = join(emptyBuildFolder("go-driver"), "driver");
   await go("build", ["-o", program, "./internal/driver"]);
   return { command: ["env", "GORACE=halt_on_error=1", program], reason: "" };
 }
 
 export const goChecks = {
+  "the driver and the tests have the race detector": async () => {
+    if ((await goFlags()).includes("-race=false")) throw new Missing("cgo");
+  },
   "gofmt and go vet find nothing": async () => {
     const bench = join(root, "bench", "libraries", "go");
     assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench])), "");
@@ -60,10 +70,9 @@ export const goChecks = {
     stdoutOf(await runFetching(buf, ["generate", "--output", fresh], { cwd: folder }));
     assert.ok(stubsIn(fresh) === stubsIn(folder), "the stubs are stale: run `go generate` in clients/go");
   },
-  "the tests of the package pass": async (endpoint: string) => {
-    await go("test", ["-count=1", "-vet=off", `-timeout=${patienceMs}ms`, "."], {
-      env: { LOCKMGR_ENDPOINTS: endpoint },
-    });
+  "the tests of all packages pass": async (endpoint: string) => {
+    const packages = (await go("list", ["./..."])).split("\n").filter((name) => name !== "" && name !== kit);
+    await goTest(packages, { env: { LOCKMGR_ENDPOINTS: endpoint } });
   },
 };
 
@@ -85,8 +94,7 @@ export const goPageChecks = {
     ]) {
       stdoutOf(await runFetching("go", ["mod", ...args], { cwd }));
     }
-    const args = ["-count=1", "-vet=off", "-p=2", `-timeout=${patienceMs}ms`, "-v", ".", "lockmgr/lockmgrtest"];
-    assert.match(await go("test", args, { cwd, env: kitEnvironment(service) }), /^--- PASS: TestLostLock/m);
+    assert.match(await goTest(["-p=2", ".", kit], { cwd, env: kitEnvironment(service) }), /^--- PASS: TestLostLock/m);
   },
 };
 

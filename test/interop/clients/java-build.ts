@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { buildRelease, compatibleReleases, type Release } from "../../../tools/releases.ts";
 import { buildOnce, cachedFolder, installOnce } from "../../support/cache.ts";
 import type { Found } from "../../support/debian.ts";
-import { fetchStep, runFetching } from "../../support/fetching.ts";
-import { isInstalled, type RunOptions, type RunResult, root, run } from "../../support/run.ts";
+import { fetchStep, runFetching, throwIfFailed } from "../../support/fetching.ts";
+import { has } from "../../support/needs.ts";
+import { type RunOptions, type RunResult, root, run } from "../../support/run.ts";
 
 export const javaFolder: string = join(root, "clients", "java");
 
@@ -54,15 +55,13 @@ function linkDownloads(): void {
   }
 }
 
-/** Runs the command of JAVA.md, without the tests. Without the tools or their downloads there is no folder. */
+/** Runs the command of JAVA.md, without the tests. Without the tools there is no folder. */
 export const buildJava: () => Promise<Found> = buildOnce("java", async () => {
-  const missing = ["mvn", "java", "javac", "jar"].find((program) => !isInstalled(program));
-  if (missing !== undefined) return { folder: null, reason: `${missing} is not installed` };
+  if (!has("Java")) return { folder: null, reason: "java" };
   linkDownloads();
   const strict = "-Dmaven.compiler.failOnWarning=true";
   const args = [...installArguments, "--quiet", "-DskipTests", strict, repositoryOption, ...classpathGoal];
   const built = await maven(args, { cwd: root });
-  if (hasFailedToDownload(built)) return { folder: null, reason: built.output };
   assert.equal(built.code, 0, built.output);
   return { folder: javaFolder, reason: "" };
 });
@@ -98,18 +97,14 @@ export function coordinatesOf(text: string): string {
   return `<groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${version}</version>`;
 }
 
-/** Copies the dependencies of a POM into a folder of the shared cache. Returns null on success, otherwise the error. */
-export const downloadLibraries = (
-  folder: string,
-  pom: string,
-  options: readonly string[] = [],
-): Promise<string | null> =>
+/** Copies the dependencies of a POM into a folder of the shared cache. */
+export const downloadLibraries = (folder: string, pom: string, options: readonly string[] = []): Promise<void> =>
   installOnce(folder, async (cwd) => {
     writeFileSync(join(cwd, "pom.xml"), pom);
     const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
     const { code, output } = await maven([goal, `-DoutputDirectory=${cwd}`, ...options], { cwd });
     return code === 0 ? null : output;
-  });
+  }).then(throwIfFailed);
 
 /** After `classpathGoal`. */
 export const dependenciesOf = (folder: string): string => readFileSync(join(folder, "target", "classpath"), "utf8");
@@ -124,8 +119,8 @@ export async function findJdk21(): Promise<Found> {
   const installed = homes.find((home) => versionAt(home) >= 21);
   if (installed !== undefined) return { folder: installed, reason: "" };
   const folder = cachedFolder("openjdk", condaJdk);
-  const problem = await installOnce(folder, async (target) => {
-    if (!isInstalled("micromamba")) return "neither a JDK 21 nor micromamba is installed";
+  if (!existsSync(folder) && !has("micromamba")) return { folder: null, reason: "micromamba" };
+  const problem = await installOnce(folder, (target) => {
     const channel = ["--override-channels", "--channel", "conda-forge"];
     return fetchStep("micromamba", [
       "create",
@@ -137,7 +132,8 @@ export async function findJdk21(): Promise<Found> {
       condaJdk,
     ]);
   });
-  return problem === null ? { folder: join(folder, "jdk"), reason: "" } : { folder: null, reason: problem };
+  throwIfFailed(problem);
+  return { folder: join(folder, "jdk"), reason: "" };
 }
 
 function versionAt(home: string): number {

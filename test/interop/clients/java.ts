@@ -7,6 +7,7 @@ import { pairsClasspath } from "../../../bench/libraries/languages.ts";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
 import { emptyBuildFolder } from "../../support/cache.ts";
+import { Missing, throwIfSkipped } from "../../support/needs.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { type RunResult, root, run } from "../../support/run.ts";
@@ -91,11 +92,14 @@ const rehearse = (command: readonly string[]): Promise<void> =>
 
 const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8");
 
+/** By default, Surefire looks only into classes with certain names. */
+const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
+
 export const javaChecks = {
   "all modules pass their tests": async (endpoint: string) => {
     const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
     // This goal compiles nothing, so other parts can run the classes at the same time.
-    assertTested(await maven(["surefire:test", repositoryOption], { env }));
+    assertTested(await maven([...allTests, "-DexcludedGroups=virtual-threads", repositoryOption], { env }));
   },
   "all modules, the example of a replica, the benchmark and the tests of the guard pass the linters": lint,
   "the example of a replica and the benchmark compile without warnings": async () => {
@@ -133,27 +137,27 @@ async function lint(): Promise<void> {
   stdoutOf(await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd }));
 }
 
-/** Returns the number of skipped tests. */
-function assertTested(result: RunResult): number {
+function assertTested(result: RunResult): void {
   const sums = [...stdoutOf(result).matchAll(/Tests run: (\d+), Failures: 0, Errors: 0, Skipped: (\d+)$/gm)];
   assert.ok(
     sums.some(([, all, skipped]) => Number(all) > Number(skipped)),
     `no test has run\n${result.output}`,
   );
-  return sums.reduce((sum, [, , skipped]) => sum + Number(skipped), 0);
+  const hasSkipped = sums.some(([, , skipped]) => skipped !== "0");
+  throwIfSkipped(hasSkipped, result.output, "Linux", "OpenSSL 3");
 }
 
 async function testVirtualThreads(endpoint: string): Promise<void> {
   const jdk = await findJdk21();
-  if (jdk.folder === null) return console.log(`NOT TESTED: virtual threads in the Java client: ${jdk.reason}`);
+  if (jdk.folder === null) throw new Missing(jdk.reason);
   const args = [
-    "surefire:test",
+    ...allTests,
     "--projects=client",
     "-Dgroups=virtual-threads",
     `-Djvm=${join(jdk.folder, "bin", "java")}`,
     repositoryOption,
   ];
-  assert.equal(assertTested(await maven(args, { env: { LOCKMGR_TEST_ENDPOINT: endpoint } })), 0);
+  assertTested(await maven(args, { env: { LOCKMGR_TEST_ENDPOINT: endpoint } }));
 }
 
 const pages = {

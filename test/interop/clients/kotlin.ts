@@ -73,7 +73,7 @@ async function runExample(endpoint: string): Promise<void> {
 async function fetchCompiler(): Promise<string> {
   const folder = cachedFolder("kotlin", ...artifacts);
   const dependencies = artifacts.map((each) => `<dependency>${coordinatesOf(each)}</dependency>`).join("");
-  assert.equal(await downloadLibraries(folder, pomOf("kotlin", `<dependencies>${dependencies}</dependencies>`)), null);
+  await downloadLibraries(folder, pomOf("kotlin", `<dependencies>${dependencies}</dependencies>`));
   const jars = readdirSync(folder).filter((name) => name.endsWith(".jar"));
   return jars.map((name) => join(folder, name)).join(delimiter);
 }

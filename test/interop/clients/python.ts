@@ -7,6 +7,7 @@ import { delimiter, join } from "node:path";
 import { type Block, blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { type Placed, withExamples } from "../../released/programs/pages.ts";
 import { buildOnce, cachedFolder, emptyBuildFolder } from "../../support/cache.ts";
+import { throwIfSkipped } from "../../support/needs.ts";
 import { at, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -52,8 +53,6 @@ export async function buildPythonDriver(): Promise<Toolchain> {
 }
 
 async function install(): Promise<Toolchain> {
-  const version = await run("python3", ["-c", "import sys; sys.exit(sys.version_info < (3, 11))"]);
-  if (version.code !== 0) return { command: null, reason: "Python 3.11 or later is not installed" };
   const tools = [...requirementsIn(join(folder, "requirements-dev.txt")), ...declared("requires")];
   const developer = await pythonEnvironment("python-developer", tools);
   if (developer.folder === null) return { command: null, reason: developer.reason };
@@ -87,10 +86,21 @@ export const pythonCommand = (program: string, client: string = installed.client
   program,
 ];
 
-async function runTests(file: string, env: RunOptions["env"], python = "python"): Promise<void> {
-  const args = ["-m", "unittest", "discover", "-v", "tests", `${file}.py`];
-  // An exception in a thread or in a keeper does not fail a test.
-  assert.doesNotMatch(await develop(python, args, { PYTHONPATH: installed.client, ...env }), /Traceback/);
+/** The files that need other surroundings than a plain node. Each has a check of its own. */
+const specialTests = ["test_keeper", "test_network", "test_runtimes", "test_testing"];
+
+async function runTests(files: readonly string[], env: RunOptions["env"], python = "python"): Promise<void> {
+  const outputs: string[] = [];
+  for (const file of files) {
+    const args = ["-m", "unittest", "discover", "-v", "tests", `${file}.py`];
+    const output = await develop(python, args, { PYTHONPATH: installed.client, ...env });
+    // An exception in a thread or in a keeper does not fail a test.
+    assert.doesNotMatch(output, /Traceback/);
+    assert.match(output, /^Ran [1-9]/m, `unittest finds no test in ${file}.py`);
+    outputs.push(output);
+  }
+  const skipping = outputs.filter((output) => /^OK \(.*skipped=/m.test(output));
+  throwIfSkipped(skipping.length > 0, skipping.join(""), "Linux", "user namespaces");
 }
 
 export const pythonChecks = {
@@ -108,15 +118,16 @@ export const pythonChecks = {
   "the tests of the package pass": () =>
     withCluster({ size: 1 }, async ({ sites }) => {
       const { grpc, http } = at(sites, 0);
-      for (const file of ["test_client", "test_lifecycle", "test_blocks"]) {
-        await runTests(file, { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
-      }
+      const files = readdirSync(join(folder, "tests"))
+        .flatMap((name) => /^(test_\w+)\.py$/.exec(name)?.[1] ?? [])
+        .filter((file) => !specialTests.includes(file));
+      await runTests(files, { LOCKMGR_ENDPOINTS: grpc, LOCKMGR_HTTP: http });
     }),
-  "the keeper survives its own errors, frees its sockets and limits its work": () => runTests("test_keeper", {}),
+  "the keeper survives its own errors, frees its sockets and limits its work": () => runTests(["test_keeper"], {}),
   "names, proxies and certificate authorities work": (endpoint: string) => {
     const { node, certificate } = protect(temporaryDirectory());
     return withCluster({ size: 1, env: node }, ({ sites }) =>
-      runTests("test_network", {
+      runTests(["test_network"], {
         ...certificate,
         LOCKMGR_ENDPOINTS: endpoint,
         LOCKMGR_TLS_ENDPOINT: at(sites, 0).grpc,
@@ -127,7 +138,7 @@ export const pythonChecks = {
     const tools = requirementsIn(join(folder, "requirements-runtimes.txt"));
     const found = await pythonEnvironment("python-runtimes", [...tools, ...declared("dependencies")]);
     assert.ok(found.folder !== null, found.reason);
-    await runTests("test_runtimes", { LOCKMGR_ENDPOINTS: endpoint }, join(found.folder, "python"));
+    await runTests(["test_runtimes"], { LOCKMGR_ENDPOINTS: endpoint }, join(found.folder, "python"));
   },
   "the node continues the spans of the OpenTelemetry SDK": async (endpoint: string, { spans = [] }: Service) => {
     const env = { PYTHONPATH: installed.client, LOCKMGR_ENDPOINTS: endpoint };
@@ -160,6 +171,7 @@ export const pythonPageChecks = {
     const args = ["-m", "pytest", "-n", "2", "-W", "error", "test_page.py", "test_testing.py", "-rp"];
     const result = await run(join(installed.developerPrograms, "python"), args, { cwd, env, withinMs: 5 * patienceMs });
     assert.match(outputOf(result), /^PASSED test_page\.py/m);
+    throwIfSkipped(/\d+ skipped/.test(result.output), result.output);
   },
 };
 

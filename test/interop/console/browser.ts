@@ -6,14 +6,15 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { chromium as debianChromium, findOrInstall } from "../../support/debian.ts";
+import type { Need } from "../../support/needs.ts";
 import { until } from "../../support/nodes/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
 
 /** Without these, Chromium contacts the servers of its makers. */
 const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update"];
 
-/** The browser, or the reason why this machine has none. */
-export async function launchBrowser(): Promise<Browser | string> {
+/** The browser, or what this machine lacks. */
+export async function launchBrowser(): Promise<Browser | Need> {
   const { folder, reason } = await findOrInstall(debianChromium);
   if (folder === null) return reason;
   return chromium.launch({ executablePath: join(folder, "chromium"), args, timeout: patienceMs });

@@ -4,6 +4,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { Missing } from "../../support/needs.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { root } from "../../support/run.ts";
 import { launchBrowser, untilShown, withTab } from "./browser.ts";
@@ -27,7 +28,7 @@ async function work(call: Call, owner: string, lock: string, holdMs: number): Pr
 }
 
 const browser = await launchBrowser();
-if (typeof browser === "string") throw new Error(browser);
+if (typeof browser === "string") throw new Missing(browser);
 await withCluster({ size: 3 }, async ({ sites }) => {
   const { http } = at(sites, 0);
   const call = callsTo(http);

@@ -1,11 +1,12 @@
 // The nodes, the SDK and the command line under the later versions of Node.js, which come from conda-forge. All
 // connections use TLS to an IP address, which these versions treat differently. Also the SDK under Bun and Deno.
 
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { cachedFolder, installOnce } from "../../support/cache.ts";
-import { fetchStep } from "../../support/fetching.ts";
+import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
+import { has } from "../../support/needs.ts";
 import { at, startCluster } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
@@ -20,7 +21,7 @@ import {
 import { patienceMs } from "../../support/patience.ts";
 import { protect } from "../../support/protection.ts";
 import type { Report } from "../../support/report.ts";
-import { isInstalled, root, run } from "../../support/run.ts";
+import { root, run } from "../../support/run.ts";
 import { despiteStalls } from "../../support/stalls.ts";
 
 const versions = ["22.22.3", "24.16.0", "26.10.0"];
@@ -66,9 +67,9 @@ export async function runNodeVersions(report: Report, word: string): Promise<voi
     if (!version.startsWith(word) && name !== word) return;
     const program = name === "nodejs" ? "node" : name;
     const folder = cachedFolder(name, version);
-    const problem = await installOnce(folder, (target) => install(spec, join(target, program)));
-    if (problem !== null) report.skip(rule, problem);
-    else await report.rule(rule, () => use(join(folder, program, "bin", program)));
+    if (!existsSync(folder) && !has("micromamba")) return report.skip(rule, "micromamba");
+    throwIfFailed(await installOnce(folder, (target) => install(spec, join(target, program))));
+    await report.rule(rule, () => use(join(folder, program, "bin", program)));
   }
   for (const version of versions) {
     const rule = `Node.js ${version}: two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings`;
@@ -80,8 +81,7 @@ export async function runNodeVersions(report: Report, word: string): Promise<voi
   }
 }
 
-async function install(spec: string, prefix: string): Promise<string | null> {
-  if (!isInstalled("micromamba")) return "micromamba is not installed";
+function install(spec: string, prefix: string): Promise<string | null> {
   const channel = ["--override-channels", "--channel", "conda-forge"];
   return fetchStep("micromamba", ["create", "--yes", "--quiet", "--prefix", prefix, ...channel, spec]);
 }

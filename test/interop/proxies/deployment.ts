@@ -7,6 +7,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { credentials, Metadata } from "@grpc/grpc-js";
 import { findOrInstall, haproxy, nginx } from "../../support/debian.ts";
+import type { Need } from "../../support/needs.ts";
 import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { freePort } from "../../support/nodes/ports.ts";
@@ -50,8 +51,8 @@ const programs = [
   },
 ];
 
-/** Returns null, or the reason why this machine has no proxies. */
-export async function withDeployment(use: (deployment: Deployment) => Promise<void>): Promise<string | null> {
+/** Returns null, or the proxy that this machine lacks. */
+export async function withDeployment(use: (deployment: Deployment) => Promise<void>): Promise<Need | null> {
   const installed: ((typeof programs)[number] & { readonly folder: string })[] = [];
   for (const program of programs) {
     const { folder, reason } = await findOrInstall(program.wanted);

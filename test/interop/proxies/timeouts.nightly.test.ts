@@ -17,6 +17,8 @@ import {
   under,
 } from "../../cluster/clients/native-calls.ts";
 import { openSession } from "../../server/transport/api/v1/session-client.ts";
+import { findOrInstall, haproxy, nginx } from "../../support/debian.ts";
+import { skippedWithout } from "../../support/needs.ts";
 import { at } from "../../support/nodes/cluster.ts";
 import { suite } from "../../support/suite.ts";
 import { channelTo, type Deployment, type ReverseProxy, sendHttp, untilEvent, withDeployment } from "./deployment.ts";
@@ -26,28 +28,34 @@ const backupBytesPerMs = 80;
 
 const test = suite("interop/proxies: timeouts");
 
-test("long waits, silent streams and a slow backup outlast the default timeouts of nginx and HAProxy", async () => {
-  const reason = await withDeployment(async (deployment) => {
-    // Both proxies may choose the same node, which makes one backup at a time.
-    let backups = Promise.resolve();
-    await Promise.all(
-      deployment.proxies.map(async (proxy) => {
-        const stub = new LockServiceClient(...channelTo(proxy, deployment));
-        const leased = new LeasedClient(...channelTo(proxy, deployment));
-        backups = backups.then(() => backUpSlowly(stub, deployment));
-        try {
-          await Promise.all([waitLong(stub, proxy, deployment), beatRarely(stub, leased), backups]);
-        } catch (error) {
-          throw new Error(`${proxy.name}: ${(error as Error).stack}`);
-        } finally {
-          stub.close();
-          leased.close();
-        }
-      }),
-    );
-  });
-  assert.equal(reason, null);
-});
+const lack = (await findOrInstall(nginx)).reason || (await findOrInstall(haproxy)).reason;
+const withProxies = skippedWithout(lack, test);
+
+withProxies(
+  "long waits, silent streams and a slow backup outlast the default timeouts of nginx and HAProxy",
+  async () => {
+    const reason = await withDeployment(async (deployment) => {
+      // Both proxies may choose the same node, which makes one backup at a time.
+      let backups = Promise.resolve();
+      await Promise.all(
+        deployment.proxies.map(async (proxy) => {
+          const stub = new LockServiceClient(...channelTo(proxy, deployment));
+          const leased = new LeasedClient(...channelTo(proxy, deployment));
+          backups = backups.then(() => backUpSlowly(stub, deployment));
+          try {
+            await Promise.all([waitLong(stub, proxy, deployment), beatRarely(stub, leased), backups]);
+          } catch (error) {
+            throw new Error(`${proxy.name}: ${(error as Error).stack}`);
+          } finally {
+            stub.close();
+            leased.close();
+          }
+        }),
+      );
+    });
+    assert.equal(reason, null);
+  },
+);
 
 /** A unary call, a session and a stream of events wait for one release. An HTTP request gets its response earlier. */
 async function waitLong(stub: LockServiceClient, proxy: ReverseProxy, deployment: Deployment): Promise<void> {

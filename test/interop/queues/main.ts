@@ -28,8 +28,10 @@ const copyJob = {
 export async function runQueues(report: Report, endpoint: string): Promise<void> {
   const programs = await findOrInstall(redis);
   const celery = await pythonEnvironment("python-celery", ["celery[redis]==5.7.0", "grpcio", "protobuf", "psutil"]);
-  const problem = programs.reason || celery.reason || (await installExamples()) || (await buildPythonDriver()).reason;
-  if (problem || programs.folder === null || celery.folder === null) return report.skip(rule, problem);
+  if (programs.folder === null) return report.skip(rule, programs.reason);
+  if (celery.folder === null) return report.skip(rule, celery.reason);
+  await installExamples();
+  await buildPythonDriver();
   const python = join(celery.folder, "python");
   const server = await startRedis(programs.folder);
   const env = { ...server.env, LOCKMGR_ENDPOINTS: endpoint, PYTHONPATH: sources, PYTHONDONTWRITEBYTECODE: "1" };

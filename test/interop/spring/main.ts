@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 import { type Client, connect } from "../../../src/client/index.ts";
 import { isSince, type Release, releasedFile } from "../../../tools/releases.ts";
 import { cachedFolder, emptyBuildFolder } from "../../support/cache.ts";
+import { throwIfSkipped } from "../../support/needs.ts";
 import { at, type Cluster, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
@@ -41,8 +42,9 @@ const modules = ["shedlock", "spring-integration"];
 const lockName = "hourly report/eu";
 
 export async function runSpring(report: Report): Promise<void> {
-  const reason = (await buildJava()).reason || (await download(older)) || (await download(newer));
+  const { reason } = await buildJava();
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
+  for (const frameworks of [older, newer]) await download(frameworks);
   const olderPath = await compile(older, programs);
   const newerPath = await compile(newer, [...programs, ...modules.flatMap(testsOf)]);
   await withCluster({ size: 3 }, async (cluster) => {
@@ -225,7 +227,7 @@ const pom = readFileSync(join(sources, "pom.xml"), "utf8");
 const librariesOf = ({ boot, shedlock }: Frameworks): string => cachedFolder("spring", boot, shedlock, pom);
 
 /** Returns null on success, otherwise the error. */
-const download = (frameworks: Frameworks): Promise<string | null> =>
+const download = (frameworks: Frameworks): Promise<void> =>
   downloadLibraries(librariesOf(frameworks), pom, [
     `-Dboot.version=${frameworks.boot}`,
     `-Dshedlock.version=${frameworks.shedlock}`,
@@ -258,7 +260,7 @@ async function compile(frameworks: Frameworks, files: readonly string[]): Promis
 }
 
 /** Returns null on success, otherwise the error. */
-export const downloadSpring = (): Promise<string | null> => download(older);
+export const downloadSpring = (): Promise<void> => download(older);
 
 /**
  * Compiles the application of a release with the artifacts of that release, in `folder`. One instance keeps them, and
@@ -311,4 +313,5 @@ async function runJunit(classpath: string, endpoint: string): Promise<void> {
     withinMs: 4 * patienceMs,
   });
   assert.equal(code, 0, output);
+  throwIfSkipped(/[1-9]\d* (tests|containers) (skipped|aborted)/.test(output), output);
 }

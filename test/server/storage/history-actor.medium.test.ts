@@ -227,9 +227,8 @@ test("a file that the system does not open is kept", async () => {
   await history.shows(3, 1);
 });
 
-test("a full disk causes a gap, and the stored records can still be read", async () => {
+needing("namespaces", test)("a full disk causes a gap, and the stored records can still be read", async () => {
   const mounted = await mountSmallDisks(1);
-  if (typeof mounted === "string") return console.log(`\nNOT TESTED without a small disk: ${mounted}`);
   try {
     const [disk] = mounted.disks;
     assert.ok(disk);

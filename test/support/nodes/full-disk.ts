@@ -23,8 +23,8 @@ interface SmallDisks {
 
 const diskBytes = 32 * 1024 * 1024;
 
-/** Mounts a disk for each of `count` nodes. Returns the reason if the system does not allow it. */
-export async function mountSmallDisks(count: number): Promise<SmallDisks | string> {
+/** Mounts a disk for each of `count` nodes. It needs namespaces. */
+export async function mountSmallDisks(count: number): Promise<SmallDisks> {
   const directory = temporaryDirectory();
   const sites = await planSites(count, directory);
   for (const { dataDir } of sites) mkdirSync(dataDir);
@@ -46,7 +46,7 @@ export async function mountSmallDisks(count: number): Promise<SmallDisks | strin
   const problem = await Promise.race([mounted, ended]);
   if (problem !== null) {
     removeDirectory(directory);
-    return problem;
+    throw new Error(`cannot mount a small disk: ${problem}`);
   }
   const root = `/proc/${keeper.pid}/root`;
   return {

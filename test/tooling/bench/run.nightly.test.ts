@@ -4,12 +4,26 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
-import { findPeers } from "../../../bench/systems/peers.ts";
-import { isInstalled } from "../../support/run.ts";
+import { usePrograms } from "../../deploy/tools.ts";
+import { findOrInstall, redis, zookeeper } from "../../support/debian.ts";
+import { type Lack, lacking, needing, skippedWithout } from "../../support/needs.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench");
 const program = fileURLToPath(new URL("../../../bench/main.js", import.meta.url));
+
+async function installPeers(): Promise<Lack> {
+  const lack = lacking("micromamba", "Java");
+  if (lack !== "") return lack;
+  await usePrograms("etcd");
+  for (const wanted of [redis, zookeeper]) {
+    const { folder, reason } = await findOrInstall(wanted);
+    if (folder === null) return reason;
+    process.env.PATH = `${process.env.PATH}:${folder}`;
+  }
+  return "";
+}
+const lackOfPeers = await installPeers();
 
 async function runBench(...options: readonly string[]): Promise<string> {
   const load = ["--clients", "2", "--rounds", "1", "--seconds", "0.2"];
@@ -17,15 +31,13 @@ async function runBench(...options: readonly string[]): Promise<string> {
   return stdout;
 }
 
-test("a run measures every installed system, and reports the others", async () => {
+skippedWithout(lackOfPeers, test)("a run measures every system", async () => {
   const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
   for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+", "grpc-js, unary"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
   for (const name of ["etcd", "Redis", "ZooKeeper"]) {
-    const missing = new RegExp(`${name} is not compared: .*`, "i").exec(output);
-    if (missing !== null) console.log(`\nNOT TESTED: ${missing[0]}`);
-    else assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
+    assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
 });
 
@@ -39,24 +51,18 @@ test("a run with three nodes measures the outage after the leader was killed", a
   );
 });
 
-test("libraries compares every row with the last release, shared threads, and the installed peers", async () => {
+const withAll = skippedWithout(lackOfPeers || lacking("Go", "Python"), test);
+
+withAll("libraries compares every row with the last release, shared threads, and the peers", async () => {
   const libraries = fileURLToPath(new URL("../../../bench/libraries/main.js", import.meta.url));
-  const against = ["release", "shared"];
-  let ratios = 18;
-  for (const [name, rows] of Object.entries({ etcd: 5, zookeeper: 3, redis: 4 })) {
-    const [missing] = findPeers([{ name, program: null }], []).missing;
-    if (missing === undefined) {
-      against.push(name);
-      ratios += rows;
-    } else console.log(`\nNOT TESTED: libraries: ${missing}`);
-  }
+  const rows = { "release,shared": 18, etcd: 5, zookeeper: 3, redis: 4 };
+  const [against, ratios] = [Object.keys(rows), Object.values(rows).reduce((sum, count) => sum + count)];
   const args = [libraries, "--against", against.join(), "--rounds", "1", "--seconds", "0.1", "--warm-up", "0.1"];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, ratios, stdout);
 });
 
-test("crowd counts the clients that the death of the leader disconnects", async () => {
-  if (!isInstalled("go")) return console.log("\nNOT TESTED: crowd: go is not installed");
+needing("Go", test)("crowd counts the clients that the death of the leader disconnects", async () => {
   const crowd = fileURLToPath(new URL("../../../bench/crowd.js", import.meta.url));
   const { stdout } = await promisify(execFile)(process.execPath, [crowd, "--clients", "60", "--rounds", "1"]);
   assert.match(stdout, /^ +60 +\d+ +\d+ +[1-9]\d* +\d/m);

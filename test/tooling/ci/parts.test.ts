@@ -63,4 +63,19 @@ test("a test file that no part runs is found", () => {
   assert.deepEqual(strayTests(parts, withFile("test/cli/new/a.long.test.ts")), []);
 });
 
+test("a test in Python, Go or Java is stray unless it is where the runner of its language looks", () => {
+  const isStray = {
+    "clients/python/tests/test_new.py": false,
+    "clients/python/tests/new_test.py": true,
+    "clients/python/tests/runtimes/test_new.py": true,
+    "packages/wheel/test_new.py": true,
+    "clients/go/guards/new_test.go": false,
+    "examples/fenced-write/new_test.go": true,
+    "clients/java/client/src/test/java/lockmgr/NewTest.java": false,
+    "test/interop/spring/NewTest.java": true,
+  };
+  for (const [path, is] of Object.entries(isStray))
+    assert.deepEqual(strayTests(parts, withFile(path)), is ? [path] : []);
+});
+
 plain.run();

@@ -1,10 +1,12 @@
 // The runner of `.ci/run`, with small parts in a repository of their own.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
+import { allowedByDefault, type Need, skipLine } from "../../../tools/ci/needs.ts";
 import type { Part } from "../../../tools/ci/parts.ts";
 import { type Run, runParts } from "../../../tools/ci/run.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
@@ -32,7 +34,15 @@ function newCheckout(table = [part("a", { tools: ["chromium"] }), part("b"), par
   for (const { name } of table) write(`${name}/script`, "echo 2 passed, 0 failed");
   const run = async (more: Partial<Run> = {}) => {
     const lines: string[] = [];
-    const settings = { root, table, selected: table, usesPasses: true, passesFolder, limitMs: patienceMs };
+    const settings = {
+      root,
+      table,
+      selected: table,
+      usesPasses: true,
+      allowed: allowedByDefault,
+      passesFolder,
+      limitMs: patienceMs,
+    };
     const hasPassed = await runParts({ ...settings, print: (line) => lines.push(line), ...more });
     const ran = lines.flatMap((line) => /^\[(\w+)\] \$ /.exec(line)?.[1] ?? []).sort();
     const output = lines.join("\n");
@@ -75,12 +85,22 @@ test("another version of a tool runs the parts that use it", async () => {
   }
 });
 
+const skipping = (needs: readonly string[], count = needs.length): string =>
+  [
+    ...needs.map((need) => `echo '${skipLine(need as Need, "a rule")}'`),
+    `echo 1 passed, 0 failed, ${count} skipped`,
+  ].join("; ");
+
 const unproven: Readonly<Record<string, readonly [script: string, last: string]>> = {
   "has failed": ["echo 1 passed, 1 failed", "1 passed, 1 failed"],
   "has ended with an error": ["echo 1 passed, 0 failed; exit 3", "1 passed, 1 failed"],
   "has run no test": ["echo 0 passed, 0 failed", "0 passed, 1 failed"],
-  "has skipped a test": ["echo 1 passed, 0 failed, 1 skipped", "1 passed, 0 failed, 1 skipped"],
-  "has left something untested": ["echo NOT TESTED: a download failed; echo 1 passed, 0 failed", "1 passed, 0 failed"],
+  "has skipped a test without a name": ["echo 1 passed, 0 failed, 1 skipped", "1 passed, 1 failed, 1 skipped"],
+  "has skipped a test for an unknown need": [skipping(["luck"]), "1 passed, 1 failed, 1 skipped"],
+  "has counted a skipped test as passed": [skipping(["advisories"], 0), "1 passed, 1 failed"],
+  "has hidden a skip behind an allowed one": [skipping(["advisories"], 2), "1 passed, 1 failed, 2 skipped"],
+  "has skipped a test that it must not": [skipping(["java"]), "1 passed, 1 failed, 1 skipped"],
+  "has skipped tests that it may": [skipping(["advisories", "container-engine"]), "1 passed, 0 failed, 2 skipped"],
   "was edited while it ran": ["touch a/edit; echo 1 passed, 0 failed", "1 passed, 0 failed"],
 };
 
@@ -94,6 +114,24 @@ for (const [what, [script, expected]] of Object.entries(unproven)) {
     assert.deepEqual((await run()).ran, ["a"]);
   });
 }
+
+test("a skip fails with its need, the remedy and the option, until each need is allowed", async () => {
+  const { write, run } = newCheckout([part("a")]);
+  write("a/script", skipping(["redis-server", "root", "redis-server"]));
+  const { last, summary } = await run({ allowed: ["root"] });
+  assert.equal(last, "1 passed, 1 failed, 3 skipped");
+  assert.match(summary, /redis-server is missing\n.*apt-get install .*\n.*--allow-missing redis-server$/m);
+  assert.equal((await run({ allowed: ["root", "redis-server"] })).hasPassed, true);
+});
+
+test("an unknown need in --allow-missing is an error", () => {
+  const main = fileURLToPath(new URL("../../../tools/ci/main.js", import.meta.url));
+  const listWith = (needs: string) => spawnSync(process.execPath, [main, "--list", "--allow-missing", needs]);
+  assert.equal(listWith("java,root").status, 0);
+  const { status, stderr } = listWith("java,rot");
+  assert.equal(status, 64);
+  assert.match(String(stderr), /^unknown need: rot \(expected .*root/);
+});
 
 test("a failure cancels an earlier pass with the same inputs", async () => {
   const { write, run } = newCheckout([part("a")]);

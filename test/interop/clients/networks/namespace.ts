@@ -6,6 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { findOrInstall, iproute, tinyproxy } from "../../../support/debian.ts";
+import { has, type Need } from "../../../support/needs.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import type { Report } from "../../../support/report.ts";
@@ -31,7 +32,8 @@ const etc = {
 const main = fileURLToPath(new URL("main.js", import.meta.url));
 
 export async function runInNamespace(report: Report, drivers: Plan["drivers"], word: string): Promise<void> {
-  const skip = (reason: string) => report.skip("the rules for proxies, names and authorities in all clients", reason);
+  const skip = (reason: Need) => report.skip("the rules for proxies, names and authorities in all clients", reason);
+  if (!has("namespaces")) return skip("namespaces");
   const ip = await findOrInstall(iproute);
   if (ip.folder === null) return skip(ip.reason);
   const proxy = await findOrInstall(tinyproxy);
@@ -50,8 +52,6 @@ export async function runInNamespace(report: Report, drivers: Plan["drivers"], w
   ].join(" && ");
   const asRoot = process.getuid?.() === 0 ? [] : ["--map-root-user"];
   const unshare = [...asRoot, "--net", "--mount", "--propagation", "private", "sh", "-c", script, "sh"];
-  const trial = await run("unshare", [...unshare, "true"], { cwd });
-  if (trial.code !== 0) return skip(`this machine does not permit the namespaces: ${trial.output}`);
   const plan: Plan = {
     drivers,
     word,

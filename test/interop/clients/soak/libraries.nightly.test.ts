@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
+import { lacking, Missing, skippedWithout } from "../../../support/needs.ts";
 import { at, type Cluster, others, until, withLogsOnFailure } from "../../../support/nodes/cluster.ts";
 import { faults } from "../../../support/nodes/faults.ts";
 import { type Linked, startLinked } from "../../../support/nodes/links.ts";
@@ -149,7 +150,7 @@ async function run(world: World, ending: AbortController): Promise<void> {
   const entered = record.holds.filter(({ entryToken }) => entryToken !== undefined);
   const produced = record.holds.filter(({ token }) => taken.some(({ takenFrom }) => takenFrom === token));
   console.log(`${record.calls.length} calls, ${record.holds.length} grants, ${taken.length} hand-overs`);
-  if (outages.length > 0) console.log(`NOT TESTED: losses after these outages: ${JSON.stringify(outages)}`);
+  if (outages.length > 0) console.log(`these outages excuse losses: ${JSON.stringify(outages)}`);
   assert.deepEqual(violationsOf(record), {});
   for (const member of members) {
     const hasLost = record.holds.some(({ lock, lostAt }) => lock === ownLockOf(member) && lostAt !== undefined);
@@ -165,14 +166,16 @@ async function buildDrivers(): Promise<Map<string, readonly string[]>> {
   const commands = new Map<string, readonly string[]>();
   for (const [name, { driver, variant }] of Object.entries(languages)) {
     const { command, reason } = await driver();
-    if (command === null) console.log(`\nNOT TESTED: the ${name} client: ${reason}`);
-    else commands.set(name, command);
-    if (command !== null && variant !== undefined) commands.set(`${name}-${variant}`, [...command, variant]);
+    if (command === null) throw new Missing(reason);
+    commands.set(name, command);
+    if (variant !== undefined) commands.set(`${name}-${variant}`, [...command, variant]);
   }
   return commands;
 }
 
-test("all libraries keep their promises under kills, pauses, cuts, transfers and slow responses", async () => {
+const withAll = skippedWithout(lacking("Go", "Java", "Python"), test);
+
+withAll("all libraries keep their promises under kills, pauses, cuts, transfers and slow responses", async () => {
   const commands = await buildDrivers();
   const linked = await startLinked({ size: 3 });
   const proxies = await Promise.all(linked.cluster.sites.map(({ grpc }) => startProxy(Number(grpc.split(":").at(-1)))));

@@ -1,5 +1,4 @@
 import { createServer } from "node:http";
-import { networkInterfaces } from "node:os";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { RaftMessage } from "../../../../src/actors/core/messages.ts";
@@ -7,6 +6,7 @@ import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../..
 import type { Settings } from "../../../../src/config/settings.ts";
 import { exitCodes, StartError } from "../../../../src/host/io-actor.ts";
 import { defaultTimeouts } from "../../../../src/transport/peers/stream.ts";
+import { needing } from "../../../support/needs.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { forwardedRequest } from "../../actors/gateway/builders.ts";
 import { appendRequest, entries } from "../../actors/raft/build.ts";
@@ -282,9 +282,7 @@ test("a node logs that the program at the address of a peer is not a node", asyn
   server.close();
 });
 
-test("nodes connect over IPv6", async () => {
-  const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"));
-  if (!hasIpv6) return console.log("NOT TESTED: this machine has no IPv6");
+needing("IPv6", test)("nodes connect over IPv6", async () => {
   const b = await start(settings("b", { other: await freePort(), regionAddress: { host: "::1", port: 0 } }));
   const peer = { regionId: regionId("default"), nodeId: nodeId("b"), host: "::1", port: b.port };
   const a = await start(settings("a", { other: 0, peers: [peer] }));
