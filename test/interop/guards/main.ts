@@ -18,8 +18,7 @@ export async function runGuards(report: Report, endpoint: string, word: string):
   const all = Object.keys(libraries) as Language[];
   const languages = all.filter((language) => word === "" || language === word);
   if (languages.length === 0) throw new Error(`unknown language ${word}; use one of ${all.join(", ")}`);
-  const problem = await installExamples();
-  if (problem !== null) return report.skip("the guards work with real stores", problem);
+  await installExamples();
   const hasTypeScript = languages.includes("typescript");
   const withNode = (env: Environment) => ({ ...env, LOCKMGR_ENDPOINTS: endpoint });
 

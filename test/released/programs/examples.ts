@@ -1,7 +1,6 @@
 // The examples, the recipes and the tutorial of a release are programs for that release. They run unchanged with today's
-// libraries and node, against real stores and queues. It is a part of the nightly tier, so a missing tool is a failure.
+// libraries and node, against real stores and queues.
 
-import assert from "node:assert/strict";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildRelease, isSince, type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
@@ -16,6 +15,7 @@ import { builds, type Language } from "../../interop/guards/postgres/languages.t
 import { contained, type Example, fencedWrites } from "../../interop/guards/postgres/main.ts";
 import { withDatabase } from "../../interop/guards/postgres/suite.ts";
 import { findOrInstall, redis } from "../../support/debian.ts";
+import { has, Missing } from "../../support/needs.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
@@ -70,7 +70,7 @@ const withoutStores: Group = async (report, folder, endpoint) => {
   for (const language of ["python", "go", "java"] as const) {
     await report.rule(`${language}: ${replicaRule}`, async () => {
       const { command, reason } = await languages[language].driver();
-      assert.ok(command !== null, reason);
+      if (command === null) throw new Missing(reason);
       await checkReplica(await commands[language](), endpoint);
     });
   }
@@ -78,6 +78,7 @@ const withoutStores: Group = async (report, folder, endpoint) => {
 
 const withPostgres: Group = (report, folder, endpoint) =>
   withDatabase(report, async (database) => {
+    if (!has("Go")) throw new Missing("go");
     const notes = join(folder, "fenced-write");
     const sqlOf = (file: string) => readFileSync(join(notes, file), "utf8");
     // The triggers of the release take the place of today's, and reject a note that is written without a fence.
@@ -89,7 +90,7 @@ const withPostgres: Group = (report, folder, endpoint) =>
     const examples: Example[] = [];
     for (const language of Object.keys(builds) as Language[]) {
       const build = await builds[language]();
-      if (typeof build === "string") assert.fail(build);
+      if (typeof build === "string") throw new Missing(build);
       examples.push({ language, command: await build.example(notes) });
     }
     const env = { ...database.env, LOCKMGR_ENDPOINTS: endpoint };
@@ -99,14 +100,16 @@ const withPostgres: Group = (report, folder, endpoint) =>
 
 const withRedis: Group = async (report, folder, endpoint) => {
   const programs = await findOrInstall(redis);
-  const server = await startRedis(programs.folder ?? assert.fail(programs.reason));
+  if (programs.folder === null) throw new Missing(programs.reason);
+  const server = await startRedis(programs.folder);
   const env = { ...server.env, LOCKMGR_ENDPOINTS: endpoint };
   await Promise.all([storeExample(report, "redis", env, folder), uniqueJobs(report, folder, env)]).finally(server.stop);
 };
 
 const withS3: Group = async (report, folder, endpoint) => {
   const { command, reason } = await installS3Server();
-  const server = await startS3(command?.[0] ?? assert.fail(reason));
+  if (command === null) throw new Missing(reason);
+  const server = await startS3(at(command, 0));
   await storeExample(report, "s3", { ...server.env, LOCKMGR_ENDPOINTS: endpoint }, folder);
   await server.stop();
 };

@@ -12,6 +12,7 @@ import { Driver } from "../../interop/guards/postgres/driver.ts";
 import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
 import { expect } from "../../interop/guards/postgres/scene.ts";
 import { type Database, withDatabase } from "../../interop/guards/postgres/suite.ts";
+import type { Need } from "../../support/needs.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
 import { installExamples } from "../../support/toolchains.ts";
@@ -27,8 +28,7 @@ const drivers: Readonly<Record<Language, { readonly file: string; readonly libra
 };
 
 export async function runReleasedGuards(report: Report, languages: readonly Language[]): Promise<void> {
-  const problem = await installExamples();
-  if (problem !== null) return report.skip("the programs of the releases work with today's guards", problem);
+  await installExamples();
   await withDatabase(report, async (database) => {
     await database.observer.query("CREATE TABLE words (id serial, resource text, word text)");
     for (const release of testedReleases.filter((name) => isSince("c571f2e0", name))) {
@@ -42,8 +42,8 @@ export async function runReleasedGuards(report: Report, languages: readonly Lang
   });
 }
 
-/** Returns a reason if this machine lacks a tool. */
-async function driverOf(release: Release, language: Language): Promise<readonly string[] | string> {
+/** Returns the need if this machine lacks the language. */
+async function driverOf(release: Release, language: Language): Promise<readonly string[] | Need> {
   const build = await builds[language]();
   if (typeof build === "string") return build;
   const path = `test/interop/guards/postgres/${language}/${drivers[language].file}`;

@@ -53,10 +53,10 @@ async function runClients(report: Report, chosen: (keyof typeof programsIn)[]): 
   const installed: typeof chosen = [];
   for (const language of chosen) {
     const { command, reason } = await languages[language].driver();
-    const problem = command === null ? reason : language === "java" ? await downloadSpring() : null;
-    if (problem === null) installed.push(language);
-    else report.skip(`the programs of the releases in ${language}`, problem);
+    if (command === null) report.skip(`the programs of the releases in ${language}`, reason);
+    else installed.push(language);
   }
+  if (installed.includes("java")) await downloadSpring();
   for (const release of testedReleases) {
     const folder = await buildRelease(release);
     const runAll = async (today: Cluster, old: Cluster) => {

@@ -7,6 +7,7 @@ import { connect } from "../../../src/client/index.ts";
 import { patient } from "../../interop/clients/scenario.ts";
 import { type Environment, load } from "../../interop/guards/packages.ts";
 import { start } from "../../interop/guards/recipes.ts";
+import { Missing } from "../../support/needs.ts";
 import { until } from "../../support/nodes/cluster.ts";
 import type { Report } from "../../support/report.ts";
 import { root } from "../../support/run.ts";
@@ -28,7 +29,8 @@ export async function uniqueJobs(report: Report, folder: string, env: Environmen
   await report.rule(`bullmq: ${rule}`, () => check("bullmq", [process.execPath, join(programs, "reports.mjs")], env));
   await report.rule(`celery: ${rule}`, async () => {
     const celery = await pythonEnvironment("python-celery", celeryPackages);
-    const python = join(celery.folder ?? assert.fail(celery.reason), "python");
+    if (celery.folder === null) throw new Missing(celery.reason);
+    const python = join(celery.folder, "python");
     const client = { PYTHONPATH: join(root, "clients/python/src"), PYTHONDONTWRITEBYTECODE: "1" };
     await check("celery", [python, join(programs, "reports.py")], { ...env, ...client });
   });

@@ -5,13 +5,13 @@ import { cpSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { transform } from "esbuild";
 import { cachedFolder, installOnce } from "../../../support/cache.ts";
-import { fetchStep } from "../../../support/fetching.ts";
+import { fetchStep, throwIfFailed } from "../../../support/fetching.ts";
+import { has, type Need, throwIfSkipped } from "../../../support/needs.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
-import { patienceMs } from "../../../support/patience.ts";
 import type { Report } from "../../../support/report.ts";
-import { isInstalled, root, run } from "../../../support/run.ts";
+import { root, run } from "../../../support/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../../support/toolchains.ts";
-import { go } from "../../clients/go.ts";
+import { go, goTest } from "../../clients/go.ts";
 import { buildJava, dependenciesOf, javac, maven, quickStart } from "../../clients/java-build.ts";
 import { languages as clients } from "../../clients/languages.ts";
 import { develop, mypyCache } from "../../clients/python.ts";
@@ -73,8 +73,8 @@ function saved(name: string, text: string): string {
   return file;
 }
 
-/** Each returns a reason if this machine lacks a tool. */
-export const builds: Readonly<Record<Language, () => Promise<Build | string>>> = {
+/** Each returns the need if this machine lacks the language. */
+export const builds: Readonly<Record<Language, () => Promise<Build | Need>>> = {
   typescript: async () => {
     const program = join(root, "dist/test/interop/guards/postgres/typescript/driver.js");
     const driverIn = (checkout: string) => [
@@ -117,6 +117,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
           const pytest = ["-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", tests];
           const { code, output } = await run("env", [...pythonIn(root), ...pytest], { env });
           equal(code, 0, output);
+          throwIfSkipped(/\d+ skipped/.test(output), output);
         });
         const rule = "python: ruff and mypy find nothing in the tests and the example of the guard";
         const tools = await clients.python.driver();
@@ -135,11 +136,10 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
     };
   },
   go: async () => {
-    if (!isInstalled("go")) return "go is not installed";
+    if (!has("Go")) return "go";
     const cwd = folderOf("go");
     for (const folder of [cwd, noteFolder]) {
-      const problem = await fetchStep("go", ["mod", "download"], { cwd: folder });
-      if (problem !== null) return problem;
+      throwIfFailed(await fetchStep("go", ["mod", "download"], { cwd: folder }));
     }
     const build = async (folder: string, ...args: readonly string[]) => {
       const program = join(temporaryDirectory(), "program");
@@ -155,7 +155,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
       example: (notes) => build(notes),
       check: async (report, { env }) => {
         await report.rule("go: the guard handles panics, contexts, open rows, pools and bad arguments", async () => {
-          await go("test", ["-count=1", "-vet=off", `-timeout=${patienceMs}ms`, "."], { cwd, env });
+          await goTest(["./..."], { cwd, env });
         });
         await report.rule("go: gofmt and go vet find nothing in the tests and the example of the guard", async () => {
           equal((await run("gofmt", ["-d", cwd, noteFolder])).output, "");
@@ -176,7 +176,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | string>>> =
       }
       return null;
     });
-    if (problem !== null) return problem;
+    throwIfFailed(problem);
     const [client, classes, cwd] = [join(folder, "client"), temporaryDirectory(), folderOf("java")];
     const path = [classes, join(client, "target", "classes"), dependenciesOf(client), `${jdbc}/*`].join(delimiter);
     const sources = [join(cwd, "GuardDriver.java"), join(cwd, "LibraryRules.java"), join(noteFolder, "Note.java")];

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Missing } from "../../../support/needs.ts";
 import { at } from "../../../support/nodes/cluster.ts";
 import type { Report } from "../../../support/report.ts";
 import { postgresUrl } from "../packages.ts";
@@ -56,7 +57,10 @@ export interface Example {
 
 /** Reports a rejection, so that the work beside it still ends before its servers stop. */
 export const contained = (report: Report, what: string, work: Promise<void>): Promise<void> =>
-  work.catch((error: Error) => report.fail(`${what} runs completely`, error.stack ?? error.message));
+  work.catch((error: Error) => {
+    if (error instanceof Missing) report.skip(`${what} runs completely`, error.need);
+    else report.fail(`${what} runs completely`, error.stack ?? error.message);
+  });
 
 async function playAll(report: Report, language: Language, player: Player): Promise<void> {
   for (const script of scripts.filter((each) => player.librariesFor(each).length > 0)) {

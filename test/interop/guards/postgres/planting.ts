@@ -19,8 +19,7 @@ export async function runGuardBugs(report: Report, word: string): Promise<void> 
     .map((language) => ({ language, own: bugs[language].filter((bug) => nameOf(language, bug).includes(word)) }))
     .filter(({ own }) => own.length > 0);
   if (chosen.length === 0) throw new Error(`no planted bug contains "${word}"`);
-  const problem = await installExamples();
-  if (problem !== null) return report.skip("the bugs in the guards are found", problem);
+  await installExamples();
   await withDatabase(report, async (database) => {
     // Through PgBouncer, a bug could leave a setting on a connection that the next script gets.
     const direct = { ...database, routes: database.routes.filter(({ name }) => name === "direct") };
