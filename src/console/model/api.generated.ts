@@ -896,6 +896,15 @@ export interface components {
       /** @description How it ended. */
       readonly how: components["schemas"]["Ending"];
     };
+    /**
+     * @description A hold that only passes locks on.
+     *
+     * - `unspecified`: Unknown.
+     * - `detaching`: The grant of the producer, which has ended because it was detached.
+     * - `queued`: The detached grant, which waits for the holder of its ticket.
+     * @enum {string}
+     */
+    readonly HandOverStep: "unspecified" | "detaching" | "queued";
     /** @description The health of all members, from the reports that they send each other every five seconds. */
     readonly Health: {
       /** @description Empty only if every member has reported, and none has a problem. */
@@ -984,11 +993,17 @@ export interface components {
       readonly reason: string;
       /**
        * Format: int64
-       * @description The exit code of `lockmgr run`; absent if none was recorded.
+       * @description This and the next three fields are the RunResult of the release. At most one is present: none if there was no result.
        */
       readonly exit_code?: number;
       /** @description Instead of an exit code: the signal that has ended the command, such as "SIGKILL". */
       readonly signal?: string;
+      /** @description Present, and true, if the function of a program has returned. */
+      readonly returned?: boolean;
+      /** @description The type of the error that it has thrown. */
+      readonly error_type?: string;
+      /** @description Present if the hold is a step of a hand-over, and so no run. The hold of the worker that takes over is a run. */
+      readonly hand_over?: components["schemas"]["HandOverStep"];
     };
     /** @description When a node had a leader. A period in which all members were absent is an outage. */
     readonly HistoryPresence: {
@@ -1116,6 +1131,8 @@ export interface components {
       readonly principal?: string;
       /** @description Present, and true, if the holder leads an election. */
       readonly election?: boolean;
+      /** @description Present, and true, if the grant is detached, and waits for the holder of its ticket. */
+      readonly detached?: boolean;
     };
     /** @description A leader. */
     readonly Leader: {
@@ -1725,6 +1742,8 @@ export interface components {
       readonly request_id?: string | null;
       /** @description On a session: the holder itself asks for this release, so the stream needs no event after the response. */
       readonly without_event?: boolean | null;
+      /** @description How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the other locks of the grant. The release does not depend on it; see `result_recorded`. */
+      readonly result?: components["schemas"]["RunResult"] | null;
     };
     /** @description The locks have been released. */
     readonly ReleaseResponse: {
@@ -1732,6 +1751,8 @@ export interface components {
       readonly how: components["schemas"]["Ending"];
       /** @description Present, and true, if another request had released the grant. A late retry may count as another request. */
       readonly already_released?: boolean;
+      /** @description Present, and true, if the release has ended the grant with its `result`. A cluster below level 7 drops a result. */
+      readonly result_recorded?: boolean;
     };
     /** @description Releases the locks of a ticket. */
     readonly ReleaseTicketRequest: {
@@ -1768,6 +1789,11 @@ export interface components {
       readonly term?: number;
       /** @description Only on a session: the leader, as in Welcome. */
       readonly leader_id?: string;
+      /**
+       * Format: int64
+       * @description Only on a session: the level, as in Welcome.
+       */
+      readonly level?: number;
     };
     /** @description Ends the leadership. */
     readonly ResignRequest: {
@@ -1793,6 +1819,20 @@ export interface components {
        * @description The number of locks that it held.
        */
       readonly locks: number;
+    };
+    /** @description How the work under a lock has ended. */
+    readonly RunResult: {
+      /**
+       * Format: int64
+       * @description The exit code of a command, 0 to 255. Only 0 is a success.
+       */
+      readonly exit_code?: number;
+      /** @description The signal that has ended a command, such as "SIGKILL". */
+      readonly signal?: string;
+      /** @description Always true. The function of a program has returned, which is a success. */
+      readonly returned?: boolean;
+      /** @description The type of the error that such a function has thrown, without its message: 1 to 128 bytes of UTF-8. */
+      readonly error_type?: string;
     };
     /** @description Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent before its response arrives. */
     readonly SetLeaseTtlRequest: {
@@ -3961,6 +4001,8 @@ export interface operations {
         page_size?: number;
         /** @description The `next_page_token` of the previous page, from the same node; empty for the first page. */
         page_token?: string;
+        /** @description Only holds whose recorded result is a failure. Nodes up to 0.4.0 ignore this field. */
+        only_failed?: boolean;
       };
     };
     responses: {

@@ -386,7 +386,9 @@ type RenewLeaseResponse struct {
 	// Only on a session: the term of Raft, as in Welcome.
 	Term *uint64 `protobuf:"varint,3,opt,name=term,proto3,oneof" json:"term,omitempty"`
 	// Only on a session: the leader, as in Welcome.
-	LeaderId      *string `protobuf:"bytes,4,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
+	LeaderId *string `protobuf:"bytes,4,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
+	// Only on a session: the level, as in Welcome.
+	Level         *uint32 `protobuf:"varint,5,opt,name=level,proto3,oneof" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +449,13 @@ func (x *RenewLeaseResponse) GetLeaderId() string {
 		return *x.LeaderId
 	}
 	return ""
+}
+
+func (x *RenewLeaseResponse) GetLevel() uint32 {
+	if x != nil && x.Level != nil {
+		return *x.Level
+	}
+	return 0
 }
 
 // Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent
@@ -1418,7 +1427,10 @@ type ReleaseRequest struct {
 	// If it is empty, the token alone identifies the grant.
 	Lock string `protobuf:"bytes,4,opt,name=lock,proto3" json:"lock,omitempty"`
 	// On a session: the holder itself asks for this release, so the stream needs no event after the response.
-	WithoutEvent  *bool `protobuf:"varint,5,opt,name=without_event,json=withoutEvent,proto3,oneof" json:"without_event,omitempty"`
+	WithoutEvent *bool `protobuf:"varint,5,opt,name=without_event,json=withoutEvent,proto3,oneof" json:"without_event,omitempty"`
+	// How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the
+	// other locks of the grant. The release does not depend on it; see `result_recorded`.
+	Result        *RunResult `protobuf:"bytes,6,opt,name=result,proto3,oneof" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1488,6 +1500,134 @@ func (x *ReleaseRequest) GetWithoutEvent() bool {
 	return false
 }
 
+func (x *ReleaseRequest) GetResult() *RunResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+// How the work under a lock has ended.
+type RunResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Exactly one is set.
+	//
+	// Types that are valid to be assigned to Outcome:
+	//
+	//	*RunResult_ExitCode
+	//	*RunResult_Signal
+	//	*RunResult_Returned
+	//	*RunResult_ErrorType
+	Outcome       isRunResult_Outcome `protobuf_oneof:"outcome"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunResult) Reset() {
+	*x = RunResult{}
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunResult) ProtoMessage() {}
+
+func (x *RunResult) ProtoReflect() protoreflect.Message {
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunResult.ProtoReflect.Descriptor instead.
+func (*RunResult) Descriptor() ([]byte, []int) {
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *RunResult) GetOutcome() isRunResult_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
+func (x *RunResult) GetExitCode() uint32 {
+	if x != nil {
+		if x, ok := x.Outcome.(*RunResult_ExitCode); ok {
+			return x.ExitCode
+		}
+	}
+	return 0
+}
+
+func (x *RunResult) GetSignal() string {
+	if x != nil {
+		if x, ok := x.Outcome.(*RunResult_Signal); ok {
+			return x.Signal
+		}
+	}
+	return ""
+}
+
+func (x *RunResult) GetReturned() bool {
+	if x != nil {
+		if x, ok := x.Outcome.(*RunResult_Returned); ok {
+			return x.Returned
+		}
+	}
+	return false
+}
+
+func (x *RunResult) GetErrorType() string {
+	if x != nil {
+		if x, ok := x.Outcome.(*RunResult_ErrorType); ok {
+			return x.ErrorType
+		}
+	}
+	return ""
+}
+
+type isRunResult_Outcome interface {
+	isRunResult_Outcome()
+}
+
+type RunResult_ExitCode struct {
+	// The exit code of a command, 0 to 255. Only 0 is a success.
+	ExitCode uint32 `protobuf:"varint,1,opt,name=exit_code,json=exitCode,proto3,oneof"`
+}
+
+type RunResult_Signal struct {
+	// The signal that has ended a command, such as "SIGKILL".
+	Signal string `protobuf:"bytes,2,opt,name=signal,proto3,oneof"`
+}
+
+type RunResult_Returned struct {
+	// Always true. The function of a program has returned, which is a success.
+	Returned bool `protobuf:"varint,3,opt,name=returned,proto3,oneof"`
+}
+
+type RunResult_ErrorType struct {
+	// The type of the error that such a function has thrown, without its message: 1 to 128 bytes of UTF-8.
+	ErrorType string `protobuf:"bytes,4,opt,name=error_type,json=errorType,proto3,oneof"`
+}
+
+func (*RunResult_ExitCode) isRunResult_Outcome() {}
+
+func (*RunResult_Signal) isRunResult_Outcome() {}
+
+func (*RunResult_Returned) isRunResult_Outcome() {}
+
+func (*RunResult_ErrorType) isRunResult_Outcome() {}
+
 // The locks have been released.
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1495,13 +1635,15 @@ type ReleaseResponse struct {
 	How Ending `protobuf:"varint,1,opt,name=how,proto3,enum=lockmgr.v1.Ending" json:"how,omitempty"`
 	// Present, and true, if another request had released the grant. A late retry may count as another request.
 	AlreadyReleased *bool `protobuf:"varint,2,opt,name=already_released,json=alreadyReleased,proto3,oneof" json:"already_released,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Present, and true, if the release has ended the grant with its `result`. A cluster below level 7 drops a result.
+	ResultRecorded *bool `protobuf:"varint,3,opt,name=result_recorded,json=resultRecorded,proto3,oneof" json:"result_recorded,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1655,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[18]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1668,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{18}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseResponse) GetHow() Ending {
@@ -1539,6 +1681,13 @@ func (x *ReleaseResponse) GetHow() Ending {
 func (x *ReleaseResponse) GetAlreadyReleased() bool {
 	if x != nil && x.AlreadyReleased != nil {
 		return *x.AlreadyReleased
+	}
+	return false
+}
+
+func (x *ReleaseResponse) GetResultRecorded() bool {
+	if x != nil && x.ResultRecorded != nil {
+		return *x.ResultRecorded
 	}
 	return false
 }
@@ -1562,7 +1711,7 @@ type DetachRequest struct {
 
 func (x *DetachRequest) Reset() {
 	*x = DetachRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1723,7 @@ func (x *DetachRequest) String() string {
 func (*DetachRequest) ProtoMessage() {}
 
 func (x *DetachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[19]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1736,7 @@ func (x *DetachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
 func (*DetachRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{19}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DetachRequest) GetLeaseId() uint64 {
@@ -1636,7 +1785,7 @@ type DetachResponse struct {
 
 func (x *DetachResponse) Reset() {
 	*x = DetachResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1797,7 @@ func (x *DetachResponse) String() string {
 func (*DetachResponse) ProtoMessage() {}
 
 func (x *DetachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[20]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1810,7 @@ func (x *DetachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
 func (*DetachResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{20}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DetachResponse) GetTicket() string {
@@ -1703,7 +1852,7 @@ type TakeOverRequest struct {
 
 func (x *TakeOverRequest) Reset() {
 	*x = TakeOverRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +1864,7 @@ func (x *TakeOverRequest) String() string {
 func (*TakeOverRequest) ProtoMessage() {}
 
 func (x *TakeOverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[21]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +1877,7 @@ func (x *TakeOverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeOverRequest.ProtoReflect.Descriptor instead.
 func (*TakeOverRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{21}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TakeOverRequest) GetDemands() []*Demand {
@@ -1843,7 +1992,7 @@ type ReleaseTicketRequest struct {
 
 func (x *ReleaseTicketRequest) Reset() {
 	*x = ReleaseTicketRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +2004,7 @@ func (x *ReleaseTicketRequest) String() string {
 func (*ReleaseTicketRequest) ProtoMessage() {}
 
 func (x *ReleaseTicketRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[22]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +2017,7 @@ func (x *ReleaseTicketRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseTicketRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseTicketRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{22}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseTicketRequest) GetTicket() string {
@@ -1894,7 +2043,7 @@ type ReleaseTicketResponse struct {
 
 func (x *ReleaseTicketResponse) Reset() {
 	*x = ReleaseTicketResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2055,7 @@ func (x *ReleaseTicketResponse) String() string {
 func (*ReleaseTicketResponse) ProtoMessage() {}
 
 func (x *ReleaseTicketResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[23]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2068,7 @@ func (x *ReleaseTicketResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseTicketResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseTicketResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{23}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
 }
 
 // Cancels a request.
@@ -1945,7 +2094,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2106,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[24]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2119,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{24}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelRequest) GetRequestId() string {
@@ -2066,7 +2215,7 @@ type CancelResponse struct {
 
 func (x *CancelResponse) Reset() {
 	*x = CancelResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2227,7 @@ func (x *CancelResponse) String() string {
 func (*CancelResponse) ProtoMessage() {}
 
 func (x *CancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[25]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2240,7 @@ func (x *CancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelResponse.ProtoReflect.Descriptor instead.
 func (*CancelResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{25}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelResponse) GetToken() uint64 {
@@ -2114,7 +2263,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2275,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[26]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2288,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{26}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VerifyRequest) GetLock() string {
@@ -2169,7 +2318,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2330,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[27]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2343,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{27}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VerifyResponse) GetCurrent() bool {
@@ -2222,7 +2371,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2383,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[28]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2396,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{28}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckRequest) GetLock() string {
@@ -2268,7 +2417,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2429,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[29]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2442,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{29}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CheckResponse) GetLock() *Lock {
@@ -2326,7 +2475,7 @@ type ListLocksRequest struct {
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2487,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[30]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2500,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{30}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListLocksRequest) GetPrefix() string {
@@ -2416,7 +2565,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2577,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[31]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2590,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{31}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListLocksResponse) GetLocks() []*Lock {
@@ -2473,7 +2622,7 @@ type ListWaitersRequest struct {
 
 func (x *ListWaitersRequest) Reset() {
 	*x = ListWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2634,7 @@ func (x *ListWaitersRequest) String() string {
 func (*ListWaitersRequest) ProtoMessage() {}
 
 func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[32]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2647,7 @@ func (x *ListWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{32}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListWaitersRequest) GetLock() string {
@@ -2537,7 +2686,7 @@ type ListWaitersResponse struct {
 
 func (x *ListWaitersResponse) Reset() {
 	*x = ListWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2698,7 @@ func (x *ListWaitersResponse) String() string {
 func (*ListWaitersResponse) ProtoMessage() {}
 
 func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[33]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2711,7 @@ func (x *ListWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{33}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListWaitersResponse) GetWaiters() []*Waiter {
@@ -2611,7 +2760,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2772,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[34]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2785,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{34}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WatchRequest) GetWhat() isWatchRequest_What {
@@ -2734,7 +2883,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2895,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[35]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2908,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{35}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchResponse) GetEvents() []*Event {
@@ -2795,7 +2944,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2956,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[36]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2969,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{36}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProclaimRequest) GetLock() string {
@@ -2867,7 +3016,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +3028,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[37]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3041,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{37}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
 }
 
 // Asks the holders to release a lock.
@@ -2916,7 +3065,7 @@ type AskYieldRequest struct {
 
 func (x *AskYieldRequest) Reset() {
 	*x = AskYieldRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +3077,7 @@ func (x *AskYieldRequest) String() string {
 func (*AskYieldRequest) ProtoMessage() {}
 
 func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[38]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +3090,7 @@ func (x *AskYieldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldRequest.ProtoReflect.Descriptor instead.
 func (*AskYieldRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{38}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AskYieldRequest) GetLock() string {
@@ -2997,7 +3146,7 @@ type AskYieldResponse struct {
 
 func (x *AskYieldResponse) Reset() {
 	*x = AskYieldResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3158,7 @@ func (x *AskYieldResponse) String() string {
 func (*AskYieldResponse) ProtoMessage() {}
 
 func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[39]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3171,7 @@ func (x *AskYieldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskYieldResponse.ProtoReflect.Descriptor instead.
 func (*AskYieldResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{39}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AskYieldResponse) GetTokens() []uint64 {
@@ -3049,7 +3198,7 @@ type ForceReleaseRequest struct {
 
 func (x *ForceReleaseRequest) Reset() {
 	*x = ForceReleaseRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3061,7 +3210,7 @@ func (x *ForceReleaseRequest) String() string {
 func (*ForceReleaseRequest) ProtoMessage() {}
 
 func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[40]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3074,7 +3223,7 @@ func (x *ForceReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ForceReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{40}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ForceReleaseRequest) GetLock() string {
@@ -3116,7 +3265,7 @@ type ForceReleaseResponse struct {
 
 func (x *ForceReleaseResponse) Reset() {
 	*x = ForceReleaseResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3277,7 @@ func (x *ForceReleaseResponse) String() string {
 func (*ForceReleaseResponse) ProtoMessage() {}
 
 func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[41]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3290,7 @@ func (x *ForceReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ForceReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{41}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ForceReleaseResponse) GetTokens() []uint64 {
@@ -3167,7 +3316,7 @@ type GetWaitGraphRequest struct {
 
 func (x *GetWaitGraphRequest) Reset() {
 	*x = GetWaitGraphRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3328,7 @@ func (x *GetWaitGraphRequest) String() string {
 func (*GetWaitGraphRequest) ProtoMessage() {}
 
 func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[42]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3341,7 @@ func (x *GetWaitGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{42}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetWaitGraphRequest) GetLimit() uint32 {
@@ -3231,7 +3380,7 @@ type GetWaitGraphResponse struct {
 
 func (x *GetWaitGraphResponse) Reset() {
 	*x = GetWaitGraphResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3243,7 +3392,7 @@ func (x *GetWaitGraphResponse) String() string {
 func (*GetWaitGraphResponse) ProtoMessage() {}
 
 func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[43]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3256,7 +3405,7 @@ func (x *GetWaitGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWaitGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetWaitGraphResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{43}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetWaitGraphResponse) GetWaits() []*Wait {
@@ -3296,7 +3445,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3457,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[44]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3470,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{44}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListQueuesRequest) GetPrefix() string {
@@ -3360,7 +3509,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3521,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[45]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3534,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{45}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*Queue {
@@ -3424,7 +3573,7 @@ type ListLeaseWaitersRequest struct {
 
 func (x *ListLeaseWaitersRequest) Reset() {
 	*x = ListLeaseWaitersRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3585,7 @@ func (x *ListLeaseWaitersRequest) String() string {
 func (*ListLeaseWaitersRequest) ProtoMessage() {}
 
 func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[46]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3598,7 @@ func (x *ListLeaseWaitersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersRequest.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{46}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListLeaseWaitersRequest) GetLeaseId() uint64 {
@@ -3488,7 +3637,7 @@ type ListLeaseWaitersResponse struct {
 
 func (x *ListLeaseWaitersResponse) Reset() {
 	*x = ListLeaseWaitersResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3649,7 @@ func (x *ListLeaseWaitersResponse) String() string {
 func (*ListLeaseWaitersResponse) ProtoMessage() {}
 
 func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[47]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3662,7 @@ func (x *ListLeaseWaitersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeaseWaitersResponse.ProtoReflect.Descriptor instead.
 func (*ListLeaseWaitersResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{47}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListLeaseWaitersResponse) GetWaiters() []*Waiter {
@@ -3546,7 +3695,7 @@ type ListDeadlocksRequest struct {
 
 func (x *ListDeadlocksRequest) Reset() {
 	*x = ListDeadlocksRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3707,7 @@ func (x *ListDeadlocksRequest) String() string {
 func (*ListDeadlocksRequest) ProtoMessage() {}
 
 func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[48]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3720,7 @@ func (x *ListDeadlocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{48}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
 }
 
 // The last requests that were rejected because of a deadlock.
@@ -3585,7 +3734,7 @@ type ListDeadlocksResponse struct {
 
 func (x *ListDeadlocksResponse) Reset() {
 	*x = ListDeadlocksResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3746,7 @@ func (x *ListDeadlocksResponse) String() string {
 func (*ListDeadlocksResponse) ProtoMessage() {}
 
 func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[49]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3759,7 @@ func (x *ListDeadlocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadlocksResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadlocksResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{49}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListDeadlocksResponse) GetEvents() []*Event {
@@ -3629,7 +3778,7 @@ type BackUpRequest struct {
 
 func (x *BackUpRequest) Reset() {
 	*x = BackUpRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3641,7 +3790,7 @@ func (x *BackUpRequest) String() string {
 func (*BackUpRequest) ProtoMessage() {}
 
 func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[50]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3654,7 +3803,7 @@ func (x *BackUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpRequest.ProtoReflect.Descriptor instead.
 func (*BackUpRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{50}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
 }
 
 // The next bytes of the backup.
@@ -3668,7 +3817,7 @@ type BackUpResponse struct {
 
 func (x *BackUpResponse) Reset() {
 	*x = BackUpResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3680,7 +3829,7 @@ func (x *BackUpResponse) String() string {
 func (*BackUpResponse) ProtoMessage() {}
 
 func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[51]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3693,7 +3842,7 @@ func (x *BackUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackUpResponse.ProtoReflect.Descriptor instead.
 func (*BackUpResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{51}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BackUpResponse) GetContent() []byte {
@@ -3716,7 +3865,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +3877,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[52]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +3890,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{52}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SessionRequest) GetMessages() []*ClientMessage {
@@ -3795,7 +3944,7 @@ type ClientMessage struct {
 
 func (x *ClientMessage) Reset() {
 	*x = ClientMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +3956,7 @@ func (x *ClientMessage) String() string {
 func (*ClientMessage) ProtoMessage() {}
 
 func (x *ClientMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[53]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +3969,7 @@ func (x *ClientMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientMessage.ProtoReflect.Descriptor instead.
 func (*ClientMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{53}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ClientMessage) GetId() uint64 {
@@ -4290,7 +4439,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4302,7 +4451,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[54]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4315,7 +4464,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{54}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Hello) GetLeaseId() uint64 {
@@ -4371,7 +4520,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4532,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[55]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4545,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{55}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SessionResponse) GetMessages() []*ServerMessage {
@@ -4447,7 +4596,7 @@ type ServerMessage struct {
 
 func (x *ServerMessage) Reset() {
 	*x = ServerMessage{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4608,7 @@ func (x *ServerMessage) String() string {
 func (*ServerMessage) ProtoMessage() {}
 
 func (x *ServerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[56]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4621,7 @@ func (x *ServerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerMessage.ProtoReflect.Descriptor instead.
 func (*ServerMessage) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{56}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ServerMessage) GetId() uint64 {
@@ -4911,13 +5060,15 @@ type Welcome struct {
 	LeaderId *string `protobuf:"bytes,6,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
 	// The largest SessionRequest that this node accepts, in bytes. If it is absent, the limit is at least 1024.
 	RequestBytesMax *uint32 `protobuf:"varint,7,opt,name=request_bytes_max,json=requestBytesMax,proto3,oneof" json:"request_bytes_max,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The level of the cluster's formats, as this node knows it. If it is absent, the level is at most 6.
+	Level         *uint32 `protobuf:"varint,8,opt,name=level,proto3,oneof" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +5080,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[57]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +5093,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{57}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Welcome) GetLease() *OpenLeaseResponse {
@@ -4994,6 +5145,13 @@ func (x *Welcome) GetRequestBytesMax() uint32 {
 	return 0
 }
 
+func (x *Welcome) GetLevel() uint32 {
+	if x != nil && x.Level != nil {
+		return *x.Level
+	}
+	return 0
+}
+
 // The state of a waiting request.
 type Queued struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5007,7 +5165,7 @@ type Queued struct {
 
 func (x *Queued) Reset() {
 	*x = Queued{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5019,7 +5177,7 @@ func (x *Queued) String() string {
 func (*Queued) ProtoMessage() {}
 
 func (x *Queued) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[58]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5190,7 @@ func (x *Queued) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queued.ProtoReflect.Descriptor instead.
 func (*Queued) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{58}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Queued) GetPosition() uint32 {
@@ -5064,7 +5222,7 @@ type CallError struct {
 
 func (x *CallError) Reset() {
 	*x = CallError{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5076,7 +5234,7 @@ func (x *CallError) String() string {
 func (*CallError) ProtoMessage() {}
 
 func (x *CallError) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[59]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5089,7 +5247,7 @@ func (x *CallError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallError.ProtoReflect.Descriptor instead.
 func (*CallError) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{59}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CallError) GetCode() uint32 {
@@ -5122,7 +5280,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +5292,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[60]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +5305,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{60}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{61}
 }
 
 // The response to a Ping.
@@ -5159,7 +5317,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5171,7 +5329,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_lockmgr_v1_lock_proto_msgTypes[61]
+	mi := &file_lockmgr_v1_lock_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5184,7 +5342,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{61}
+	return file_lockmgr_v1_lock_proto_rawDescGZIP(), []int{62}
 }
 
 var File_lockmgr_v1_lock_proto protoreflect.FileDescriptor
@@ -5204,15 +5362,17 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x03 \x01(\x03R\busableMs\".\n" +
 	"\x11RenewLeaseRequest\x12\x19\n" +
-	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"\x9a\x01\n" +
+	"\blease_id\x18\x01 \x01(\x04R\aleaseId\"\xbf\x01\n" +
 	"\x12RenewLeaseResponse\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\x1b\n" +
 	"\tusable_ms\x18\x02 \x01(\x03R\busableMs\x12\x17\n" +
 	"\x04term\x18\x03 \x01(\x04H\x00R\x04term\x88\x01\x01\x12 \n" +
-	"\tleader_id\x18\x04 \x01(\tH\x01R\bleaderId\x88\x01\x01B\a\n" +
+	"\tleader_id\x18\x04 \x01(\tH\x01R\bleaderId\x88\x01\x01\x12\x19\n" +
+	"\x05level\x18\x05 \x01(\rH\x02R\x05level\x88\x01\x01B\a\n" +
 	"\x05_termB\f\n" +
 	"\n" +
-	"_leader_id\"e\n" +
+	"_leader_idB\b\n" +
+	"\x06_level\"e\n" +
 	"\x12SetLeaseTtlRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1d\n" +
@@ -5285,19 +5445,30 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\n" +
 	"GrantEnded\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12$\n" +
-	"\x03how\x18\x02 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\"\xb0\x01\n" +
+	"\x03how\x18\x02 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\"\xef\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x12\n" +
 	"\x04lock\x18\x04 \x01(\tR\x04lock\x12(\n" +
-	"\rwithout_event\x18\x05 \x01(\bH\x00R\fwithoutEvent\x88\x01\x01B\x10\n" +
-	"\x0e_without_event\"|\n" +
+	"\rwithout_event\x18\x05 \x01(\bH\x00R\fwithoutEvent\x88\x01\x01\x122\n" +
+	"\x06result\x18\x06 \x01(\v2\x15.lockmgr.v1.RunResultH\x01R\x06result\x88\x01\x01B\x10\n" +
+	"\x0e_without_eventB\t\n" +
+	"\a_result\"\x8e\x01\n" +
+	"\tRunResult\x12\x1d\n" +
+	"\texit_code\x18\x01 \x01(\rH\x00R\bexitCode\x12\x18\n" +
+	"\x06signal\x18\x02 \x01(\tH\x00R\x06signal\x12\x1c\n" +
+	"\breturned\x18\x03 \x01(\bH\x00R\breturned\x12\x1f\n" +
+	"\n" +
+	"error_type\x18\x04 \x01(\tH\x00R\terrorTypeB\t\n" +
+	"\aoutcome\"\xbe\x01\n" +
 	"\x0fReleaseResponse\x12$\n" +
 	"\x03how\x18\x01 \x01(\x0e2\x12.lockmgr.v1.EndingR\x03how\x12.\n" +
-	"\x10already_released\x18\x02 \x01(\bH\x00R\x0falreadyReleased\x88\x01\x01B\x13\n" +
-	"\x11_already_released\"\x8a\x01\n" +
+	"\x10already_released\x18\x02 \x01(\bH\x00R\x0falreadyReleased\x88\x01\x01\x12,\n" +
+	"\x0fresult_recorded\x18\x03 \x01(\bH\x01R\x0eresultRecorded\x88\x01\x01B\x13\n" +
+	"\x11_already_releasedB\x12\n" +
+	"\x10_result_recorded\"\x8a\x01\n" +
 	"\rDetachRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1d\n" +
@@ -5528,7 +5699,7 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\rlease_ttl_set\x18\x18 \x01(\v2\x1f.lockmgr.v1.SetLeaseTtlResponseH\x00R\vleaseTtlSet\x128\n" +
 	"\bdetached\x18\x19 \x01(\v2\x1a.lockmgr.v1.DetachResponseH\x00R\bdetached\x12L\n" +
 	"\x0fticket_released\x18\x1a \x01(\v2!.lockmgr.v1.ReleaseTicketResponseH\x00R\x0eticketReleasedB\t\n" +
-	"\amessage\"\xc2\x02\n" +
+	"\amessage\"\xe7\x02\n" +
 	"\aWelcome\x123\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1d.lockmgr.v1.OpenLeaseResponseR\x05lease\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -5537,12 +5708,14 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"clusterUid\x88\x01\x01\x12\x17\n" +
 	"\x04term\x18\x05 \x01(\x04H\x01R\x04term\x88\x01\x01\x12 \n" +
 	"\tleader_id\x18\x06 \x01(\tH\x02R\bleaderId\x88\x01\x01\x12/\n" +
-	"\x11request_bytes_max\x18\a \x01(\rH\x03R\x0frequestBytesMax\x88\x01\x01B\x0e\n" +
+	"\x11request_bytes_max\x18\a \x01(\rH\x03R\x0frequestBytesMax\x88\x01\x01\x12\x19\n" +
+	"\x05level\x18\b \x01(\rH\x04R\x05level\x88\x01\x01B\x0e\n" +
 	"\f_cluster_uidB\a\n" +
 	"\x05_termB\f\n" +
 	"\n" +
 	"_leader_idB\x14\n" +
-	"\x12_request_bytes_max\"V\n" +
+	"\x12_request_bytes_maxB\b\n" +
+	"\x06_level\"V\n" +
 	"\x06Queued\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\rR\bposition\x120\n" +
 	"\bobstacle\x18\x02 \x01(\v2\x14.lockmgr.v1.ObstacleR\bobstacle\"Q\n" +
@@ -5610,7 +5783,7 @@ func file_lockmgr_v1_lock_proto_rawDescGZIP() []byte {
 }
 
 var file_lockmgr_v1_lock_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_lockmgr_v1_lock_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(LeaseOrder)(0),                  // 0: lockmgr.v1.LeaseOrder
 	(WaitEnd)(0),                     // 1: lockmgr.v1.WaitEnd
@@ -5633,190 +5806,192 @@ var file_lockmgr_v1_lock_proto_goTypes = []any{
 	(*Deadlock)(nil),                 // 18: lockmgr.v1.Deadlock
 	(*GrantEnded)(nil),               // 19: lockmgr.v1.GrantEnded
 	(*ReleaseRequest)(nil),           // 20: lockmgr.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),          // 21: lockmgr.v1.ReleaseResponse
-	(*DetachRequest)(nil),            // 22: lockmgr.v1.DetachRequest
-	(*DetachResponse)(nil),           // 23: lockmgr.v1.DetachResponse
-	(*TakeOverRequest)(nil),          // 24: lockmgr.v1.TakeOverRequest
-	(*ReleaseTicketRequest)(nil),     // 25: lockmgr.v1.ReleaseTicketRequest
-	(*ReleaseTicketResponse)(nil),    // 26: lockmgr.v1.ReleaseTicketResponse
-	(*CancelRequest)(nil),            // 27: lockmgr.v1.CancelRequest
-	(*CancelResponse)(nil),           // 28: lockmgr.v1.CancelResponse
-	(*VerifyRequest)(nil),            // 29: lockmgr.v1.VerifyRequest
-	(*VerifyResponse)(nil),           // 30: lockmgr.v1.VerifyResponse
-	(*CheckRequest)(nil),             // 31: lockmgr.v1.CheckRequest
-	(*CheckResponse)(nil),            // 32: lockmgr.v1.CheckResponse
-	(*ListLocksRequest)(nil),         // 33: lockmgr.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),        // 34: lockmgr.v1.ListLocksResponse
-	(*ListWaitersRequest)(nil),       // 35: lockmgr.v1.ListWaitersRequest
-	(*ListWaitersResponse)(nil),      // 36: lockmgr.v1.ListWaitersResponse
-	(*WatchRequest)(nil),             // 37: lockmgr.v1.WatchRequest
-	(*WatchResponse)(nil),            // 38: lockmgr.v1.WatchResponse
-	(*ProclaimRequest)(nil),          // 39: lockmgr.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),         // 40: lockmgr.v1.ProclaimResponse
-	(*AskYieldRequest)(nil),          // 41: lockmgr.v1.AskYieldRequest
-	(*AskYieldResponse)(nil),         // 42: lockmgr.v1.AskYieldResponse
-	(*ForceReleaseRequest)(nil),      // 43: lockmgr.v1.ForceReleaseRequest
-	(*ForceReleaseResponse)(nil),     // 44: lockmgr.v1.ForceReleaseResponse
-	(*GetWaitGraphRequest)(nil),      // 45: lockmgr.v1.GetWaitGraphRequest
-	(*GetWaitGraphResponse)(nil),     // 46: lockmgr.v1.GetWaitGraphResponse
-	(*ListQueuesRequest)(nil),        // 47: lockmgr.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),       // 48: lockmgr.v1.ListQueuesResponse
-	(*ListLeaseWaitersRequest)(nil),  // 49: lockmgr.v1.ListLeaseWaitersRequest
-	(*ListLeaseWaitersResponse)(nil), // 50: lockmgr.v1.ListLeaseWaitersResponse
-	(*ListDeadlocksRequest)(nil),     // 51: lockmgr.v1.ListDeadlocksRequest
-	(*ListDeadlocksResponse)(nil),    // 52: lockmgr.v1.ListDeadlocksResponse
-	(*BackUpRequest)(nil),            // 53: lockmgr.v1.BackUpRequest
-	(*BackUpResponse)(nil),           // 54: lockmgr.v1.BackUpResponse
-	(*SessionRequest)(nil),           // 55: lockmgr.v1.SessionRequest
-	(*ClientMessage)(nil),            // 56: lockmgr.v1.ClientMessage
-	(*Hello)(nil),                    // 57: lockmgr.v1.Hello
-	(*SessionResponse)(nil),          // 58: lockmgr.v1.SessionResponse
-	(*ServerMessage)(nil),            // 59: lockmgr.v1.ServerMessage
-	(*Welcome)(nil),                  // 60: lockmgr.v1.Welcome
-	(*Queued)(nil),                   // 61: lockmgr.v1.Queued
-	(*CallError)(nil),                // 62: lockmgr.v1.CallError
-	(*Ping)(nil),                     // 63: lockmgr.v1.Ping
-	(*Pong)(nil),                     // 64: lockmgr.v1.Pong
-	(*Lease)(nil),                    // 65: lockmgr.v1.Lease
-	(*Demand)(nil),                   // 66: lockmgr.v1.Demand
-	(*Grant)(nil),                    // 67: lockmgr.v1.Grant
-	(*Obstacle)(nil),                 // 68: lockmgr.v1.Obstacle
-	(*Wait)(nil),                     // 69: lockmgr.v1.Wait
-	(Ending)(0),                      // 70: lockmgr.v1.Ending
-	(*Holder)(nil),                   // 71: lockmgr.v1.Holder
-	(*Lock)(nil),                     // 72: lockmgr.v1.Lock
-	(*Waiter)(nil),                   // 73: lockmgr.v1.Waiter
-	(*Event)(nil),                    // 74: lockmgr.v1.Event
-	(*Queue)(nil),                    // 75: lockmgr.v1.Queue
+	(*RunResult)(nil),                // 21: lockmgr.v1.RunResult
+	(*ReleaseResponse)(nil),          // 22: lockmgr.v1.ReleaseResponse
+	(*DetachRequest)(nil),            // 23: lockmgr.v1.DetachRequest
+	(*DetachResponse)(nil),           // 24: lockmgr.v1.DetachResponse
+	(*TakeOverRequest)(nil),          // 25: lockmgr.v1.TakeOverRequest
+	(*ReleaseTicketRequest)(nil),     // 26: lockmgr.v1.ReleaseTicketRequest
+	(*ReleaseTicketResponse)(nil),    // 27: lockmgr.v1.ReleaseTicketResponse
+	(*CancelRequest)(nil),            // 28: lockmgr.v1.CancelRequest
+	(*CancelResponse)(nil),           // 29: lockmgr.v1.CancelResponse
+	(*VerifyRequest)(nil),            // 30: lockmgr.v1.VerifyRequest
+	(*VerifyResponse)(nil),           // 31: lockmgr.v1.VerifyResponse
+	(*CheckRequest)(nil),             // 32: lockmgr.v1.CheckRequest
+	(*CheckResponse)(nil),            // 33: lockmgr.v1.CheckResponse
+	(*ListLocksRequest)(nil),         // 34: lockmgr.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),        // 35: lockmgr.v1.ListLocksResponse
+	(*ListWaitersRequest)(nil),       // 36: lockmgr.v1.ListWaitersRequest
+	(*ListWaitersResponse)(nil),      // 37: lockmgr.v1.ListWaitersResponse
+	(*WatchRequest)(nil),             // 38: lockmgr.v1.WatchRequest
+	(*WatchResponse)(nil),            // 39: lockmgr.v1.WatchResponse
+	(*ProclaimRequest)(nil),          // 40: lockmgr.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),         // 41: lockmgr.v1.ProclaimResponse
+	(*AskYieldRequest)(nil),          // 42: lockmgr.v1.AskYieldRequest
+	(*AskYieldResponse)(nil),         // 43: lockmgr.v1.AskYieldResponse
+	(*ForceReleaseRequest)(nil),      // 44: lockmgr.v1.ForceReleaseRequest
+	(*ForceReleaseResponse)(nil),     // 45: lockmgr.v1.ForceReleaseResponse
+	(*GetWaitGraphRequest)(nil),      // 46: lockmgr.v1.GetWaitGraphRequest
+	(*GetWaitGraphResponse)(nil),     // 47: lockmgr.v1.GetWaitGraphResponse
+	(*ListQueuesRequest)(nil),        // 48: lockmgr.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),       // 49: lockmgr.v1.ListQueuesResponse
+	(*ListLeaseWaitersRequest)(nil),  // 50: lockmgr.v1.ListLeaseWaitersRequest
+	(*ListLeaseWaitersResponse)(nil), // 51: lockmgr.v1.ListLeaseWaitersResponse
+	(*ListDeadlocksRequest)(nil),     // 52: lockmgr.v1.ListDeadlocksRequest
+	(*ListDeadlocksResponse)(nil),    // 53: lockmgr.v1.ListDeadlocksResponse
+	(*BackUpRequest)(nil),            // 54: lockmgr.v1.BackUpRequest
+	(*BackUpResponse)(nil),           // 55: lockmgr.v1.BackUpResponse
+	(*SessionRequest)(nil),           // 56: lockmgr.v1.SessionRequest
+	(*ClientMessage)(nil),            // 57: lockmgr.v1.ClientMessage
+	(*Hello)(nil),                    // 58: lockmgr.v1.Hello
+	(*SessionResponse)(nil),          // 59: lockmgr.v1.SessionResponse
+	(*ServerMessage)(nil),            // 60: lockmgr.v1.ServerMessage
+	(*Welcome)(nil),                  // 61: lockmgr.v1.Welcome
+	(*Queued)(nil),                   // 62: lockmgr.v1.Queued
+	(*CallError)(nil),                // 63: lockmgr.v1.CallError
+	(*Ping)(nil),                     // 64: lockmgr.v1.Ping
+	(*Pong)(nil),                     // 65: lockmgr.v1.Pong
+	(*Lease)(nil),                    // 66: lockmgr.v1.Lease
+	(*Demand)(nil),                   // 67: lockmgr.v1.Demand
+	(*Grant)(nil),                    // 68: lockmgr.v1.Grant
+	(*Obstacle)(nil),                 // 69: lockmgr.v1.Obstacle
+	(*Wait)(nil),                     // 70: lockmgr.v1.Wait
+	(Ending)(0),                      // 71: lockmgr.v1.Ending
+	(*Holder)(nil),                   // 72: lockmgr.v1.Holder
+	(*Lock)(nil),                     // 73: lockmgr.v1.Lock
+	(*Waiter)(nil),                   // 74: lockmgr.v1.Waiter
+	(*Event)(nil),                    // 75: lockmgr.v1.Event
+	(*Queue)(nil),                    // 76: lockmgr.v1.Queue
 }
 var file_lockmgr_v1_lock_proto_depIdxs = []int32{
 	0,   // 0: lockmgr.v1.ListLeasesRequest.order:type_name -> lockmgr.v1.LeaseOrder
-	65,  // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
-	66,  // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
+	66,  // 1: lockmgr.v1.ListLeasesResponse.leases:type_name -> lockmgr.v1.Lease
+	67,  // 2: lockmgr.v1.AcquireRequest.demands:type_name -> lockmgr.v1.Demand
 	14,  // 3: lockmgr.v1.AcquireRequest.within:type_name -> lockmgr.v1.Enclosing
 	15,  // 4: lockmgr.v1.Enclosing.parties:type_name -> lockmgr.v1.PartyId
-	67,  // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
-	68,  // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
+	68,  // 5: lockmgr.v1.AcquireResponse.granted:type_name -> lockmgr.v1.Grant
+	69,  // 6: lockmgr.v1.AcquireResponse.held:type_name -> lockmgr.v1.Obstacle
 	17,  // 7: lockmgr.v1.AcquireResponse.wait_ended:type_name -> lockmgr.v1.WaitEnded
 	18,  // 8: lockmgr.v1.AcquireResponse.deadlock:type_name -> lockmgr.v1.Deadlock
 	19,  // 9: lockmgr.v1.AcquireResponse.grant_ended:type_name -> lockmgr.v1.GrantEnded
 	1,   // 10: lockmgr.v1.WaitEnded.reason:type_name -> lockmgr.v1.WaitEnd
-	69,  // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
-	70,  // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
-	70,  // 13: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
-	66,  // 14: lockmgr.v1.TakeOverRequest.demands:type_name -> lockmgr.v1.Demand
-	71,  // 15: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
-	72,  // 16: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
-	72,  // 17: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
-	73,  // 18: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	74,  // 19: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
-	69,  // 20: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
-	2,   // 21: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
-	75,  // 22: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
-	73,  // 23: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
-	74,  // 24: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
-	56,  // 25: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
-	57,  // 26: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
-	5,   // 27: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
-	13,  // 28: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
-	20,  // 29: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
-	27,  // 30: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
-	29,  // 31: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
-	31,  // 32: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
-	33,  // 33: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
-	35,  // 34: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
-	11,  // 35: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
-	37,  // 36: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
-	39,  // 37: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
-	41,  // 38: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
-	43,  // 39: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
-	45,  // 40: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
-	9,   // 41: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	63,  // 42: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
-	64,  // 43: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
-	3,   // 44: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
-	49,  // 45: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
-	7,   // 46: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
-	9,   // 47: lockmgr.v1.ClientMessage.revoke_unused_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
-	22,  // 48: lockmgr.v1.ClientMessage.detach:type_name -> lockmgr.v1.DetachRequest
-	24,  // 49: lockmgr.v1.ClientMessage.take_over:type_name -> lockmgr.v1.TakeOverRequest
-	25,  // 50: lockmgr.v1.ClientMessage.release_ticket:type_name -> lockmgr.v1.ReleaseTicketRequest
-	3,   // 51: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
-	59,  // 52: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
-	60,  // 53: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
-	6,   // 54: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
-	61,  // 55: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
-	16,  // 56: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
-	21,  // 57: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
-	28,  // 58: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
-	30,  // 59: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
-	32,  // 60: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
-	34,  // 61: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
-	36,  // 62: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
-	12,  // 63: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
-	38,  // 64: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
-	40,  // 65: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
-	42,  // 66: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
-	44,  // 67: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
-	46,  // 68: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
-	10,  // 69: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
-	63,  // 70: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
-	64,  // 71: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
-	62,  // 72: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
-	4,   // 73: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
-	50,  // 74: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
-	8,   // 75: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
-	23,  // 76: lockmgr.v1.ServerMessage.detached:type_name -> lockmgr.v1.DetachResponse
-	26,  // 77: lockmgr.v1.ServerMessage.ticket_released:type_name -> lockmgr.v1.ReleaseTicketResponse
-	4,   // 78: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
-	68,  // 79: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
-	3,   // 80: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
-	5,   // 81: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
-	9,   // 82: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
-	11,  // 83: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
-	13,  // 84: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
-	20,  // 85: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
-	27,  // 86: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
-	29,  // 87: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
-	31,  // 88: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
-	33,  // 89: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
-	35,  // 90: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
-	37,  // 91: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
-	39,  // 92: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
-	41,  // 93: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
-	43,  // 94: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
-	45,  // 95: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
-	47,  // 96: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
-	49,  // 97: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
-	51,  // 98: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
-	53,  // 99: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
-	55,  // 100: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
-	4,   // 101: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
-	6,   // 102: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
-	10,  // 103: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
-	12,  // 104: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
-	16,  // 105: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
-	21,  // 106: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
-	28,  // 107: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
-	30,  // 108: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
-	32,  // 109: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
-	34,  // 110: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
-	36,  // 111: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
-	38,  // 112: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
-	40,  // 113: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
-	42,  // 114: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
-	44,  // 115: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
-	46,  // 116: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
-	48,  // 117: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
-	50,  // 118: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
-	52,  // 119: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
-	54,  // 120: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
-	58,  // 121: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
-	101, // [101:122] is the sub-list for method output_type
-	80,  // [80:101] is the sub-list for method input_type
-	80,  // [80:80] is the sub-list for extension type_name
-	80,  // [80:80] is the sub-list for extension extendee
-	0,   // [0:80] is the sub-list for field type_name
+	70,  // 11: lockmgr.v1.Deadlock.cycle:type_name -> lockmgr.v1.Wait
+	71,  // 12: lockmgr.v1.GrantEnded.how:type_name -> lockmgr.v1.Ending
+	21,  // 13: lockmgr.v1.ReleaseRequest.result:type_name -> lockmgr.v1.RunResult
+	71,  // 14: lockmgr.v1.ReleaseResponse.how:type_name -> lockmgr.v1.Ending
+	67,  // 15: lockmgr.v1.TakeOverRequest.demands:type_name -> lockmgr.v1.Demand
+	72,  // 16: lockmgr.v1.VerifyResponse.holder:type_name -> lockmgr.v1.Holder
+	73,  // 17: lockmgr.v1.CheckResponse.lock:type_name -> lockmgr.v1.Lock
+	73,  // 18: lockmgr.v1.ListLocksResponse.locks:type_name -> lockmgr.v1.Lock
+	74,  // 19: lockmgr.v1.ListWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	75,  // 20: lockmgr.v1.WatchResponse.events:type_name -> lockmgr.v1.Event
+	70,  // 21: lockmgr.v1.GetWaitGraphResponse.waits:type_name -> lockmgr.v1.Wait
+	2,   // 22: lockmgr.v1.ListQueuesRequest.order:type_name -> lockmgr.v1.QueueOrder
+	76,  // 23: lockmgr.v1.ListQueuesResponse.queues:type_name -> lockmgr.v1.Queue
+	74,  // 24: lockmgr.v1.ListLeaseWaitersResponse.waiters:type_name -> lockmgr.v1.Waiter
+	75,  // 25: lockmgr.v1.ListDeadlocksResponse.events:type_name -> lockmgr.v1.Event
+	57,  // 26: lockmgr.v1.SessionRequest.messages:type_name -> lockmgr.v1.ClientMessage
+	58,  // 27: lockmgr.v1.ClientMessage.hello:type_name -> lockmgr.v1.Hello
+	5,   // 28: lockmgr.v1.ClientMessage.renew:type_name -> lockmgr.v1.RenewLeaseRequest
+	13,  // 29: lockmgr.v1.ClientMessage.acquire:type_name -> lockmgr.v1.AcquireRequest
+	20,  // 30: lockmgr.v1.ClientMessage.release:type_name -> lockmgr.v1.ReleaseRequest
+	28,  // 31: lockmgr.v1.ClientMessage.cancel:type_name -> lockmgr.v1.CancelRequest
+	30,  // 32: lockmgr.v1.ClientMessage.verify:type_name -> lockmgr.v1.VerifyRequest
+	32,  // 33: lockmgr.v1.ClientMessage.check:type_name -> lockmgr.v1.CheckRequest
+	34,  // 34: lockmgr.v1.ClientMessage.list_locks:type_name -> lockmgr.v1.ListLocksRequest
+	36,  // 35: lockmgr.v1.ClientMessage.list_waiters:type_name -> lockmgr.v1.ListWaitersRequest
+	11,  // 36: lockmgr.v1.ClientMessage.list_leases:type_name -> lockmgr.v1.ListLeasesRequest
+	38,  // 37: lockmgr.v1.ClientMessage.watch:type_name -> lockmgr.v1.WatchRequest
+	40,  // 38: lockmgr.v1.ClientMessage.proclaim:type_name -> lockmgr.v1.ProclaimRequest
+	42,  // 39: lockmgr.v1.ClientMessage.ask_yield:type_name -> lockmgr.v1.AskYieldRequest
+	44,  // 40: lockmgr.v1.ClientMessage.force_release:type_name -> lockmgr.v1.ForceReleaseRequest
+	46,  // 41: lockmgr.v1.ClientMessage.get_wait_graph:type_name -> lockmgr.v1.GetWaitGraphRequest
+	9,   // 42: lockmgr.v1.ClientMessage.revoke_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	64,  // 43: lockmgr.v1.ClientMessage.ping:type_name -> lockmgr.v1.Ping
+	65,  // 44: lockmgr.v1.ClientMessage.pong:type_name -> lockmgr.v1.Pong
+	3,   // 45: lockmgr.v1.ClientMessage.open_lease:type_name -> lockmgr.v1.OpenLeaseRequest
+	50,  // 46: lockmgr.v1.ClientMessage.list_lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersRequest
+	7,   // 47: lockmgr.v1.ClientMessage.set_lease_ttl:type_name -> lockmgr.v1.SetLeaseTtlRequest
+	9,   // 48: lockmgr.v1.ClientMessage.revoke_unused_lease:type_name -> lockmgr.v1.RevokeLeaseRequest
+	23,  // 49: lockmgr.v1.ClientMessage.detach:type_name -> lockmgr.v1.DetachRequest
+	25,  // 50: lockmgr.v1.ClientMessage.take_over:type_name -> lockmgr.v1.TakeOverRequest
+	26,  // 51: lockmgr.v1.ClientMessage.release_ticket:type_name -> lockmgr.v1.ReleaseTicketRequest
+	3,   // 52: lockmgr.v1.Hello.open:type_name -> lockmgr.v1.OpenLeaseRequest
+	60,  // 53: lockmgr.v1.SessionResponse.messages:type_name -> lockmgr.v1.ServerMessage
+	61,  // 54: lockmgr.v1.ServerMessage.welcome:type_name -> lockmgr.v1.Welcome
+	6,   // 55: lockmgr.v1.ServerMessage.renewed:type_name -> lockmgr.v1.RenewLeaseResponse
+	62,  // 56: lockmgr.v1.ServerMessage.queued:type_name -> lockmgr.v1.Queued
+	16,  // 57: lockmgr.v1.ServerMessage.acquired:type_name -> lockmgr.v1.AcquireResponse
+	22,  // 58: lockmgr.v1.ServerMessage.released:type_name -> lockmgr.v1.ReleaseResponse
+	29,  // 59: lockmgr.v1.ServerMessage.cancelled:type_name -> lockmgr.v1.CancelResponse
+	31,  // 60: lockmgr.v1.ServerMessage.verified:type_name -> lockmgr.v1.VerifyResponse
+	33,  // 61: lockmgr.v1.ServerMessage.checked:type_name -> lockmgr.v1.CheckResponse
+	35,  // 62: lockmgr.v1.ServerMessage.locks:type_name -> lockmgr.v1.ListLocksResponse
+	37,  // 63: lockmgr.v1.ServerMessage.waiters:type_name -> lockmgr.v1.ListWaitersResponse
+	12,  // 64: lockmgr.v1.ServerMessage.leases:type_name -> lockmgr.v1.ListLeasesResponse
+	39,  // 65: lockmgr.v1.ServerMessage.events:type_name -> lockmgr.v1.WatchResponse
+	41,  // 66: lockmgr.v1.ServerMessage.proclaimed:type_name -> lockmgr.v1.ProclaimResponse
+	43,  // 67: lockmgr.v1.ServerMessage.yield_asked:type_name -> lockmgr.v1.AskYieldResponse
+	45,  // 68: lockmgr.v1.ServerMessage.forced:type_name -> lockmgr.v1.ForceReleaseResponse
+	47,  // 69: lockmgr.v1.ServerMessage.wait_graph:type_name -> lockmgr.v1.GetWaitGraphResponse
+	10,  // 70: lockmgr.v1.ServerMessage.revoked:type_name -> lockmgr.v1.RevokeLeaseResponse
+	64,  // 71: lockmgr.v1.ServerMessage.ping:type_name -> lockmgr.v1.Ping
+	65,  // 72: lockmgr.v1.ServerMessage.pong:type_name -> lockmgr.v1.Pong
+	63,  // 73: lockmgr.v1.ServerMessage.error:type_name -> lockmgr.v1.CallError
+	4,   // 74: lockmgr.v1.ServerMessage.lease_opened:type_name -> lockmgr.v1.OpenLeaseResponse
+	51,  // 75: lockmgr.v1.ServerMessage.lease_waiters:type_name -> lockmgr.v1.ListLeaseWaitersResponse
+	8,   // 76: lockmgr.v1.ServerMessage.lease_ttl_set:type_name -> lockmgr.v1.SetLeaseTtlResponse
+	24,  // 77: lockmgr.v1.ServerMessage.detached:type_name -> lockmgr.v1.DetachResponse
+	27,  // 78: lockmgr.v1.ServerMessage.ticket_released:type_name -> lockmgr.v1.ReleaseTicketResponse
+	4,   // 79: lockmgr.v1.Welcome.lease:type_name -> lockmgr.v1.OpenLeaseResponse
+	69,  // 80: lockmgr.v1.Queued.obstacle:type_name -> lockmgr.v1.Obstacle
+	3,   // 81: lockmgr.v1.LockService.OpenLease:input_type -> lockmgr.v1.OpenLeaseRequest
+	5,   // 82: lockmgr.v1.LockService.RenewLease:input_type -> lockmgr.v1.RenewLeaseRequest
+	9,   // 83: lockmgr.v1.LockService.RevokeLease:input_type -> lockmgr.v1.RevokeLeaseRequest
+	11,  // 84: lockmgr.v1.LockService.ListLeases:input_type -> lockmgr.v1.ListLeasesRequest
+	13,  // 85: lockmgr.v1.LockService.Acquire:input_type -> lockmgr.v1.AcquireRequest
+	20,  // 86: lockmgr.v1.LockService.Release:input_type -> lockmgr.v1.ReleaseRequest
+	28,  // 87: lockmgr.v1.LockService.Cancel:input_type -> lockmgr.v1.CancelRequest
+	30,  // 88: lockmgr.v1.LockService.Verify:input_type -> lockmgr.v1.VerifyRequest
+	32,  // 89: lockmgr.v1.LockService.Check:input_type -> lockmgr.v1.CheckRequest
+	34,  // 90: lockmgr.v1.LockService.ListLocks:input_type -> lockmgr.v1.ListLocksRequest
+	36,  // 91: lockmgr.v1.LockService.ListWaiters:input_type -> lockmgr.v1.ListWaitersRequest
+	38,  // 92: lockmgr.v1.LockService.Watch:input_type -> lockmgr.v1.WatchRequest
+	40,  // 93: lockmgr.v1.LockService.Proclaim:input_type -> lockmgr.v1.ProclaimRequest
+	42,  // 94: lockmgr.v1.LockService.AskYield:input_type -> lockmgr.v1.AskYieldRequest
+	44,  // 95: lockmgr.v1.LockService.ForceRelease:input_type -> lockmgr.v1.ForceReleaseRequest
+	46,  // 96: lockmgr.v1.LockService.GetWaitGraph:input_type -> lockmgr.v1.GetWaitGraphRequest
+	48,  // 97: lockmgr.v1.LockService.ListQueues:input_type -> lockmgr.v1.ListQueuesRequest
+	50,  // 98: lockmgr.v1.LockService.ListLeaseWaiters:input_type -> lockmgr.v1.ListLeaseWaitersRequest
+	52,  // 99: lockmgr.v1.LockService.ListDeadlocks:input_type -> lockmgr.v1.ListDeadlocksRequest
+	54,  // 100: lockmgr.v1.LockService.BackUp:input_type -> lockmgr.v1.BackUpRequest
+	56,  // 101: lockmgr.v1.LockService.Session:input_type -> lockmgr.v1.SessionRequest
+	4,   // 102: lockmgr.v1.LockService.OpenLease:output_type -> lockmgr.v1.OpenLeaseResponse
+	6,   // 103: lockmgr.v1.LockService.RenewLease:output_type -> lockmgr.v1.RenewLeaseResponse
+	10,  // 104: lockmgr.v1.LockService.RevokeLease:output_type -> lockmgr.v1.RevokeLeaseResponse
+	12,  // 105: lockmgr.v1.LockService.ListLeases:output_type -> lockmgr.v1.ListLeasesResponse
+	16,  // 106: lockmgr.v1.LockService.Acquire:output_type -> lockmgr.v1.AcquireResponse
+	22,  // 107: lockmgr.v1.LockService.Release:output_type -> lockmgr.v1.ReleaseResponse
+	29,  // 108: lockmgr.v1.LockService.Cancel:output_type -> lockmgr.v1.CancelResponse
+	31,  // 109: lockmgr.v1.LockService.Verify:output_type -> lockmgr.v1.VerifyResponse
+	33,  // 110: lockmgr.v1.LockService.Check:output_type -> lockmgr.v1.CheckResponse
+	35,  // 111: lockmgr.v1.LockService.ListLocks:output_type -> lockmgr.v1.ListLocksResponse
+	37,  // 112: lockmgr.v1.LockService.ListWaiters:output_type -> lockmgr.v1.ListWaitersResponse
+	39,  // 113: lockmgr.v1.LockService.Watch:output_type -> lockmgr.v1.WatchResponse
+	41,  // 114: lockmgr.v1.LockService.Proclaim:output_type -> lockmgr.v1.ProclaimResponse
+	43,  // 115: lockmgr.v1.LockService.AskYield:output_type -> lockmgr.v1.AskYieldResponse
+	45,  // 116: lockmgr.v1.LockService.ForceRelease:output_type -> lockmgr.v1.ForceReleaseResponse
+	47,  // 117: lockmgr.v1.LockService.GetWaitGraph:output_type -> lockmgr.v1.GetWaitGraphResponse
+	49,  // 118: lockmgr.v1.LockService.ListQueues:output_type -> lockmgr.v1.ListQueuesResponse
+	51,  // 119: lockmgr.v1.LockService.ListLeaseWaiters:output_type -> lockmgr.v1.ListLeaseWaitersResponse
+	53,  // 120: lockmgr.v1.LockService.ListDeadlocks:output_type -> lockmgr.v1.ListDeadlocksResponse
+	55,  // 121: lockmgr.v1.LockService.BackUp:output_type -> lockmgr.v1.BackUpResponse
+	59,  // 122: lockmgr.v1.LockService.Session:output_type -> lockmgr.v1.SessionResponse
+	102, // [102:123] is the sub-list for method output_type
+	81,  // [81:102] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_lockmgr_v1_lock_proto_init() }
@@ -5840,26 +6015,32 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*AcquireResponse_GrantEnded)(nil),
 	}
 	file_lockmgr_v1_lock_proto_msgTypes[17].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[18].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[21].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[18].OneofWrappers = []any{
+		(*RunResult_ExitCode)(nil),
+		(*RunResult_Signal)(nil),
+		(*RunResult_Returned)(nil),
+		(*RunResult_ErrorType)(nil),
+	}
+	file_lockmgr_v1_lock_proto_msgTypes[19].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[22].OneofWrappers = []any{
 		(*TakeOverRequest_LeaseId)(nil),
 		(*TakeOverRequest_TtlMs)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[24].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[25].OneofWrappers = []any{
 		(*CancelRequest_LeaseId)(nil),
 		(*CancelRequest_Owner)(nil),
 		(*CancelRequest_Listed)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[27].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[30].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[34].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[28].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[31].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[35].OneofWrappers = []any{
 		(*WatchRequest_Prefix)(nil),
 		(*WatchRequest_Lock)(nil),
 		(*WatchRequest_LeaseId)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[42].OneofWrappers = []any{}
 	file_lockmgr_v1_lock_proto_msgTypes[43].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[53].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[44].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[54].OneofWrappers = []any{
 		(*ClientMessage_Hello)(nil),
 		(*ClientMessage_Renew)(nil),
 		(*ClientMessage_Acquire)(nil),
@@ -5887,8 +6068,8 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ClientMessage_TakeOver)(nil),
 		(*ClientMessage_ReleaseTicket)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[54].OneofWrappers = []any{}
-	file_lockmgr_v1_lock_proto_msgTypes[56].OneofWrappers = []any{
+	file_lockmgr_v1_lock_proto_msgTypes[55].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[57].OneofWrappers = []any{
 		(*ServerMessage_Welcome)(nil),
 		(*ServerMessage_Renewed)(nil),
 		(*ServerMessage_Queued)(nil),
@@ -5915,14 +6096,14 @@ func file_lockmgr_v1_lock_proto_init() {
 		(*ServerMessage_Detached)(nil),
 		(*ServerMessage_TicketReleased)(nil),
 	}
-	file_lockmgr_v1_lock_proto_msgTypes[57].OneofWrappers = []any{}
+	file_lockmgr_v1_lock_proto_msgTypes[58].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockmgr_v1_lock_proto_rawDesc), len(file_lockmgr_v1_lock_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -343,7 +343,9 @@ type Holder struct {
 	// The principal of the lease; absent if it has none.
 	Principal *string `protobuf:"bytes,13,opt,name=principal,proto3,oneof" json:"principal,omitempty"`
 	// Present, and true, if the holder leads an election.
-	Election      *bool `protobuf:"varint,14,opt,name=election,proto3,oneof" json:"election,omitempty"`
+	Election *bool `protobuf:"varint,14,opt,name=election,proto3,oneof" json:"election,omitempty"`
+	// Present, and true, if the grant is detached, and waits for the holder of its ticket.
+	Detached      *bool `protobuf:"varint,15,opt,name=detached,proto3,oneof" json:"detached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,6 +474,13 @@ func (x *Holder) GetPrincipal() string {
 func (x *Holder) GetElection() bool {
 	if x != nil && x.Election != nil {
 		return *x.Election
+	}
+	return false
+}
+
+func (x *Holder) GetDetached() bool {
+	if x != nil && x.Detached != nil {
+		return *x.Detached
 	}
 	return false
 }
@@ -1597,7 +1606,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12$\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x10.lockmgr.v1.ModeR\x04mode\x12\x18\n" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xea\x03\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x98\x04\n" +
 	"\x06Holder\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x04R\aleaseId\x12\x14\n" +
@@ -1613,11 +1622,13 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\rlock_delay_ms\x18\v \x01(\x03R\vlockDelayMs\x125\n" +
 	"\byielding\x18\f \x01(\v2\x14.lockmgr.v1.YieldingH\x00R\byielding\x88\x01\x01\x12!\n" +
 	"\tprincipal\x18\r \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x1f\n" +
-	"\belection\x18\x0e \x01(\bH\x02R\belection\x88\x01\x01B\v\n" +
+	"\belection\x18\x0e \x01(\bH\x02R\belection\x88\x01\x01\x12\x1f\n" +
+	"\bdetached\x18\x0f \x01(\bH\x03R\bdetached\x88\x01\x01B\v\n" +
 	"\t_yieldingB\f\n" +
 	"\n" +
 	"_principalB\v\n" +
-	"\t_election\"S\n" +
+	"\t_electionB\v\n" +
+	"\t_detached\"S\n" +
 	"\bYielding\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x19\n" +
 	"\bgrace_ms\x18\x02 \x01(\x03R\agraceMs\x12\x14\n" +

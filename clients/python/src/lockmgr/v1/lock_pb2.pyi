@@ -67,16 +67,18 @@ class RenewLeaseRequest(_message.Message):
     def __init__(self, lease_id: _Optional[int] = ...) -> None: ...
 
 class RenewLeaseResponse(_message.Message):
-    __slots__ = ("ttl_ms", "usable_ms", "term", "leader_id")
+    __slots__ = ("ttl_ms", "usable_ms", "term", "leader_id", "level")
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     USABLE_MS_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
     ttl_ms: int
     usable_ms: int
     term: int
     leader_id: str
-    def __init__(self, ttl_ms: _Optional[int] = ..., usable_ms: _Optional[int] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ...) -> None: ...
+    level: int
+    def __init__(self, ttl_ms: _Optional[int] = ..., usable_ms: _Optional[int] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ..., level: _Optional[int] = ...) -> None: ...
 
 class SetLeaseTtlRequest(_message.Message):
     __slots__ = ("lease_id", "ttl_ms", "request_id")
@@ -215,26 +217,42 @@ class GrantEnded(_message.Message):
     def __init__(self, token: _Optional[int] = ..., how: _Optional[_Union[_types_pb2.Ending, str]] = ...) -> None: ...
 
 class ReleaseRequest(_message.Message):
-    __slots__ = ("lease_id", "token", "request_id", "lock", "without_event")
+    __slots__ = ("lease_id", "token", "request_id", "lock", "without_event", "result")
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_EVENT_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
     lease_id: int
     token: int
     request_id: str
     lock: str
     without_event: bool
-    def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ..., without_event: bool = ...) -> None: ...
+    result: RunResult
+    def __init__(self, lease_id: _Optional[int] = ..., token: _Optional[int] = ..., request_id: _Optional[str] = ..., lock: _Optional[str] = ..., without_event: bool = ..., result: _Optional[_Union[RunResult, _Mapping]] = ...) -> None: ...
+
+class RunResult(_message.Message):
+    __slots__ = ("exit_code", "signal", "returned", "error_type")
+    EXIT_CODE_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    RETURNED_FIELD_NUMBER: _ClassVar[int]
+    ERROR_TYPE_FIELD_NUMBER: _ClassVar[int]
+    exit_code: int
+    signal: str
+    returned: bool
+    error_type: str
+    def __init__(self, exit_code: _Optional[int] = ..., signal: _Optional[str] = ..., returned: bool = ..., error_type: _Optional[str] = ...) -> None: ...
 
 class ReleaseResponse(_message.Message):
-    __slots__ = ("how", "already_released")
+    __slots__ = ("how", "already_released", "result_recorded")
     HOW_FIELD_NUMBER: _ClassVar[int]
     ALREADY_RELEASED_FIELD_NUMBER: _ClassVar[int]
+    RESULT_RECORDED_FIELD_NUMBER: _ClassVar[int]
     how: _types_pb2.Ending
     already_released: bool
-    def __init__(self, how: _Optional[_Union[_types_pb2.Ending, str]] = ..., already_released: bool = ...) -> None: ...
+    result_recorded: bool
+    def __init__(self, how: _Optional[_Union[_types_pb2.Ending, str]] = ..., already_released: bool = ..., result_recorded: bool = ...) -> None: ...
 
 class DetachRequest(_message.Message):
     __slots__ = ("lease_id", "token", "request_id", "lock", "ttl_ms")
@@ -695,7 +713,7 @@ class ServerMessage(_message.Message):
     def __init__(self, id: _Optional[int] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., renewed: _Optional[_Union[RenewLeaseResponse, _Mapping]] = ..., queued: _Optional[_Union[Queued, _Mapping]] = ..., acquired: _Optional[_Union[AcquireResponse, _Mapping]] = ..., released: _Optional[_Union[ReleaseResponse, _Mapping]] = ..., cancelled: _Optional[_Union[CancelResponse, _Mapping]] = ..., verified: _Optional[_Union[VerifyResponse, _Mapping]] = ..., checked: _Optional[_Union[CheckResponse, _Mapping]] = ..., locks: _Optional[_Union[ListLocksResponse, _Mapping]] = ..., waiters: _Optional[_Union[ListWaitersResponse, _Mapping]] = ..., leases: _Optional[_Union[ListLeasesResponse, _Mapping]] = ..., events: _Optional[_Union[WatchResponse, _Mapping]] = ..., proclaimed: _Optional[_Union[ProclaimResponse, _Mapping]] = ..., yield_asked: _Optional[_Union[AskYieldResponse, _Mapping]] = ..., forced: _Optional[_Union[ForceReleaseResponse, _Mapping]] = ..., wait_graph: _Optional[_Union[GetWaitGraphResponse, _Mapping]] = ..., revoked: _Optional[_Union[RevokeLeaseResponse, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., error: _Optional[_Union[CallError, _Mapping]] = ..., lease_opened: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., lease_waiters: _Optional[_Union[ListLeaseWaitersResponse, _Mapping]] = ..., lease_ttl_set: _Optional[_Union[SetLeaseTtlResponse, _Mapping]] = ..., detached: _Optional[_Union[DetachResponse, _Mapping]] = ..., ticket_released: _Optional[_Union[ReleaseTicketResponse, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term", "leader_id", "request_bytes_max")
+    __slots__ = ("lease", "node_id", "revision", "cluster_uid", "term", "leader_id", "request_bytes_max", "level")
     LEASE_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -703,6 +721,7 @@ class Welcome(_message.Message):
     TERM_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
     lease: OpenLeaseResponse
     node_id: str
     revision: int
@@ -710,7 +729,8 @@ class Welcome(_message.Message):
     term: int
     leader_id: str
     request_bytes_max: int
-    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ..., request_bytes_max: _Optional[int] = ...) -> None: ...
+    level: int
+    def __init__(self, lease: _Optional[_Union[OpenLeaseResponse, _Mapping]] = ..., node_id: _Optional[str] = ..., revision: _Optional[int] = ..., cluster_uid: _Optional[str] = ..., term: _Optional[int] = ..., leader_id: _Optional[str] = ..., request_bytes_max: _Optional[int] = ..., level: _Optional[int] = ...) -> None: ...
 
 class Queued(_message.Message):
     __slots__ = ("position", "obstacle")

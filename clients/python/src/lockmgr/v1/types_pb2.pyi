@@ -74,7 +74,7 @@ class Demand(_message.Message):
     def __init__(self, lock: _Optional[str] = ..., mode: _Optional[_Union[Mode, str]] = ..., permits: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class Holder(_message.Message):
-    __slots__ = ("owner", "lease_id", "token", "granted_at_ms", "remaining_ms", "ttl_ms", "mode", "permits", "metadata", "context", "lock_delay_ms", "yielding", "principal", "election")
+    __slots__ = ("owner", "lease_id", "token", "granted_at_ms", "remaining_ms", "ttl_ms", "mode", "permits", "metadata", "context", "lock_delay_ms", "yielding", "principal", "election", "detached")
     OWNER_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -89,6 +89,7 @@ class Holder(_message.Message):
     YIELDING_FIELD_NUMBER: _ClassVar[int]
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     ELECTION_FIELD_NUMBER: _ClassVar[int]
+    DETACHED_FIELD_NUMBER: _ClassVar[int]
     owner: str
     lease_id: int
     token: int
@@ -103,7 +104,8 @@ class Holder(_message.Message):
     yielding: Yielding
     principal: str
     election: bool
-    def __init__(self, owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., remaining_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., mode: _Optional[_Union[Mode, str]] = ..., permits: _Optional[int] = ..., metadata: _Optional[str] = ..., context: _Optional[str] = ..., lock_delay_ms: _Optional[int] = ..., yielding: _Optional[_Union[Yielding, _Mapping]] = ..., principal: _Optional[str] = ..., election: bool = ...) -> None: ...
+    detached: bool
+    def __init__(self, owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., remaining_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., mode: _Optional[_Union[Mode, str]] = ..., permits: _Optional[int] = ..., metadata: _Optional[str] = ..., context: _Optional[str] = ..., lock_delay_ms: _Optional[int] = ..., yielding: _Optional[_Union[Yielding, _Mapping]] = ..., principal: _Optional[str] = ..., election: bool = ..., detached: bool = ...) -> None: ...
 
 class Yielding(_message.Message):
     __slots__ = ("reason", "grace_ms", "force")

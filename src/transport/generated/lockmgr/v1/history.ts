@@ -24,6 +24,26 @@ export const protobufPackage = "lockmgr.v1";
 
 export const protobufFileName = "lockmgr/v1/history.proto";
 
+/** A hold that only passes locks on. */
+export const HandOverStep = {
+  /** HAND_OVER_STEP_UNSPECIFIED - Unknown. */
+  HAND_OVER_STEP_UNSPECIFIED: 0,
+  /** HAND_OVER_STEP_DETACHING - The grant of the producer, which has ended because it was detached. */
+  HAND_OVER_STEP_DETACHING: 1,
+  /** HAND_OVER_STEP_QUEUED - The detached grant, which waits for the holder of its ticket. */
+  HAND_OVER_STEP_QUEUED: 2,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type HandOverStep = (typeof HandOverStep)[keyof typeof HandOverStep];
+
+export namespace HandOverStep {
+  export type HAND_OVER_STEP_UNSPECIFIED = typeof HandOverStep.HAND_OVER_STEP_UNSPECIFIED;
+  export type HAND_OVER_STEP_DETACHING = typeof HandOverStep.HAND_OVER_STEP_DETACHING;
+  export type HAND_OVER_STEP_QUEUED = typeof HandOverStep.HAND_OVER_STEP_QUEUED;
+  export type UNRECOGNIZED = typeof HandOverStep.UNRECOGNIZED;
+}
+
 /** How an attempt has failed. */
 export const AttemptEnd = {
   /** ATTEMPT_END_UNSPECIFIED - Unknown. */
@@ -136,6 +156,8 @@ export interface ListHistoryRequest {
   pageSize: number;
   /** The `next_page_token` of the previous page, from the same node; empty for the first page. */
   pageToken: string;
+  /** Only holds whose recorded result is a failure. Nodes up to 0.4.0 ignore this field. */
+  onlyFailed?: boolean | undefined;
 }
 
 /** A page of the history. */
@@ -221,10 +243,16 @@ export interface HistoryHold {
   forcedBy: string;
   /** The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". */
   reason: string;
-  /** The exit code of `lockmgr run`; absent if none was recorded. */
+  /** This and the next three fields are the RunResult of the release. At most one is present: none if there was no result. */
   exitCode?: number | undefined;
   /** Instead of an exit code: the signal that has ended the command, such as "SIGKILL". */
   signal?: string | undefined;
+  /** Present, and true, if the function of a program has returned. */
+  returned?: boolean | undefined;
+  /** The type of the error that it has thrown. */
+  errorType?: string | undefined;
+  /** Present if the hold is a step of a hand-over, and so no run. The hold of the worker that takes over is a run. */
+  handOver?: HandOverStep | undefined;
 }
 
 /** Attempts that have failed in the same way. */
@@ -300,7 +328,7 @@ export interface RankedLock {
 }
 
 function createBaseListHistoryRequest(): ListHistoryRequest {
-  return { lock: "", prefix: "", sinceMs: 0n, untilMs: 0n, pageSize: 0, pageToken: "" };
+  return { lock: "", prefix: "", sinceMs: 0n, untilMs: 0n, pageSize: 0, pageToken: "", onlyFailed: undefined };
 }
 
 export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
@@ -328,6 +356,9 @@ export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(50).string(message.pageToken);
+    }
+    if (message.onlyFailed !== undefined) {
+      writer.uint32(56).bool(message.onlyFailed);
     }
     return writer;
   },
@@ -391,6 +422,14 @@ export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
             }
 
             message.pageToken = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.onlyFailed = reader.bool();
             continue;
           }
         }
@@ -870,7 +909,17 @@ export const HistoryRecord: MessageFns<HistoryRecord> = {
 };
 
 function createBaseHistoryHold(): HistoryHold {
-  return { token: 0n, how: 0, forcedBy: "", reason: "", exitCode: undefined, signal: undefined };
+  return {
+    token: 0n,
+    how: 0,
+    forcedBy: "",
+    reason: "",
+    exitCode: undefined,
+    signal: undefined,
+    returned: undefined,
+    errorType: undefined,
+    handOver: undefined,
+  };
 }
 
 export const HistoryHold: MessageFns<HistoryHold> = {
@@ -895,6 +944,15 @@ export const HistoryHold: MessageFns<HistoryHold> = {
     }
     if (message.signal !== undefined) {
       writer.uint32(50).string(message.signal);
+    }
+    if (message.returned !== undefined) {
+      writer.uint32(56).bool(message.returned);
+    }
+    if (message.errorType !== undefined) {
+      writer.uint32(66).string(message.errorType);
+    }
+    if (message.handOver !== undefined) {
+      writer.uint32(72).int32(message.handOver);
     }
     return writer;
   },
@@ -958,6 +1016,30 @@ export const HistoryHold: MessageFns<HistoryHold> = {
             }
 
             message.signal = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.returned = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.errorType = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.handOver = reader.int32() as any;
             continue;
           }
         }

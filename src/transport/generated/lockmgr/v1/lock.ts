@@ -132,6 +132,8 @@ export interface RenewLeaseResponse {
   term?: bigint | undefined;
   /** Only on a session: the leader, as in Welcome. */
   leaderId?: string | undefined;
+  /** Only on a session: the level, as in Welcome. */
+  level?: number | undefined;
 }
 
 /**
@@ -318,6 +320,27 @@ export interface ReleaseRequest {
   lock: string;
   /** On a session: the holder itself asks for this release, so the stream needs no event after the response. */
   withoutEvent?: boolean | undefined;
+  /**
+   * How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the
+   * other locks of the grant. The release does not depend on it; see `result_recorded`.
+   */
+  result?: RunResult | undefined;
+}
+
+/** How the work under a lock has ended. */
+export interface RunResult {
+  /** Exactly one is set. */
+  outcome:
+    | //
+    /** The exit code of a command, 0 to 255. Only 0 is a success. */
+    { $case: "exitCode"; value: number } //
+    /** The signal that has ended a command, such as "SIGKILL". */
+    | { $case: "signal"; value: string } //
+    /** Always true. The function of a program has returned, which is a success. */
+    | { $case: "returned"; value: boolean } //
+    /** The type of the error that such a function has thrown, without its message: 1 to 128 bytes of UTF-8. */
+    | { $case: "errorType"; value: string }
+    | undefined;
 }
 
 /** The locks have been released. */
@@ -326,6 +349,8 @@ export interface ReleaseResponse {
   how: Ending;
   /** Present, and true, if another request had released the grant. A late retry may count as another request. */
   alreadyReleased?: boolean | undefined;
+  /** Present, and true, if the release has ended the grant with its `result`. A cluster below level 7 drops a result. */
+  resultRecorded?: boolean | undefined;
 }
 
 /** Detaches a grant, with all its locks, from its lease. The grant ends as released, and a new one takes its place. */
@@ -864,6 +889,8 @@ export interface Welcome {
   leaderId?: string | undefined;
   /** The largest SessionRequest that this node accepts, in bytes. If it is absent, the limit is at least 1024. */
   requestBytesMax?: number | undefined;
+  /** The level of the cluster's formats, as this node knows it. If it is absent, the level is at most 6. */
+  level?: number | undefined;
 }
 
 /** The state of a waiting request. */
@@ -1099,7 +1126,7 @@ export const RenewLeaseRequest: MessageFns<RenewLeaseRequest> = {
 };
 
 function createBaseRenewLeaseResponse(): RenewLeaseResponse {
-  return { ttlMs: 0n, usableMs: 0n, term: undefined, leaderId: undefined };
+  return { ttlMs: 0n, usableMs: 0n, term: undefined, leaderId: undefined, level: undefined };
 }
 
 export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
@@ -1124,6 +1151,9 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
     }
     if (message.leaderId !== undefined) {
       writer.uint32(34).string(message.leaderId);
+    }
+    if (message.level !== undefined) {
+      writer.uint32(40).uint32(message.level);
     }
     return writer;
   },
@@ -1171,6 +1201,14 @@ export const RenewLeaseResponse: MessageFns<RenewLeaseResponse> = {
             }
 
             message.leaderId = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.level = reader.uint32();
             continue;
           }
         }
@@ -2157,7 +2195,7 @@ export const GrantEnded: MessageFns<GrantEnded> = {
 };
 
 function createBaseReleaseRequest(): ReleaseRequest {
-  return { leaseId: 0n, token: 0n, requestId: "", lock: "", withoutEvent: undefined };
+  return { leaseId: 0n, token: 0n, requestId: "", lock: "", withoutEvent: undefined, result: undefined };
 }
 
 export const ReleaseRequest: MessageFns<ReleaseRequest> = {
@@ -2182,6 +2220,9 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
     }
     if (message.withoutEvent !== undefined) {
       writer.uint32(40).bool(message.withoutEvent);
+    }
+    if (message.result !== undefined) {
+      RunResult.encode(message.result, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -2239,6 +2280,95 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
             message.withoutEvent = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.result = RunResult.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRunResult(): RunResult {
+  return { outcome: undefined };
+}
+
+export const RunResult: MessageFns<RunResult> = {
+  encode(message: RunResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.outcome?.$case) {
+      case "exitCode":
+        writer.uint32(8).uint32(message.outcome.value);
+        break;
+      case "signal":
+        writer.uint32(18).string(message.outcome.value);
+        break;
+      case "returned":
+        writer.uint32(24).bool(message.outcome.value);
+        break;
+      case "errorType":
+        writer.uint32(34).string(message.outcome.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RunResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRunResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.outcome = { $case: "exitCode", value: reader.uint32() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.outcome = { $case: "signal", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.outcome = { $case: "returned", value: reader.bool() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.outcome = { $case: "errorType", value: reader.string() };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2253,7 +2383,7 @@ export const ReleaseRequest: MessageFns<ReleaseRequest> = {
 };
 
 function createBaseReleaseResponse(): ReleaseResponse {
-  return { how: 0, alreadyReleased: undefined };
+  return { how: 0, alreadyReleased: undefined, resultRecorded: undefined };
 }
 
 export const ReleaseResponse: MessageFns<ReleaseResponse> = {
@@ -2263,6 +2393,9 @@ export const ReleaseResponse: MessageFns<ReleaseResponse> = {
     }
     if (message.alreadyReleased !== undefined) {
       writer.uint32(16).bool(message.alreadyReleased);
+    }
+    if (message.resultRecorded !== undefined) {
+      writer.uint32(24).bool(message.resultRecorded);
     }
     return writer;
   },
@@ -2294,6 +2427,14 @@ export const ReleaseResponse: MessageFns<ReleaseResponse> = {
             }
 
             message.alreadyReleased = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.resultRecorded = reader.bool();
             continue;
           }
         }
@@ -5484,6 +5625,7 @@ function createBaseWelcome(): Welcome {
     term: undefined,
     leaderId: undefined,
     requestBytesMax: undefined,
+    level: undefined,
   };
 }
 
@@ -5515,6 +5657,9 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.requestBytesMax !== undefined) {
       writer.uint32(56).uint32(message.requestBytesMax);
+    }
+    if (message.level !== undefined) {
+      writer.uint32(64).uint32(message.level);
     }
     return writer;
   },
@@ -5586,6 +5731,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.requestBytesMax = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.level = reader.uint32();
             continue;
           }
         }

@@ -161,6 +161,8 @@ export interface Holder {
   principal?: string | undefined;
   /** Present, and true, if the holder leads an election. */
   election?: boolean | undefined;
+  /** Present, and true, if the grant is detached, and waits for the holder of its ticket. */
+  detached?: boolean | undefined;
 }
 
 /** A request to the holder to release the lock. */
@@ -478,6 +480,7 @@ function createBaseHolder(): Holder {
     yielding: undefined,
     principal: undefined,
     election: undefined,
+    detached: undefined,
   };
 }
 
@@ -542,6 +545,9 @@ export const Holder: MessageFns<Holder> = {
     }
     if (message.election !== undefined) {
       writer.uint32(112).bool(message.election);
+    }
+    if (message.detached !== undefined) {
+      writer.uint32(120).bool(message.detached);
     }
     return writer;
   },
@@ -669,6 +675,14 @@ export const Holder: MessageFns<Holder> = {
             }
 
             message.election = reader.bool();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.detached = reader.bool();
             continue;
           }
         }
