@@ -83,6 +83,7 @@ export interface LockFields extends ModeFields, Workers, Enclosed {
    */
   readonly inside?: number;
   readonly ticket?: string;
+  readonly recordResult?: boolean;
 }
 
 export interface CampaignFields extends Workers, Enclosed {
@@ -126,8 +127,11 @@ type Operation =
   /** Acquires detached for `forMs`, and responds with `ticket`. `cancel` applies to it. */
   | ({ readonly op: "detach"; readonly forMs: number } & LockFields)
   | { readonly op: "releaseTicket"; readonly ticket: string }
-  /** Leaves the block of a `lock` command, and responds with its result. */
-  | { readonly op: "unlock"; readonly lock: number }
+  /**
+   * Leaves the block of a `lock` command, and responds with its result. With `throws`, the block throws an error of a
+   * type named `JobFailed`, with the message "secret". The driver catches it, and responds as after a normal end.
+   */
+  | { readonly op: "unlock"; readonly lock: number; readonly throws?: true }
   /** Cancels the wait, which then responds with `ABORTED`. */
   | { readonly op: "cancel"; readonly lock: number }
   /** Responds at once with `held`. */

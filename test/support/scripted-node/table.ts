@@ -63,6 +63,8 @@ export class Table {
   leader: string | undefined;
   /** Undefined: the welcome announces no limit. */
   requestBytesMax: number | undefined = 64 * 1024;
+  /** Undefined: a cluster that drops the result of a release. */
+  level: number | undefined = 7;
   grants: Grant[] = [];
   /** Undefined: the welcome names no cluster. */
   clusterUid: string | undefined;
@@ -98,9 +100,11 @@ export class Table {
       }
       case "releaseTicket":
         return { $case: "ticketReleased", value: {} };
-      case "release":
+      case "release": {
         this.grants = this.grants.filter(({ holder }) => holder.token !== value.token);
-        return { $case: "released", value: { how: Ending.ENDING_RELEASED } };
+        const isRecorded = value.result !== undefined && (this.level ?? 0) >= 7;
+        return { $case: "released", value: { how: Ending.ENDING_RELEASED, resultRecorded: isRecorded || undefined } };
+      }
       case "cancel":
         this.grants = this.grants.filter(({ requestId }) => requestId !== value.requestId);
         return { $case: "cancelled", value: { token: 0n } };
@@ -149,7 +153,7 @@ export class Table {
   }
 
   #leadership(nodeId: string) {
-    return { term: this.term, leaderId: this.leader === nodeId ? undefined : this.leader };
+    return { term: this.term, level: this.level, leaderId: this.leader === nodeId ? undefined : this.leader };
   }
 
   #welcome({ leaseId, open, afterRevision, clusterUid: expected }: Hello, nodeId: string): ServerPayload {

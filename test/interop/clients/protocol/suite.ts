@@ -17,6 +17,7 @@ import { lockScripts } from "./scripts/locks.ts";
 import { moveScripts } from "./scripts/moves.ts";
 import { reentranceScripts } from "./scripts/reentrance.ts";
 import { requestScripts } from "./scripts/requests.ts";
+import { resultScripts } from "./scripts/results.ts";
 import { watchScripts } from "./scripts/watches.ts";
 import { withinScripts } from "./scripts/within.ts";
 
@@ -31,6 +32,7 @@ export const scripts: readonly Script[] = [
   ...watchScripts,
   ...comparisonScripts,
   ...lockScripts,
+  ...resultScripts,
   ...handOverScripts,
   ...reentranceScripts,
   ...withinScripts,
