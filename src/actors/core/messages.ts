@@ -678,7 +678,9 @@ const foundingToRaft = {
 const logRead = { logRead: { ticket: integer, isBlank: flag } };
 
 /** Sent when the log is loaded, and at every change. `uid` may still change unless the node is a member. */
-const ownCluster = { cluster: { uid: nullable(text), isMember: flag, waitingReason: nullable(text) } };
+const ownCluster = {
+  cluster: { uid: nullable(text), isMember: flag, waitingReason: nullable(text), level: optional(integer) },
+};
 export type OwnCluster = KindOf<typeof ownCluster>;
 
 /** What contradicts the way in which the node has started. Its threads then end, and start again in the same process. */

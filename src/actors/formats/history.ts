@@ -1,5 +1,5 @@
-// The history of locks: what the recorder sends to the store, and the queries with their answers. None of it is
-// replicated or sent to another node. All times are those at which a leader has logged an entry.
+// The history of locks: what the recorder sends to the store, and the queries with their answers. Only `runResult`
+// is replicated and sent to other nodes. All times are those at which a leader has logged an entry.
 
 import {
   commonText,
@@ -7,6 +7,7 @@ import {
   index,
   integer,
   list,
+  mark,
   nullable,
   oneOf,
   optional,
@@ -20,6 +21,20 @@ import {
   union,
   type ValueOf,
 } from "./fields.ts";
+
+const resultRows = {
+  exited: { number: 0, fields: { code: integer } },
+  signalled: { number: 1, fields: { signal: text } },
+  returned: { number: 2, fields: {} },
+  threw: { number: 3, fields: { errorType: text } },
+};
+
+/** How the work under a lock has ended. A release carries it, so it is also part of the log. */
+export type RunResult = UnionOf<typeof resultRows>;
+export const runResult = union<RunResult>("result of a run", resultRows);
+
+export const isFailedRun = (result: RunResult | undefined): boolean =>
+  result !== undefined && (result.type === "exited" ? result.code !== 0 : result.type !== "returned");
 
 const subject = {
   lock: text,
@@ -42,11 +57,14 @@ const recordRows = {
     number: 0,
     fields: {
       ...subject,
+      result: tagged(1, runResult),
+      /** Absent in rows that are written below `resultLevel`, so that release 0.4.0 can read them. */
+      handOver: tagged(2, oneOf("step of a hand-over", { none: 0, detaching: 1, queued: 2 })),
       token,
       /** Null if the hold still lasts, or if this node has missed its end. */
       how: nullable(oneOf("end of a hold", { released: 0, expired: 1, revoked: 2, forced: 3 })),
       forcedBy: text,
-      /** Why it was forced. Otherwise how the command of `lockmgr run` has ended, if that is known. */
+      /** Why it was forced, or where a hand-over has passed it. See also old-run-result.ts. */
       reason: text,
     },
   },
@@ -146,7 +164,7 @@ const selection = {
 };
 
 /** `lock` is empty for all locks with the prefix. */
-export const historyQueryFields = { lock: text, ...selection };
+export const historyQueryFields = { lock: text, onlyFailed: mark, ...selection };
 export const historyQuery = record(historyQueryFields);
 export type HistoryQuery = ValueOf<typeof historyQuery>;
 

@@ -23,7 +23,7 @@ import {
  * Formats have levels, so that a cluster can be upgraded one node at a time. A row that is stored or sent to other
  * nodes never changes. A new version adds rows, and uses them only when the cluster has their level.
  */
-export const formatLevel = 6;
+export const formatLevel = 7;
 /** The level of a cluster whose log does not define one yet. */
 export const firstLevel = 1;
 /** Adds minimum holds: the fields `hold`, and the command `countdown`. */
@@ -44,6 +44,8 @@ export const wallTimeLevel = 5;
 export const unusedLeaseLevel = 6;
 /** Adds the operations `detach` and `releaseTicket`, the field `ticket` of acquires, and their outcomes. */
 export const ticketLevel = 6;
+/** Adds the result of a release and the field `mimicsMark`, and to the history the fields `result` and `handOver`. */
+export const resultLevel = 7;
 
 const memberFields = {
   node,

@@ -2,7 +2,7 @@
 // quotas, statuses and the values of tests derive from these rows. A released row never changes, because logs and other
 // nodes contain it: a new row takes an unused number. docs/internals/FIRST-CHANGE.md adds one.
 
-import type { LeaseId, Millis } from "../core/scalars.ts";
+import { isImplicit, type LeaseId, type Millis } from "../core/scalars.ts";
 import {
   added,
   checked,
@@ -37,7 +37,7 @@ import {
   union,
   type ValueOf,
 } from "./fields.ts";
-import { historyPageFields, historyQueryFields, rankPageFields, rankQueryFields } from "./history.ts";
+import { historyPageFields, historyQueryFields, rankPageFields, rankQueryFields, runResult } from "./history.ts";
 import {
   aliasLevel,
   chargeLevel,
@@ -47,6 +47,7 @@ import {
   leaseTtlLevel,
   memberProblem,
   memberView,
+  resultLevel,
   ticketLevel,
   unusedLeaseLevel,
 } from "./members.ts";
@@ -104,6 +105,13 @@ const under = either<Under>("lease to acquire under", { lease: [0, lease], ttl: 
 /** Names a detached grant. See lock/rules/hand-over.ts. */
 const ticket = record({ token, mark: text });
 export type Ticket = ValueOf<typeof ticket>;
+
+/** The context of a detached grant is the mark of its ticket: this text, and 16 hexadecimal digits. */
+export const markPrefix = "detached ";
+export const isMark = (context: string): boolean =>
+  context.startsWith(markPrefix) && /^[\da-f]{16}$/.test(context.slice(markPrefix.length));
+/** A client has chosen a context that looks like a mark, for a grant with a ttl of its own. Absent below `resultLevel`. */
+const mimicsMark = taggedMark(4);
 
 /** A page of the wait-for graph begins after so many `edges` of the request that the entry `index` has queued. */
 const waitCursor = record({ index, edges: integer });
@@ -246,6 +254,7 @@ const operations = {
       within,
       /** Takes over the locks of this grant, and never waits. */
       ticket: tagged(3, ticket),
+      mimicsMark,
       /** At least one. Every lock occurs once. */
       demands,
       /** "" stands for the owner of the lease, if there is one. */
@@ -305,13 +314,14 @@ const operations = {
     identity: ["ticket"],
     level: ticketLevel,
   }),
-  /** Releases all locks of a grant. `lock` is one of them, if the client names one. */
+  /** Releases all locks of a grant. `lock` is one of them, if the client names one. `result` is for its history. */
   releaseAll: row({
     number: 5,
     kind: "write",
-    fields: { lease, token, lock: optional(text), by },
+    fields: { result: tagged(1, runResult), lease, token, lock: optional(text), by },
     right: "hold",
     cost: "free",
+    // Not the result: an attempt through a node that does not know the level yet lacks it.
     identity: ["lease", "token", "lock"],
     level: firstLevel,
   }),
@@ -626,6 +636,13 @@ export const addsState = (given: Operation): boolean => rowOf(given).cost === "s
 export const isReleaseOrRenewal = (given: Operation): given is ReleaseOrRenewal => rowOf(given).cost === "free";
 export const usageOf = (given: Operation, waits = false): Quotas => rowOf(given).usage?.(given, waits) ?? {};
 
+/** The most characters of metadata with which a take-over passes the limits of the lock table. */
+export const takeOverMetadataMax = 256;
+
+/** Such a take-over adds little, once for each ticket, and its release then frees more. So a full table allows it. */
+export const isSmallTakeOver = (given: Operation): boolean =>
+  given.type === "acquireAll" && given.ticket !== undefined && given.metadata.length <= takeOverMetadataMax;
+
 /** Whether the response to a request can be `queued`. */
 export const mayWait = (given: Operation): boolean => given.type === "acquireAll" && given.wait > 0;
 
@@ -636,6 +653,10 @@ export function levelOf(given: Operation): number {
 
 /** The operation without those fields that a cluster of this level cannot read, and can do without. */
 export function forLevel<Given extends Operation>(given: Given, level: number): Given {
+  if (level < resultLevel && ("result" in given || "mimicsMark" in given)) {
+    const { result: _, mimicsMark: _mimics, ...older } = given as Given & { result?: unknown; mimicsMark?: true };
+    return forLevel(older as unknown as Given, level);
+  }
   if (level < leaseTtlLevel && "isOnlyLease" in given) {
     const { isOnlyLease: _, ...older } = given;
     return older as unknown as Given;
@@ -696,6 +717,7 @@ export type Yielding = ValueOf<typeof yielding>;
 /** How a lock is held, in the lock table and in views. */
 export const grantTerms = {
   isElection,
+  mimicsMark,
   /** What is left of the minimum hold. */
   hold,
   mode,
@@ -712,6 +734,9 @@ export const grantTerms = {
 /** A grant with all its details, as inspect and list show it. */
 const grantView = record({ principal: principalName, ...holderFields, ...grantTerms });
 export type GrantView = ValueOf<typeof grantView>;
+
+export const isDetached = (id: LeaseId, terms: Pick<GrantView, "context" | "mimicsMark"> | undefined): boolean =>
+  terms !== undefined && isImplicit(id) && isMark(terms.context) && !terms.mimicsMark;
 
 /**
  * A lock-delay in progress: the grant ended without a release, or before its minimum hold. `remaining` is filled in
@@ -897,7 +922,7 @@ export const outcomeRows = {
   leaseRenewed: { number: 1, fields: { lease, ttl: span }, status: "OK" },
   leaseTtlSet: { number: 46, fields: { lease, ttl: span }, status: "OK" },
   granted: { number: 2, fields: { lease, token, ttl: span }, status: "OK" },
-  released: { number: 3, fields: { token }, status: "OK" },
+  released: { number: 3, fields: { hasResult: taggedMark(1), token }, status: "OK" },
   /** `check`: the lock is held. */
   locked: { number: 4, fields: { holder }, status: "OK" },
   /** `check`: the lock is not held. */

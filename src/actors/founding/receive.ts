@@ -187,6 +187,7 @@ const report = (state: FoundingState): FoundingEffect =>
     uid: state.membership?.uid ?? null,
     isMember: state.phase.type === "member",
     waitingReason: state.membership === null ? waitingReason(state) : null,
+    ...(state.membership !== null && { level: state.membership.level }),
   });
 
 /** What a node whose log defines no members waits for, with the remedy. Null if it may create a cluster. */

@@ -11,6 +11,7 @@ import {
   forLevel,
   isLocalQuery,
   isReleaseOrRenewal,
+  isSmallTakeOver,
   isViewQuery,
   isWrite,
   type Limit,
@@ -208,6 +209,10 @@ function refuseAtLimit(state: GatewayState, outgoing: Outgoing, pending: Pending
 function startPreview(state: GatewayState, pending: Pending, now: Instant): boolean {
   const { requestId, operation, account, preview } = pending;
   if (preview !== null) return preview.type === "asked";
+  if (pending.attempts === 0 && isSmallTakeOver(operation) && state.limits.has("lock-table-full")) {
+    pending.preview = { type: "asked", refusal: refused("lock-table-full") };
+    return true;
+  }
   if (!isReleaseOrRenewal(operation)) return false;
   const limit = reachedLimit(state, account);
   if (mayBeginBackup(state.accounts, requestId, operation, now) || takeCredit(account, limit !== null, now)) {
@@ -318,7 +323,8 @@ function writeCommand(state: GatewayState, pending: Pending, write: Write): Comm
     committedAtArrival: arrivalIndex(state, pending),
     attempt,
     write,
-    ...(state.level >= chargeLevel && { bytesMax: state.node.lockTableBytesMax }),
+    // Without the limit, replicas of every version skip the check of the principal's share.
+    ...(state.level >= chargeLevel && !isSmallTakeOver(write) && { bytesMax: state.node.lockTableBytesMax }),
     ...(state.level >= aliasLevel && write.by === undefined && { isPlain: true as const }),
   } as const;
   if (!state.hasRegions) return command;

@@ -12,6 +12,7 @@ import {
   addsState,
   type ClusterStatus,
   isReleaseOrRenewal,
+  isSmallTakeOver,
   isWrite,
   type Limit,
   levelOf,
@@ -260,12 +261,17 @@ const mayBeWaiting = ({ waiting }: Loads): Load => ({
 
 /** The limit at which the leader refuses this operation; null if it does not. */
 export const limitFor = (state: GatewayState, account: GatewayAccount, operation: Operation): Limit | null =>
-  addsState(operation) ? reachedLimit(state, account) : null;
+  addsState(operation) ? reachedLimit(state, account, isSmallTakeOver(operation) ? "lock-table-full" : null) : null;
 
 /** The first limit that the node has reached, and that applies to the account. */
-export function reachedLimit({ limits, accounts, node }: GatewayState, account: GatewayAccount): Limit | null {
+export function reachedLimit(
+  { limits, accounts, node }: GatewayState,
+  account: GatewayAccount,
+  except: Limit | null = null,
+): Limit | null {
   if (limits.size === 0) return null;
-  return [...limits].find((limit) => limit !== "log-full" || !mayUseLogReserve(accounts, account, node)) ?? null;
+  const applies = (limit: Limit): boolean => limit !== "log-full" || !mayUseLogReserve(accounts, account, node);
+  return [...limits].find((limit) => limit !== except && applies(limit)) ?? null;
 }
 
 /**

@@ -3,8 +3,10 @@
 
 import { type Effect, send, setTimer } from "../core/actor.ts";
 import type { CallId } from "../core/messages.ts";
-import { type LogIndex, millis } from "../core/scalars.ts";
+import { millis } from "../core/scalars.ts";
+import { firstLevel } from "../formats/members.ts";
 import type { LocalQuery } from "../formats/operations.ts";
+import type { SnapshotPosition } from "../formats/records.ts";
 import { restoringIndex } from "../rules/history-pages.ts";
 import { lastingHoldsOf, newSweep } from "./history/lasting-holds.ts";
 import { skipTo, takeBatch } from "./history/recorder.ts";
@@ -40,12 +42,13 @@ export const sendBatch = ({ recorder, table }: LockState): Effects =>
     : [send("history", { type: "record", batch: takeBatch(recorder, table) })];
 
 /** Must be called before a snapshot replaces the table. The first one is that of this node. */
-export function skipToSnapshot(state: LockState, index: LogIndex): Effects {
+export function skipToSnapshot(state: LockState, { index, membership }: SnapshotPosition): Effects {
   const { recorder } = state;
   if (recorder === null) return [];
   const effects = sendBatch(state);
   skipTo(recorder, index, recorder.after > 0);
   recorder.sweep = newSweep();
+  recorder.level = membership?.level ?? firstLevel;
   return effects;
 }
 

@@ -313,7 +313,7 @@ function sendSlice(state: LockState): Effects {
  * under way has an older position, so storage and raft have discarded it as well.
  */
 function onRestore(state: LockState, { slice }: Extract<LockMessage, { type: "restore" }>): Effects {
-  const ended = slice.slice === 0 ? [...abandonBackup(state), ...skipToSnapshot(state, slice.position.index)] : [];
+  const ended = slice.slice === 0 ? [...abandonBackup(state), ...skipToSnapshot(state, slice.position)] : [];
   if (slice.slice === 0) {
     invariant(slice.position.index >= state.table.index, "a snapshot is not older than the applied entries");
     state.table = state.freshTable();

@@ -76,7 +76,7 @@ function latestOf(query: HistoryQuery, cursor: Cursor | null, ofTable: LastingPa
 
 export function joinedPage(query: HistoryQuery, ofTable: LastingPage, store: Store): HistoryPage {
   const cursor = lastingCursorOf(query.after);
-  if (cursor === null && query.after !== "") return store.list(query);
+  if (query.onlyFailed || (cursor === null && query.after !== "")) return store.list(query);
   const lasting = latestOf(query, cursor, ofTable, store);
   const { holds, last } = lasting;
   if (cursor === null) {

@@ -12,9 +12,11 @@ import type {
   RankPage,
   RankQuery,
 } from "../../actors/formats/history.ts";
-import { sumOfWaits } from "../../actors/formats/history.ts";
+import { isFailedRun, sumOfWaits } from "../../actors/formats/history.ts";
+import { withTypedResult } from "../../actors/formats/old-run-result.ts";
 import { type Selection, selects } from "../../actors/rules/history-pages.ts";
 import { gapOf, type Header, intervalOf, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
+import { withHandOver } from "./old-holds.ts";
 import { lastPlace, newestFirst, numberMax, overlaps, type Period, type Place, type Placed } from "./timeline.ts";
 
 const listedRowsMax = 20_000;
@@ -98,10 +100,11 @@ function recordsOf(timelines: Timelines, query: HistoryQuery, before: Place, ser
   if (query.limit === 0) return { records, last };
   for (const candidate of newestFirst(candidates)) {
     if (++examined > listedRowsMax) return { records, last };
-    const { row, serial } = candidate;
-    if (serial <= serialMax && selects(query, row.lock) && overlaps(periodOf(row), query)) {
+    const row = candidate.row.type === "hold" ? withTypedResult(candidate.row) : candidate.row;
+    const isWanted = !query.onlyFailed || (row.type === "hold" && isFailedRun(row.result));
+    if (isWanted && candidate.serial <= serialMax && selects(query, row.lock) && overlaps(periodOf(row), query)) {
       if (records.length === query.limit || characters > pageCharactersMax) return { records, last };
-      records.push(row);
+      records.push(row.type === "hold" ? withHandOver(timelines, row) : row);
       for (const value of Object.values(row)) if (typeof value === "string") characters += value.length;
     }
     last = candidate;

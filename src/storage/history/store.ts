@@ -32,6 +32,7 @@ import {
   writeHeader,
 } from "./contents.ts";
 import { HistoryFile, pageBytes } from "./file.ts";
+import { withHandOver } from "./old-holds.ts";
 import { list, rank, withoutEnded } from "./queries.ts";
 import type { Period, Timeline } from "./timeline.ts";
 
@@ -102,7 +103,8 @@ export class HistoryStore {
 
   /** How far the history goes; null before the first batch. */
   position(): HistoryPosition | null {
-    return readHeader(this.#file).position;
+    const { position } = readHeader(this.#file);
+    return position && { ...position, open: position.open.map((hold) => withHandOver(this.#timelines, hold)) };
   }
 
   /** Adds the part of the batch that the file does not have. */

@@ -27,7 +27,7 @@ const defaults = {
       nodeId: "node-1",
       address: null,
       version: "1.2.3",
-      level: 6,
+      level: 7,
       newClusterUid: "i",
       founding: "afterAsking",
       peerAddresses: [],

@@ -5,6 +5,7 @@ import { countUntil, itemsFrom } from "../../collections/sorted-list.ts";
 import type { LockRecord } from "../../core/messages.ts";
 import { fencingToken, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { HistoryPosition, HistoryQuery, HoldRecord, LastingPage } from "../../formats/history.ts";
+import { isDetached } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { lastingCursorOf } from "../../rules/history-pages.ts";
 import { type GrantOfLock, holdersOf, principalOf, type Table } from "../table/table.ts";
@@ -20,6 +21,7 @@ export const holdOf = (table: Table, record: LockRecord): HoldRecord => ({
   waitedMs: record.waited ?? 0,
   index: logIndex(0),
   tier: "notable",
+  handOver: isDetached(record.lease, record.terms) ? "queued" : "none",
   token: record.token,
   how: null,
   forcedBy: "",
@@ -57,7 +59,7 @@ const charactersMax = 100_000;
 export function lastingHoldsOf(table: Table, query: HistoryQuery): Pick<LastingPage, "holds" | "last"> {
   const cursor = lastingCursorOf(query.after);
   const holds: HoldRecord[] = [];
-  if (cursor === null && query.after !== "") return { holds, last: null };
+  if (query.onlyFailed || (cursor === null && query.after !== "")) return { holds, last: null };
   const lastToken = cursor?.first.token ?? table.fencingToken;
   let last = cursor?.last ?? before("");
   let steps = 0;

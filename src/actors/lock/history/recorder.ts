@@ -4,7 +4,9 @@
 import type { Entry, LockRecord } from "../../core/messages.ts";
 import { type LogIndex, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { AttemptsRecord, HistoryBatch, HistoryRecord, HistoryTally, HoldRecord } from "../../formats/history.ts";
-import { sumOfWaits } from "../../formats/history.ts";
+import { isFailedRun, type RunResult, sumOfWaits } from "../../formats/history.ts";
+import { firstLevel, resultLevel } from "../../formats/members.ts";
+import { oldReasonIn, withTypedResult } from "../../formats/old-run-result.ts";
 import type { Table } from "../table/table.ts";
 import { Budget, familyOf, type HistoryLimits } from "./budget.ts";
 import { holdOf, newSweep, openHolds, type Sweep } from "./lasting-holds.ts";
@@ -14,6 +16,8 @@ type Tally = Mutable<HistoryTally>;
 
 export interface Recorder {
   readonly budget: Budget;
+  /** The level of the cluster at the last entry. */
+  level: number;
   /** The time of the last entry, the latest time of all, and the sum of all steps forward. */
   at: WallTime;
   latest: WallTime;
@@ -36,6 +40,7 @@ export interface Recorder {
 
 export const newRecorder = (limits: HistoryLimits): Recorder => ({
   budget: new Budget(limits),
+  level: firstLevel,
   at: wallTime(0),
   latest: wallTime(0),
   elapsedMs: 0,
@@ -53,7 +58,9 @@ export const newRecorder = (limits: HistoryLimits): Recorder => ({
 });
 
 /** Must be called before an entry is applied. An entry without a time is not recorded. */
-export function noteEntry(recorder: Recorder, { index, loggedAt }: Pick<Entry, "index" | "loggedAt">): void {
+export function noteEntry(recorder: Recorder, entry: Pick<Entry, "index" | "loggedAt" | "membership">): void {
+  const { index, loggedAt, membership } = entry;
+  if (membership !== undefined) recorder.level = membership.level;
   if (loggedAt === undefined) {
     skipTo(recorder, index, false);
     return;
@@ -81,12 +88,14 @@ function endSums({ attempts, byLock, byPrefix }: Recorder): void {
 /** Must be called between two entries. */
 export function takeBatch(recorder: Recorder, table: Table): HistoryBatch {
   const { after, wasAway, since, latest, records, tallies } = recorder;
+  const { open, othersSince } = openHolds(table, recorder);
   const position = {
     index: table.index,
     term: table.term,
     at: latest,
     lastAt: recorder.at,
-    ...openHolds(table, recorder),
+    open: recorder.level < resultLevel ? open.map(inOldForm) : open,
+    othersSince,
   };
   skipTo(recorder, table.index, false);
   recorder.lastToken = table.fencingToken;
@@ -97,27 +106,31 @@ export function takeBatch(recorder: Recorder, table: Table): HistoryBatch {
 const longHoldMs = 10_000;
 const longWaitMs = 1000;
 
-/** `lockmgr run` appends how its command has ended, behind a NUL, which no argument of a program can contain. */
-const commandEndIn = (metadata: string): string =>
-  /\0lockmgr run: (exit code \d{1,3}|signal SIG[A-Z\d]{1,12})$/.exec(metadata)?.[1] ?? "";
+interface HoldEnd extends Pick<HoldRecord, "index" | "how" | "forcedBy" | "reason"> {
+  readonly handOver?: HoldRecord["handOver"];
+  readonly result?: RunResult | undefined;
+}
 
 /** Adds a hold that the current entry ends. Its lease must still be in the table. */
-export function addHold(
-  recorder: Recorder,
-  table: Table,
-  record: LockRecord,
-  end: Pick<HoldRecord, "index" | "how" | "forcedBy" | "reason">,
-): void {
+export function addHold(recorder: Recorder, table: Table, record: LockRecord, end: HoldEnd): void {
   const hold: Mutable<HoldRecord> = holdOf(table, record);
   hold.endedAt = wallTime(Math.max(hold.beganAt, recorder.at));
   hold.index = end.index;
   hold.how = end.how;
   hold.forcedBy = end.forcedBy;
-  hold.reason = end.how === "forced" || end.reason !== "" ? end.reason : commandEndIn(record.terms?.metadata ?? "");
+  const mayHaveOldResult = end.how !== "forced" && end.reason === "" && end.result === undefined;
+  hold.reason = mayHaveOldResult ? oldReasonIn(record.terms?.metadata ?? "") : end.reason;
+  if (end.handOver !== undefined) hold.handOver = end.handOver;
+  if (end.result !== undefined) hold.result = end.result;
+  const typed = withTypedResult(hold);
   const isLong = hold.endedAt - hold.beganAt >= longHoldMs || hold.waitedMs >= longWaitMs;
-  const isPlainRelease = end.how === "released" && end.reason === "";
-  addRecord(recorder, hold, isLong || !isPlainRelease || record.terms?.hold !== undefined);
+  const isPlainRelease = end.how === "released" && end.reason === "" && !isFailedRun(typed.result);
+  const isNotable = isLong || !isPlainRelease || record.terms?.hold !== undefined;
+  addRecord(recorder, recorder.level < resultLevel ? inOldForm(hold) : typed, isNotable);
 }
+
+/** Until the level rises, a node can return to release 0.4.0, which would replace a file with these fields. */
+const inOldForm = ({ handOver: _, result: _result, ...older }: HoldRecord): HoldRecord => older;
 
 /** Adds one failed attempt, to the record of its repeats if there is one. */
 export function addAttempt(recorder: Recorder, attempt: Mutable<AttemptsRecord>): void {
@@ -138,12 +151,15 @@ export function addAttempt(recorder: Recorder, attempt: Mutable<AttemptsRecord>)
 /** What a record takes in the file beside its texts, with its indexes. */
 const recordBytes = 350;
 
+const textOf = (result: RunResult | undefined): string =>
+  result?.type === "threw" ? result.errorType : result?.type === "signalled" ? result.signal : "";
+
 /** Gives a record that has just ended its tier, or else counts it. Returns whether it is kept. */
 function addRecord(recorder: Recorder, record: Mutable<HistoryRecord>, isNotable: boolean): boolean {
   const { lock, owner, principal, beganAt } = record;
   if (beganAt > recorder.latest) recorder.latest = beganAt;
   const family = familyOf(lock);
-  const details = record.type === "hold" ? record.reason : record.blockerOwner;
+  const details = record.type === "hold" ? record.reason + textOf(record.result) : record.blockerOwner;
   const bytes = recordBytes + 2 * (lock.length + owner.length + principal.length + details.length);
   const tier = recorder.budget.admit({ lock, family, owner, principal, bytes, isNotable }, recorder.elapsedMs);
   if (tier === "byLock" || tier === "byPrefix") {

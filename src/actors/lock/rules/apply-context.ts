@@ -23,6 +23,7 @@ import {
   millis,
   type WallTime,
 } from "../../core/scalars.ts";
+import type { HoldRecord, RunResult } from "../../formats/history.ts";
 import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
 import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
@@ -194,6 +195,9 @@ interface FinishOptions {
   readonly endsHold?: boolean;
   /** For the event and the history: where its locks have gone. */
   readonly note?: string;
+  readonly handOver?: HoldRecord["handOver"];
+  /** For the history of the one lock that `finishGrant` is called with. */
+  readonly result?: RunResult | undefined;
 }
 
 /** Ends a grant on all its locks. */
@@ -201,7 +205,7 @@ export function finishGrant(
   context: ApplyContext,
   grant: LockRecord,
   how: Ending,
-  { force, revokedBy = "", mayRetry = true, endsHold = false, note = "" }: FinishOptions = {},
+  { force, revokedBy = "", mayRetry = true, endsHold = false, note = "", handOver, result }: FinishOptions = {},
 ): void {
   const { table, index, changes, changed, recorder } = context;
   if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
@@ -212,7 +216,9 @@ export function finishGrant(
     if (table.queues.has(lock)) changed.push(lock);
     addEvent(context, how, { lock, owner, lease, token, text: note, ...(force && eventOf(force)) });
     if (recorder !== null && context.loggedAt !== null) {
-      addHold(recorder, table, record, { index, how, forcedBy: force?.by ?? revokedBy, reason: force?.reason ?? note });
+      const [forcedBy, reason] = [force?.by ?? revokedBy, force?.reason ?? note];
+      const own = lock === grant.lock ? result : undefined;
+      addHold(recorder, table, record, { index, how, forcedBy, reason, handOver, result: own });
     }
     if (endsHold && hold > 0) changes.push({ type: "alarmCancelled", alarm: holdAlarm(lock, token) });
     startDelay(context, record, how, endsHold ? millis(0) : hold);

@@ -54,7 +54,7 @@ import {
 } from "./apply-context.ts";
 import { cycleOf } from "./deadlock.ts";
 import { endDelay, endHold, lastingHolds } from "./delays.ts";
-import { blockerFor, grant, nextToken, permitsTaken } from "./grant-rules.ts";
+import { blockerFor, type Grantee, grant, nextToken, permitsTaken } from "./grant-rules.ts";
 import { forceReleaseGrant, requestYield } from "./tasks.ts";
 import { claimLease, mayUseLease } from "./tenancy.ts";
 import { charactersOfCycle } from "./views.ts";
@@ -164,9 +164,9 @@ export function acquireAll(context: ApplyContext, request: WriteOf<"acquireAll">
 
 export const waiterFor = (
   { index, loggedAt }: ApplyContext,
-  { context, demands, wait, priority, delay, metadata, requestedAt, isElection }: AcquireAll,
+  { context, demands, wait, priority, delay, metadata, requestedAt, isElection, mimicsMark }: AcquireAll,
   { requestId, owner, lease }: Pick<WaiterRecord, "requestId" | "owner" | "lease">,
-): WaiterRecord => ({
+): Grantee => ({
   requestId,
   owner,
   lease,
@@ -180,6 +180,7 @@ export const waiterFor = (
   requestedAt: loggedAt ?? requestedAt,
   index,
   ...(isElection && { isElection }),
+  ...(mimicsMark && { mimicsMark }),
 });
 
 /**
@@ -322,9 +323,10 @@ export function releaseAll(context: ApplyContext, write: WriteOf<"releaseAll">, 
     if (lock === undefined && !mayUseLease(table, by, leaseOf(table, record))) return { type: "notHeld" };
     return { type: "heldByAnotherLease", holder: holder(table, record) };
   }
-  finishGrant(context, record, "released", { mayRetry });
+  const result = lock === undefined ? undefined : write.result;
+  finishGrant(context, record, "released", { mayRetry, result });
   endUnusedLease(context, record.lease);
-  return { type: "released", token };
+  return result === undefined ? { type: "released", token } : { type: "released", token, hasResult: true };
 }
 
 /**

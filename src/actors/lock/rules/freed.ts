@@ -1,9 +1,9 @@
-// Determines what a release, revocation or cancel would free, without changing the lock table. The gateway asks before
-// it proposes such a write for a principal that is over a limit.
+// Determines what a release, revocation, cancel or take-over would free, without changing the lock table. The gateway
+// asks before it proposes such a write for a principal that is over a limit.
 
 import { type FencingToken, isGatewayRequestId, type RequestId } from "../../core/scalars.ts";
-import { isReleaseOrRenewal, type Write } from "../../formats/operations.ts";
-import { isWithin } from "../../formats/principals.ts";
+import { isReleaseOrRenewal, type Ticket, type Write } from "../../formats/operations.ts";
+import { isWithin, type Principal } from "../../formats/principals.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import { grantOn, grantUnder, leaseOf, locksOfGrant, type Table } from "../table/table.ts";
 import { asStored } from "./aliases.ts";
@@ -19,6 +19,11 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
   const { requestId, write } = stored;
   // A retry frees nothing. But a gateway that resends its own request must get the outcome.
   if (outcomeOf(table, requestId) !== undefined) return isGatewayRequestId(requestId) ? `retry ${requestId}` : null;
+  if (write.type === "acquireAll" && write.ticket !== undefined) {
+    // The client of a take-over must learn of its grant, or it could not release it.
+    if (table.grantsBy.has(requestId)) return `retry ${requestId}`;
+    return freedByTicket(table, write.ticket, write.by);
+  }
   if (!isReleaseOrRenewal(write)) return null;
   switch (write.type) {
     case "endUnusedLease":
@@ -35,7 +40,7 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
         : null;
     }
     case "releaseTicket":
-      return "type" in grantOfTicket(table, write.ticket, write.by) ? null : grantName(write.ticket.token);
+      return freedByTicket(table, write.ticket, write.by);
     case "release":
       return released(table, write);
     case "cancel":
@@ -51,6 +56,9 @@ export function freedBy(table: Table, given: Write, givenId: RequestId): string 
 }
 
 const grantName = (token: FencingToken): string => `grant ${token}`;
+
+const freedByTicket = (table: Table, ticket: Ticket, by: Principal | undefined): string | null =>
+  "type" in grantOfTicket(table, ticket, by) ? null : grantName(ticket.token);
 
 function released(table: Table, { lock, grant: named, by }: Extract<Write, { type: "release" }>): string | null {
   const { lease, token, owner } = named;

@@ -120,9 +120,9 @@ function blockerOf(table: Table, lock: string, { type, record }: Conflict): Bloc
 }
 
 /** Grants a request. Every grant gets the next token; tokens are never reused. */
-export function grant(context: ApplyContext, grantee: WaiterRecord, lease: LeaseRecord): Outcome {
+export function grant(context: ApplyContext, grantee: Grantee, lease: LeaseRecord): Outcome {
   const { table, index, loggedAt } = context;
-  const { demands, owner, delay, metadata, requestedAt, requestId, isElection } = grantee;
+  const { demands, owner, delay, metadata, requestedAt, requestId, isElection, mimicsMark } = grantee;
   table.fencingToken = nextToken(table);
   const token = table.fencingToken;
   const isPlain = grantee.context === "" && delay === 0 && metadata === "" && !isElection;
@@ -144,6 +144,7 @@ export function grant(context: ApplyContext, grantee: WaiterRecord, lease: Lease
             yielding: null,
             ...(hold && { hold }),
             ...(isElection && { isElection }),
+            ...(mimicsMark && { mimicsMark }),
           };
     putLock(table, terms === null ? record : { ...record, terms });
     if (hold) context.changes.push({ type: "alarmSet", alarm: holdAlarm(lock, token), span: hold });
@@ -151,6 +152,9 @@ export function grant(context: ApplyContext, grantee: WaiterRecord, lease: Lease
   }
   return { type: "granted", lease: lease.id, token, ttl: lease.ttl };
 }
+
+/** A request that is granted. One with `mimicsMark` has a ttl of its own, and so has never waited. */
+export type Grantee = WaiterRecord & Pick<GrantTerms, "mimicsMark">;
 
 export const nextToken = (table: Table) => fencingToken(table.fencingToken + 1);
 

@@ -3,7 +3,7 @@
 //
 // The context of a detached grant is its mark. A log that returns from an old copy can repeat a token, but not a mark.
 
-import type { LeaseRecord, LockRecord, WaiterRecord } from "../../core/messages.ts";
+import type { LeaseRecord, LockRecord } from "../../core/messages.ts";
 import { implicitLease, isImplicit, millis, type RequestId } from "../../core/scalars.ts";
 import type { Demand, Outcome, Ticket, Write } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
@@ -12,7 +12,7 @@ import { grantOn, holder, leaseOf, locksOfGrant, type Table } from "../table/tab
 import { type ApplyContext, addLease, endUnusedLease, finishGrant, termsOf } from "./apply-context.ts";
 import { deadlock, leaseRefusal, notGrantedBy, type WriteOf, waiterFor } from "./commands.ts";
 import { cycleOfTakeOver } from "./deadlock.ts";
-import { grant, nextToken } from "./grant-rules.ts";
+import { type Grantee, grant, nextToken } from "./grant-rules.ts";
 import { requestYield } from "./tasks.ts";
 import { claimLease, mayUseLease } from "./tenancy.ts";
 
@@ -120,14 +120,15 @@ const areSameLocks = (wanted: readonly Demand[], held: readonly Demand[]): boole
 function replace(
   context: ApplyContext,
   former: LockRecord,
-  grantee: WaiterRecord,
+  grantee: Grantee,
   lease: LeaseRecord,
   how: "detached" | "taken over",
 ): Outcome {
   const { table } = context;
   const token = nextToken(table);
   const terms = new Map(locksOfGrant(table, former.token).map((record) => [record.lock, termsOf(record)]));
-  finishGrant(context, former, "released", { mayRetry: false, endsHold: true, note: `${how} as token ${token}` });
+  const [note, handOver] = [`${how} as token ${token}`, how === "detached" ? "detaching" : "queued"] as const;
+  finishGrant(context, former, "released", { mayRetry: false, endsHold: true, note, handOver });
   endUnusedLease(context, former.lease);
   const demands = grantee.demands.map((demand) => {
     const hold = terms.get(demand.lock)?.hold ?? 0;

@@ -4,8 +4,16 @@
 import { type Effect, send } from "../../core/actor.ts";
 import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../core/messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../core/scalars.ts";
-import { chargeLevel, leaseTtlLevel, ticketLevel, unusedLeaseLevel, wallTimeLevel } from "../../formats/members.ts";
+import {
+  chargeLevel,
+  leaseTtlLevel,
+  resultLevel,
+  ticketLevel,
+  unusedLeaseLevel,
+  wallTimeLevel,
+} from "../../formats/members.ts";
 import type { Outcome } from "../../formats/operations.ts";
+import type { SliceRecords } from "../../formats/records.ts";
 import { counterAt, headStartUnit, perSecond } from "../../rules/counters.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import type { Table } from "../table/table.ts";
@@ -73,6 +81,18 @@ const outcomeLevels: Partial<Record<Outcome["type"], number>> = {
   ticketOfAnother: ticketLevel,
 };
 
+const belowResultLevel = (records: SliceRecords): SliceRecords => ({
+  ...records,
+  outcomes: records.outcomes.map((each) =>
+    each.outcome.type === "released" ? { ...each, outcome: { type: "released", token: each.outcome.token } } : each,
+  ),
+  locks: records.locks.map((each) => {
+    if (!each.terms?.mimicsMark) return each;
+    const { mimicsMark: _, ...terms } = each.terms;
+    return { ...each, terms };
+  }),
+});
+
 /**
  * A slice for a client that reads the formats up to `level`, as the command line does to verify a backup. Below
  * `wallTimeLevel` it lacks how long holders have waited. Below `chargeLevel` it also lacks the marks of elections, the
@@ -80,7 +100,8 @@ const outcomeLevels: Partial<Record<Outcome["type"], number>> = {
  */
 export function readableAt(level: number, whole: SnapshotSlice): SnapshotSlice {
   const readable = whole.records.outcomes.filter(({ outcome }) => (outcomeLevels[outcome.type] ?? level) <= level);
-  const slice = { ...whole, records: { ...whole.records, outcomes: readable } };
+  const known = { ...whole.records, outcomes: readable };
+  const slice = { ...whole, records: level >= resultLevel ? known : belowResultLevel(known) };
   if (level >= wallTimeLevel) return slice;
   const locks = slice.records.locks.map(({ waited: _, ...rest }) => rest);
   if (level >= chargeLevel) return { ...slice, records: { ...slice.records, locks } };

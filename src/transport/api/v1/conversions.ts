@@ -17,14 +17,16 @@ import {
   type WallTime,
   wallTime,
 } from "../../../actors/core/scalars.ts";
-import type {
-  AcquireAll,
-  LocalQuery,
-  Operation,
-  PartyId,
-  QueuesQuery,
-  ViewQuery,
-  WatchOptions,
+import type { RunResult } from "../../../actors/formats/history.ts";
+import {
+  type AcquireAll,
+  isMark,
+  type LocalQuery,
+  type Operation,
+  type PartyId,
+  type QueuesQuery,
+  type ViewQuery,
+  type WatchOptions,
 } from "../../../actors/formats/operations.ts";
 import { id as idKind, type Kind, peerAddress } from "../../../config/kinds.ts";
 import type * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
@@ -115,6 +117,7 @@ export function acquire(request: lockProto.AcquireRequest, arrivedAt: WallTime):
     metadata,
     requestedAt: arrivedAt,
     ...(request.election === true && { isElection: true }),
+    ...(under?.$case === "ttlMs" && isMark(context) && { mimicsMark: true }),
     ...(request.within && { within: request.within.parties.map(toPartyId) }),
   };
 }
@@ -163,12 +166,34 @@ function conflictProblem(demands: readonly Demand[]): string | null {
   return null;
 }
 
-export const release = ({ leaseId, token, lock }: lockProto.ReleaseRequest): Operation => ({
-  type: "releaseAll",
-  lease: anyLeaseNamed(leaseId),
-  token: tokenNamed(token),
-  ...(lock !== "" && { lock }),
-});
+export const resultLimits: LimitsOf<lockProto.RunResult> = {
+  exitCode: number(0, 255),
+  signal: text(1, 32),
+  returned: { type: "true" },
+  errorType: text(1, 128),
+};
+
+export function release({ leaseId, token, lock, result }: lockProto.ReleaseRequest): Operation | RejectedRequest {
+  const grant = { type: "releaseAll", lease: anyLeaseNamed(leaseId), token: tokenNamed(token) } as const;
+  if (result === undefined) return lock === "" ? grant : { ...grant, lock };
+  if (lock === "") return invalidField("invalid lock: missing (a result belongs to the lock that the release names)");
+  return result.outcome === undefined
+    ? invalidField("invalid result: empty (it needs one of exit_code, signal, returned and error_type)")
+    : { ...grant, lock, result: toRunResult(result.outcome) };
+}
+
+function toRunResult({ $case, value }: NonNullable<lockProto.RunResult["outcome"]>): RunResult {
+  switch ($case) {
+    case "exitCode":
+      return { type: "exited", code: value };
+    case "signal":
+      return { type: "signalled", signal: value };
+    case "returned":
+      return { type: "returned" };
+    case "errorType":
+      return { type: "threw", errorType: value };
+  }
+}
 
 /**
  * Where a `request_id` is unique: within the lease; within the owner, if the request opens a lease or has a ttl of its

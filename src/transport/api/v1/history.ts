@@ -7,7 +7,9 @@ import {
   AttemptEnd,
   BlockerKind,
   GapKind,
+  HandOverStep,
   type HistoryGap,
+  type HistoryHold,
   type HistoryRecord,
   type ListHistoryRequest,
   type ListHistoryResponse,
@@ -23,7 +25,7 @@ import { endings, modes } from "./messages.ts";
 /** The end of the year 9999. A period without an end lasts until then, because a leader's clock may be ahead. */
 const timeMax = 253_402_300_799_999;
 
-type Selection = Omit<ListHistoryRequest, "lock">;
+type Selection = Omit<ListHistoryRequest, "lock" | "onlyFailed">;
 
 export const selectionLimits: LimitsOf<Selection> = {
   prefix: filter,
@@ -47,7 +49,8 @@ const periodProblem = ({ sinceMs, untilMs }: Selection): string | null =>
 /** The query, or why the request is invalid. */
 export function toHistoryQuery(request: ListHistoryRequest): LocalQuery | string {
   if (request.lock !== "" && request.prefix !== "") return "invalid prefix: must be empty if there is a lock";
-  return periodProblem(request) ?? { type: "history", lock: request.lock, ...selectionOf(request) };
+  const filters = { lock: request.lock, ...(request.onlyFailed === true && { onlyFailed: true as const }) };
+  return periodProblem(request) ?? { type: "history", ...filters, ...selectionOf(request) };
 }
 
 const orders: Readonly<Record<number, domain.RankQuery["order"]>> = {
@@ -134,17 +137,31 @@ const toRecord = (record: domain.HistoryRecord): HistoryRecord => ({
       : { $case: "attempts", value: toAttempts(record) },
 });
 
-const toHold = ({ token, how, forcedBy, reason }: domain.HoldRecord) => ({
+const handOverSteps = {
+  detaching: HandOverStep.HAND_OVER_STEP_DETACHING,
+  queued: HandOverStep.HAND_OVER_STEP_QUEUED,
+};
+
+const toHold = ({ token, how, forcedBy, reason, result, handOver = "none" }: domain.HoldRecord): HistoryHold => ({
   token: BigInt(token),
   how: how === null ? Ending.ENDING_UNSPECIFIED : endings[how],
   forcedBy,
-  ...(how === "forced" ? { reason } : toCommandEnd(reason)),
+  reason,
+  ...(result && toResult(result)),
+  ...(handOver !== "none" && { handOver: handOverSteps[handOver] }),
 });
 
-function toCommandEnd(reason: string): { reason: string; exitCode?: number; signal?: string } {
-  const [, code, signal] = /^(?:exit code (\d+)|signal (\w+))$/.exec(reason) ?? [];
-  if (code !== undefined) return { reason: "", exitCode: Number(code) };
-  return signal === undefined ? { reason } : { reason: "", signal };
+function toResult(result: domain.RunResult): Partial<HistoryHold> {
+  switch (result.type) {
+    case "exited":
+      return { exitCode: result.code };
+    case "signalled":
+      return { signal: result.signal };
+    case "returned":
+      return { returned: true };
+    case "threw":
+      return { errorType: result.errorType };
+  }
 }
 
 const attemptEnds = {

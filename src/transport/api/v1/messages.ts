@@ -3,6 +3,7 @@
 import { logIndex, type Millis, millis, type WallTime } from "../../../actors/core/scalars.ts";
 import type { MemberView } from "../../../actors/formats/members.ts";
 import type * as domain from "../../../actors/formats/operations.ts";
+import { isDetached } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { wallTimeAt } from "../../../host/timers.ts";
 import { type Member, MemberRole } from "../../generated/lockmgr/v1/cluster.ts";
@@ -114,6 +115,7 @@ const marksOf = ({ principal, isElection }: { readonly principal?: string; reado
 const toFullHolder = (view: domain.GrantView): Holder => ({
   ...toHolder(view, view.metadata),
   ...marksOf(view),
+  ...(isDetached(view.lease, view) && { detached: true }),
   mode: modes[view.mode],
   permits: view.mode === "semaphore" ? view.permits : 0,
   context: view.context,
@@ -365,7 +367,7 @@ const waitEnded = (reason: WaitEnd): AcquireResponse => ({
 export function toReleased(outcome: domain.Outcome): ReleaseResponse | null {
   switch (outcome.type) {
     case "released":
-      return { how: endings.released };
+      return { how: endings.released, ...(outcome.hasResult && { resultRecorded: true }) };
     case "grantEnded":
       return { how: endings[outcome.how], ...(outcome.how === "released" && { alreadyReleased: true }) };
     case "grantExpired":

@@ -33,6 +33,7 @@ import {
   type RejectedRequest,
   release,
   renewLease,
+  resultLimits,
   type Scope,
   spanOf,
   waitOf,
@@ -251,7 +252,7 @@ export const rows = {
   }),
   release: row(locks.release, {
     routes: ["POST /v1/locks/{name}:release"],
-    limits: { ...grant, lock: filter },
+    limits: { ...grant, lock: filter, result: { type: "message", of: resultLimits } },
     toOperation: release,
     scope: ofGrant,
     withLease: underLease,

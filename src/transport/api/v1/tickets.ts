@@ -3,7 +3,7 @@
 
 import { hash } from "node:crypto";
 import type { FencingToken } from "../../../actors/core/scalars.ts";
-import type { Ticket } from "../../../actors/formats/operations.ts";
+import { markPrefix, type Ticket } from "../../../actors/formats/operations.ts";
 import type { DetachRequest } from "../../generated/lockmgr/v1/lock.ts";
 import { refusalMessage } from "../error-messages.ts";
 import type { RequestContext } from "../request-context.ts";
@@ -12,7 +12,6 @@ import { tokenNamed } from "./limits.ts";
 
 type Context = Pick<RequestContext, "cluster" | "clusterStatus">;
 
-const markPrefix = "detached ";
 const digest = (text: string, bytes: number): string => hash("sha256", text, "hex").slice(0, 2 * bytes);
 const clusterOf = ({ cluster }: Context): string => digest(String(cluster()?.uid), 8);
 const withChecksum = (hex: string): string => `lmt1${Buffer.from(hex + digest(hex, 6), "hex").toString("base64url")}`;

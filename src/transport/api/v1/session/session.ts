@@ -323,7 +323,7 @@ export class Session {
   readonly #respond: Done = (id, result) => {
     if (isFailure(result)) this.#sendFailure(id, result);
     else if (result.$case !== "renewed") this.#send(id, result);
-    else this.#send(id, { $case: "renewed", value: { ...result.value, ...this.#leadership() } });
+    else this.#send(id, { $case: "renewed", value: { ...result.value, ...this.#leadership(), ...this.#level() } });
     if (this.#state.type === "closing") this.#closeIfDone();
   };
 
@@ -339,6 +339,11 @@ export class Session {
     const isNear = name !== undefined && memberId(cluster.regionId, name) === leader;
     const { watches = null, perSecond = null } = this.#stream.wire.caller.identity?.quotas ?? {};
     return { term: BigInt(term), leaderId: isNear && watches === null && perSecond === null ? name : undefined };
+  }
+
+  #level(): { readonly level?: number } {
+    const level = this.#shared.context.cluster()?.level;
+    return level === undefined ? {} : { level };
   }
 
   #watch(id: bigint, request: WatchRequest, lease: bigint): void {
@@ -377,7 +382,7 @@ export class Session {
 
   #sendWelcome(id: bigint, welcome: Omit<Welcome, "nodeId">): void {
     const { nodeName: nodeId, requestBytesMax } = this.#shared.context.settings;
-    this.#send(id, { $case: "welcome", value: { ...welcome, nodeId, requestBytesMax } });
+    this.#send(id, { $case: "welcome", value: { ...welcome, nodeId, requestBytesMax, ...this.#level() } });
   }
 
   #sendEvents(id: bigint, { response, next }: WatchPage): void {
