@@ -48,7 +48,7 @@ func (c *Client) WithLocks(
 			<-c.closing.done
 		}
 	}()
-	return use(lock.Context())
+	return lock.run(use)
 }
 
 // Acquire waits for the lock. The context only limits the wait: the lock is held until [Lock.Release].
@@ -71,7 +71,9 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 	if err != nil {
 		return nil, err
 	}
-	r.isBlock = isBlock
+	if r.isBlock = isBlock; r.recordsResult && !isBlock {
+		return nil, newError(ErrInvalid, "RecordResult needs a function: use WithLock or WithLocks")
+	}
 	if r.task == "" {
 		r.chooseTask(ctx, c.sharesTask)
 	}

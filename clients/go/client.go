@@ -59,6 +59,8 @@ type Client struct {
 	isStarting    atomic.Bool                // From NewClient until there is a session, or each route has failed.
 	latestRelease atomic.Pointer[settlement] // Of those that the program does not wait for.
 
+	hasWarnedOfResult atomic.Bool
+
 	patience       time.Duration // How long a node may take before the client also tries another one.
 	closeTimeout   time.Duration // How long Close waits for blocks.
 	confirmTimeout time.Duration // How long it waits for the next confirmed release.
@@ -258,8 +260,8 @@ func (c *Client) call(
 			s.session.acquires.Add(1)
 		}
 		response, err := s.session.call(ctx, m)
-		if released := response.GetReleased(); released != nil && failures > 0 {
-			released.AlreadyReleased = nil // The other request may have been the first attempt.
+		if released := response.GetReleased(); released.GetAlreadyReleased() && failures > 0 {
+			released.AlreadyReleased = new(false) // The other request may have been the first attempt.
 		}
 		switch {
 		case err == nil || ctx.Err() != nil:

@@ -31,7 +31,8 @@ type grant struct {
 	yieldRequest atomic.Pointer[YieldRequest]
 
 	mu      sync.Mutex
-	entries []*Lock // Those that the program has not released.
+	entries []*Lock       // Those that the program has not released.
+	result  *pb.RunResult // Nil until a block with RecordResult has ended.
 }
 
 // A lockState is never modified, only replaced.
@@ -193,11 +194,17 @@ func (g *grant) sendRelease(ctx context.Context) Reason {
 	if g.lease.check() != "" || g.lease.isReplaced(g) {
 		return "" // A release would skip the lock delay, or end a later grant with the same token.
 	}
-	release := &pb.ReleaseRequest{LeaseId: g.lease.id, Token: g.token, RequestId: rand.Text(), WithoutEvent: new(true)}
-	message := &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}}
-	message.Traceparent = g.releaseTrace.Load()
-	response, err := g.client.deliver(ctx, g.lease, message)
+	result := g.finalResult()
+	response, err := g.client.deliver(ctx, g.lease, g.releaseMessage(result))
+	isFirstRequest := true
+	if result != nil && err != nil && err.Code == ErrForbidden { // Only the name of a lock needs a right (G4).
+		result, isFirstRequest = nil, false
+		response, err = g.client.deliver(ctx, g.lease, g.releaseMessage(nil))
+	}
 	if err == nil {
+		if result != nil {
+			g.client.warnIfDropped(response.GetReleased())
+		}
 		g.advance(onEnd, nil)
 		if timer := g.client.closing.confirmTimer.Load(); timer != nil {
 			timer.Reset(g.client.confirmTimeout) // E2
@@ -205,8 +212,16 @@ func (g *grant) sendRelease(ctx context.Context) Reason {
 	} else if g.client.open.Err() == nil && g.lease.check() == "" {
 		g.client.log(slog.LevelWarn, "release rejected", "locks", g.request.names, "error", err)
 	}
-	if response.GetReleased().GetAlreadyReleased() {
+	if isFirstRequest && response.GetReleased().GetAlreadyReleased() {
 		return Forced
 	}
 	return reasonByEnding[response.GetReleased().GetHow()]
+}
+
+func (g *grant) releaseMessage(result *pb.RunResult) *pb.ClientMessage {
+	release := &pb.ReleaseRequest{LeaseId: g.lease.id, Token: g.token, RequestId: rand.Text(), WithoutEvent: new(true)}
+	if result != nil {
+		release.Lock, release.Result = g.request.names[0], result
+	}
+	return &pb.ClientMessage{Message: &pb.ClientMessage_Release{Release: release}, Traceparent: g.releaseTrace.Load()}
 }

@@ -31,7 +31,7 @@ type request struct {
 	priority                     int
 	answer                       atomic.Pointer[pb.ServerMessage] // The latest queue position or error.
 	isCampaign, isDetached       bool
-	isBlock                      bool
+	isBlock, recordsResult       bool
 	isNested                     bool  // In the locks of its context.
 	isReentrant                  *bool // Nil for the default of the client.
 	ticket                       string

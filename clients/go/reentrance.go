@@ -73,10 +73,11 @@ func (r *request) checkUnchanged(options []Option) *Error {
 	}
 	var changed []string
 	for name, differs := range map[string]bool{
-		"LockDelay":   wanted.lockDelay != r.lockDelay,
-		"HoldAtLeast": wanted.holdAtLeast != r.holdAtLeast,
-		"HoldAtMost":  wanted.holdAtMost != r.holdAtMost,
-		"Metadata":    wanted.metadata != r.metadata,
+		"LockDelay":    wanted.lockDelay != r.lockDelay,
+		"HoldAtLeast":  wanted.holdAtLeast != r.holdAtLeast,
+		"HoldAtMost":   wanted.holdAtMost != r.holdAtMost,
+		"Metadata":     wanted.metadata != r.metadata,
+		"RecordResult": wanted.recordsResult && !r.recordsResult,
 	} {
 		if differs {
 			changed = append(changed, name)

@@ -40,6 +40,7 @@ type command struct {
 	WaitMs, Inside, Within                    *int
 	HoldAtMostMs, CloseTimeoutMs              *int
 	Metadata                                  any
+	RecordResult, Throws                      bool
 	IsLazy, IsPlain, WithMessage              bool
 	HasBrokenCallbacks, HasLogger             bool
 	FollowLeader, WaitForRelease, CloseAtOnce *bool
@@ -70,9 +71,14 @@ func (w *wanted) UnmarshalJSON(text []byte) error {
 
 type response map[string]any
 
+// JobFailed is the error of a block whose unlock has Throws.
+type JobFailed struct{}
+
+func (*JobFailed) Error() string { return "secret" }
+
 type block struct {
 	ctx        context.Context
-	leave      func() error
+	leave      func(outcome error) error
 	inside     chan func()         // The function of WithLock calls these.
 	leadership *lockmgr.Leadership // Only of a campaign.
 	lateLoss   chan error          // Only of a lock that is released without waiting.
@@ -165,7 +171,13 @@ func execute(ctx context.Context, c command) response {
 	case "releaseTicket":
 		return result(client.Load().ReleaseTicket(ctx, *c.Ticket))
 	case "unlock":
-		return result(b.leave())
+		if !c.Throws {
+			return result(b.leave(nil))
+		}
+		failure := &JobFailed{}
+		if err := b.leave(failure); err != failure {
+			return result(cmp.Or(err, errors.New("WithLock has dropped the error of its function")))
+		}
 	case "cancel", "stop":
 		cancel, _ := cancels.Load(cmp.Or(c.Lock, c.Watch))
 		cancel.(context.CancelFunc)()
@@ -295,6 +307,7 @@ func enter(ctx context.Context, c command) response {
 		isLoggerBroken.Store(true)
 	}
 	entered, inside, ended := make(chan context.Context), make(chan func()), make(chan error)
+	var outcome error // Set before inside is closed.
 	stay := func(ctx context.Context) error {
 		if err := runWorkers(ctx, c); err != nil {
 			return err
@@ -303,7 +316,7 @@ func enter(ctx context.Context, c command) response {
 		for call := range inside {
 			call()
 		}
-		return nil
+		return outcome
 	}
 	use := stay
 	if c.Nested != "" {
@@ -320,13 +333,13 @@ func enter(ctx context.Context, c command) response {
 		if err != nil {
 			return result(err)
 		}
-		blocks.Store(c.ID, block{ctx: lock.Context(), lateLoss: lateLoss, leave: lock.Release})
+		blocks.Store(c.ID, block{ctx: lock.Context(), lateLoss: lateLoss, leave: func(error) error { return lock.Release() }})
 		return response{"token": lock.Token()}
 	}
 	go func() { ended <- client.Load().WithLocks(ctx, c.names(), use, all...) }()
 	select {
 	case held := <-entered:
-		leave := func() error { close(inside); return <-ended }
+		leave := func(err error) error { outcome = err; close(inside); return <-ended }
 		blocks.Store(c.ID, block{ctx: held, lateLoss: lateLoss, inside: inside, leave: leave})
 		return response{"token": lockmgr.Token(held)}
 	case err := <-ended:
@@ -356,6 +369,9 @@ func options(c command) []lockmgr.Option {
 	}
 	if c.Reentrant != nil {
 		all = append(all, lockmgr.Reentrant(*c.Reentrant))
+	}
+	if c.RecordResult {
+		all = append(all, lockmgr.RecordResult())
 	}
 	if c.Ticket != nil {
 		all = append(all, lockmgr.Ticket(*c.Ticket))

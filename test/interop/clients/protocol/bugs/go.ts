@@ -143,4 +143,25 @@ export const goBugs: readonly Bug[] = [
     replace: "ticket, 0, 64",
     rule: "H3 a ticket that is empty",
   },
+  {
+    name: "a block that returns after a loss is a success",
+    file: "clients/go/result.go",
+    search: "if g.loss() != nil {",
+    replace: "if false {",
+    rule: "G7 a block that returns",
+  },
+  {
+    name: "the late error of an entry leaves a success",
+    file: "clients/go/result.go",
+    search: " || l.result.GetReturned()",
+    replace: "",
+    rule: "G7 the result is that",
+  },
+  {
+    name: "a forbidden release with a result is dropped",
+    file: "clients/go/grant.go",
+    search: "err.Code == ErrForbidden",
+    replace: "false",
+    rule: "G7 a retry",
+  },
 ];
