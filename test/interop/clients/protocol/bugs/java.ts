@@ -208,4 +208,25 @@ export const javaBugs: readonly Bug[] = [
     replace: "true",
     rule: "H3 a ticket that",
   },
+  {
+    name: "a block that returns after a loss is a success",
+    file: `${folder}/Release.java`,
+    search: " && grant.state().loss() == Loss.NONE",
+    replace: "",
+    rule: "G7 a block that returns",
+  },
+  {
+    name: "the handled error of an entry is the result",
+    file: `${folder}/BlockResult.java`,
+    search: "hasEnded && errorType == null",
+    replace: "errorType == null",
+    rule: "G7 the result is that",
+  },
+  {
+    name: "a forbidden release with a result is dropped",
+    file: `${folder}/Release.java`,
+    search: "call.ifForbidden = ifForbidden;",
+    replace: "",
+    rule: "G7 a retry",
+  },
 ];

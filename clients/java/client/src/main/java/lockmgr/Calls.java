@@ -27,6 +27,9 @@ final class Calls {
   static final class Call {
     ClientMessage message;
 
+    /** Takes the place of a message that is forbidden, or is null. The call keeps its order. */
+    ClientMessage ifForbidden;
+
     /** The origin of the numbers in the message; null if it means the same in every cluster. */
     Cluster cluster;
 
@@ -243,6 +246,11 @@ final class Calls {
       call.lastError = error;
       call.retry = loop.schedule(settings.retryPauseMs(call.attempts - 1), () -> send(call));
       sendBacklog();
+    } else if (error.code() == Code.FORBIDDEN && call.ifForbidden != null) {
+      call.message = call.ifForbidden;
+      call.ifForbidden = null;
+      endAttempt(call);
+      send(call);
     } else {
       end(call, null, error);
     }

@@ -134,7 +134,7 @@ final class Client implements LockClient, RawCalls {
       entry.interruptOnLoss(scope);
       result = scope.run(call);
     } catch (Throwable failure) {
-      var lost = lostError(entry, leave(entry, request.waitsForRelease), failure);
+      var lost = lostError(entry, leave(entry, request.waitsForRelease, failure), failure);
       if (lost == null) {
         throw failure;
       }
@@ -143,7 +143,7 @@ final class Client implements LockClient, RawCalls {
       }
       throw lost;
     }
-    var lost = lostError(entry, leave(entry, request.waitsForRelease), null);
+    var lost = lostError(entry, leave(entry, request.waitsForRelease, null), null);
     if (lost != null) {
       throw lost;
     }
@@ -305,8 +305,8 @@ final class Client implements LockClient, RawCalls {
     }
   }
 
-  private Optional<LossReason> leave(Entry entry, boolean waits) {
-    var loss = Futures.await(entry.leave(waits));
+  private Optional<LossReason> leave(Entry entry, boolean waits, Throwable failure) {
+    var loss = Futures.await(entry.endBlock(waits, failure));
     if (keeper.isLastBlock(entry.grant)) {
       finishClosing();
     }
@@ -354,6 +354,9 @@ final class Client implements LockClient, RawCalls {
   private Acquisition assign(LockRequest request, boolean blocks) {
     if (!Checks.present("the request", request).waitsForRelease) {
       throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
+    }
+    if (request.recordsResult() && !request.isBlock) {
+      throw Checks.invalid("recordResult needs a function: use withLock or withLockAsync");
     }
     if (request.options.isThreadBound() && !blocks) {
       throw Checks.invalid("threadBound is only for blocking calls: a future has no thread");
@@ -488,14 +491,14 @@ final class Client implements LockClient, RawCalls {
 
   private <T> void releaseAndComplete(
       Entry entry, boolean waits, CompletableFuture<T> future, T value, Throwable thrown) {
+    var failure = Futures.causeOf(thrown);
     entry
-        .leave(waits)
+        .endBlock(waits, failure)
         .thenAcceptAsync(
             loss -> {
               if (keeper.isLastBlock(entry.grant)) {
                 finishClosing();
               }
-              var failure = Futures.causeOf(thrown);
               var lost = lostError(entry, loss, failure);
               if (lost == null && failure == null) {
                 future.complete(value);

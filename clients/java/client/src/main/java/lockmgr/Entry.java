@@ -47,6 +47,7 @@ final class Entry implements Leadership {
 
   private volatile Stage stage = Stage.OPEN;
   private Loss lossAtEnd;
+  private volatile boolean hasBlockBegun;
 
   Entry(Grant grant, LockRequest request, Ancestry ancestry) {
     this.grant = grant;
@@ -226,6 +227,7 @@ final class Entry implements Leadership {
       }
       throwIfLost();
     }
+    hasBlockBegun = true;
   }
 
   /** Runs the action after the loss or the end of this entry, and before a release is sent. */
@@ -237,6 +239,15 @@ final class Entry implements Leadership {
   void interruptOnLoss(Scope scope) {
     listeners.setInterrupt(scope);
     listeners.announceLoss();
+  }
+
+  /** Is {@link #leave} after a block. The failure is null if its function has returned. */
+  CompletableFuture<Optional<LossReason>> endBlock(boolean waits, Throwable failure) {
+    // After its own release, the function has gone on without the lock.
+    if (grant.result != null && hasBlockBegun && isOpen()) {
+      grant.result.note(this == grant.first, failure);
+    }
+    return leave(waits);
   }
 
   /** Is the release at the end of {@code withLock}. The future may complete on the loop. */

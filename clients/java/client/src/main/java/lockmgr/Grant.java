@@ -27,6 +27,9 @@ final class Grant {
   final long grantedAt = Clock.now();
   final long holdDeadline;
 
+  /** Null without {@link LockRequest#recordResult}. */
+  final BlockResult result;
+
   private final long token;
   private final Loop.Step logLoss;
 
@@ -56,6 +59,7 @@ final class Grant {
     this.token = token;
     holdDeadline = request.holdAtMostMs == 0 ? NEVER : grantedAt + request.holdAtMostMs;
     value = request.message.getMetadata();
+    result = request.recordsResult() ? new BlockResult() : null;
     release = new Release(this, lease, sent, traceparent);
     logLoss = keeper.loop.step(this::logLoss);
     first = new Entry(this, request, ancestry);

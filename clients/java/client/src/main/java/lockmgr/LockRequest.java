@@ -231,6 +231,17 @@ public final class LockRequest {
   }
 
   /**
+   * Sets whether the history of the first lock shows that the function of {@code withLock}, {@code
+   * callWithLock} or {@code withLockAsync} has returned or thrown. For a stage, its completion
+   * counts. The history has the class of an exception, and never its message. A lock that is lost,
+   * or that the function releases itself, has no result. The default is false. Other methods reject
+   * true.
+   */
+  public LockRequest recordResult(boolean records) {
+    return withTerm("recordResult", records ? true : null);
+  }
+
+  /**
    * Names the lock that the request is inside, from any thread or stage. The request takes nothing
    * from its thread. It enters that lock, or one that the lock is itself within, and gets the same
    * token. The lock is released when all its holders have ended. Parallel requests all enter, and
@@ -297,6 +308,10 @@ public final class LockRequest {
     return new LockRequest(message, hasWaitLimit, onQueued, true, holdAtMostMs, true, options);
   }
 
+  boolean recordsResult() {
+    return options.terms.containsKey("recordResult");
+  }
+
   boolean isTry() {
     return hasWaitLimit && message.getWaitMs() == 0 || options.ticket != null;
   }
@@ -352,9 +367,10 @@ public final class LockRequest {
     return reentrant(false);
   }
 
+  /** Null removes the term. */
   private LockRequest withTerm(String name, Object value) {
     var terms = new TreeMap<>(options.terms);
-    terms.put(name, value);
+    terms.compute(name, (key, before) -> value);
     return with(
         new Options(
             options.within, options.isReentrant, options.isThreadBound, options.ticket, terms));

@@ -9,6 +9,7 @@ import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ReleaseRequest;
 import lockmgr.v1.Lock.ReleaseResponse;
+import lockmgr.v1.Lock.RunResult;
 import lockmgr.v1.Types.Ending;
 
 /**
@@ -142,16 +143,15 @@ final class Release {
               warn("is not confirmed yet");
               settle(null, false);
             });
-    var release =
-        ReleaseRequest.newBuilder()
-            .setLeaseId(lease.id)
-            .setToken(grant.token())
-            .setRequestId(Keeper.newId())
-            .setWithoutEvent(true);
+    // A block may return early at a loss. Closing and the longest hold also cause one first.
+    boolean hasResult = grant.result != null && grant.state().loss() == Loss.NONE;
+    var result = hasResult ? grant.result.message() : null;
+    // Only the name of a lock needs a right.
+    var ifForbidden = result == null ? null : message(null);
     call =
         keeper.deliver(
             lease,
-            Calls.traced(ClientMessage.newBuilder().setRelease(release), traceparent),
+            message(result),
             grant.state().phase() == Phase.DETACHED,
             (response, error) -> {
               timer.cancel();
@@ -161,8 +161,38 @@ final class Release {
               if (error == null && keeper.closing != null) {
                 keeper.closing.onReleased(grant);
               }
+              if (error == null && call.message.getRelease().hasResult()) {
+                warnIfDropped(response.getReleased());
+              }
               finish(error == null ? takenBy(response.getReleased()) : null, error == null);
             });
+    call.ifForbidden = ifForbidden;
+  }
+
+  /** The result may be null. */
+  private ClientMessage message(RunResult result) {
+    var release =
+        ReleaseRequest.newBuilder()
+            .setLeaseId(lease.id)
+            .setToken(grant.token())
+            .setRequestId(Keeper.newId())
+            .setWithoutEvent(true);
+    if (result != null) {
+      release.setLock(grant.names().get(0)).setResult(result);
+    }
+    return Calls.traced(ClientMessage.newBuilder().setRelease(release), traceparent);
+  }
+
+  /** A grant that had ended before records no result in any cluster. */
+  private void warnIfDropped(ReleaseResponse response) {
+    boolean hasEndedGrant =
+        response.getHow() == Ending.ENDING_RELEASED && !response.getAlreadyReleased();
+    if (hasEndedGrant && !response.getResultRecorded() && !keeper.hasWarnedOfResult) {
+      keeper.hasWarnedOfResult = true;
+      keeper.workers.log(
+          Level.WARNING,
+          "the result was not recorded: recordResult needs a cluster at level 7 or higher");
+    }
   }
 
   private void warn(String problem) {

@@ -113,6 +113,9 @@ record Command(JsonObject fields) {
     request =
         field("reentrant").map(JsonElement::getAsBoolean).map(request::reentrant).orElse(request);
     request = field("ticket").map(JsonElement::getAsString).map(request::ticket).orElse(request);
+    if (fields.has("recordResult")) {
+      request = request.recordResult(flag("recordResult"));
+    }
     if (fields.has("waitForRelease")) {
       request = request.waitForRelease(fields.get("waitForRelease").getAsBoolean());
     }

@@ -35,6 +35,10 @@ import lockmgr.YieldAsked;
 /** The driver for the shared scenarios. test/interop/clients/driver.ts describes the commands. */
 public final class Driver {
   private static final Runnable LEAVE = () -> {};
+  private static final Runnable THROW =
+      () -> {
+        throw new JobFailed();
+      };
 
   private final PrintStream output = new PrintStream(System.out, true, StandardCharsets.UTF_8);
   private final Map<Long, Thread> threads = new ConcurrentHashMap<>();
@@ -50,6 +54,14 @@ public final class Driver {
   private record Block(BlockingQueue<Runnable> steps, CompletableFuture<JsonObject> result) {}
 
   private record Reader(Watch<?> watch, Supplier<JsonObject> next) {}
+
+  private static final class JobFailed extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    JobFailed() {
+      super("secret");
+    }
+  }
 
   private Driver() {
     // The client reports a disconnection only in its log.
@@ -103,6 +115,8 @@ public final class Driver {
       response = execute(command);
     } catch (LockException e) {
       response = Responses.failure(e);
+    } catch (JobFailed e) {
+      response = object();
     } catch (InterruptedException e) {
       response = object("error", "ABORTED", "message", "interrupted");
     }
@@ -146,7 +160,7 @@ public final class Driver {
           lockOf(command).close();
           return object();
         }
-        block.steps().add(LEAVE);
+        block.steps().add(command.flag("throws") ? THROW : LEAVE);
         return block.result().join();
       }
       case "cancel" ->
