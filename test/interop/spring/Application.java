@@ -89,6 +89,10 @@ public class Application {
           var registry = (LockmgrLockRegistry) context.getBean(LockRegistry.class);
           new Examples().runAll(endpoints, context.getBean(LockClient.class), registry);
         }
+        case "daily", "failing daily" -> {
+          var job = new Examples.DailyJob(context.getBean(LockClient.class), command.startsWith("failing"));
+          tick(job::dailyReport);
+        }
         case "connect" -> defaultProvider = new Examples().lockProvider(endpoints);
         case "lock" -> {
           var provider = defaultProvider;
@@ -105,11 +109,15 @@ public class Application {
     Runtime.getRuntime().halt(0);
   }
 
-  private static void tick(Runnable job) {
+  private interface Job {
+    void run() throws InterruptedException;
+  }
+
+  private static void tick(Job job) {
     try {
       job.run();
       say("ended");
-    } catch (RuntimeException e) {
+    } catch (RuntimeException | InterruptedException e) {
       say("ended with " + e);
     }
   }

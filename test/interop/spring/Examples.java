@@ -5,6 +5,7 @@ import java.util.concurrent.TimeUnit;
 import lockmgr.HeldLock;
 import lockmgr.Leadership;
 import lockmgr.LockClient;
+import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.integration.FencedLock;
 import lockmgr.integration.LockmgrLockRegistry;
@@ -14,6 +15,7 @@ import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.integration.transaction.PseudoTransactionManager;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
@@ -94,6 +96,27 @@ class Examples {
     try (Leadership leadership = client.campaign("scheduler", "10.0.0.7:8080")) {
       while (leadership.isHeld() && hasWork()) {
         scheduleNext(leadership.token());
+      }
+    }
+  }
+
+  /** The job of SHEDLOCK.md that records its result. */
+  record DailyJob(LockClient client, boolean fails) {
+    @Scheduled(cron = "${report.cron}")
+    public void dailyReport() throws InterruptedException {
+      var request = LockRequest.of("daily report").waitAtMost(Duration.ZERO).recordResult(true)
+          .holdAtLeast(Duration.ofMinutes(5)).holdAtMost(Duration.ofHours(5));
+      try {
+        client.withLock(request, lock -> buildDailyReport(lock.token()));
+      } catch (LockException e) {
+        // With these two codes, another host has this tick.
+        if (e.code() != LockException.Code.LOCKED && e.code() != LockException.Code.LOCK_DELAYED) throw e;
+      }
+    }
+
+    private void buildDailyReport(long token) {
+      if (fails) {
+        throw new IllegalStateException("secret");
       }
     }
   }

@@ -116,6 +116,17 @@ async function runApplications(
   await passTime();
   report.pass("spring: one of three instances runs a tick, and a late instance skips it");
 
+  first.send("failing daily");
+  assert.equal(await first.next("ended"), "ended with java.lang.IllegalStateException: secret");
+  await operator.forceRelease("daily report", { reason: "the next tick is due" });
+  for (const instance of [second, third]) {
+    instance.send("daily");
+    assert.equal(await instance.next("ended"), "ended");
+  }
+  assert.deepEqual(await resultsOf(cluster, "daily report", 2), [true, "java.lang.IllegalStateException"]);
+  assert.deepEqual(await resultsOf(cluster, lockName, 1), [undefined]);
+  report.pass("spring: a job with a block of the client records its result, and one with ShedLock has none");
+
   // The stopped leader takes the requests of the tick with it.
   let leader = await leaderOf(cluster);
   at(cluster.nodes, leader).signal("SIGSTOP");
@@ -158,6 +169,19 @@ async function runApplications(
   first.send("lock");
   assert.match(await first.next("ended"), /^ended with net\.javacrumbs\.shedlock\.support\.LockException: .*"other"/);
   report.pass("spring: an outage is an error, and no skipped job");
+}
+
+/** Waits until the history has this many ended holds, and returns their results, the newest first. */
+async function resultsOf(cluster: Cluster, lock: string, count: number): Promise<unknown[]> {
+  type Page = { records: { ended_at_ms?: unknown; hold?: { returned?: true; error_type?: string } }[] };
+  let results: unknown[] = [];
+  await until(`the history has ${count} holds of ${lock}`, async () => {
+    const response = await fetch(`${at(cluster.sites, 0).http}/v1/history?lock=${encodeURIComponent(lock)}`);
+    const ended = ((await response.json()) as Page).records.filter((record) => record.ended_at_ms !== undefined);
+    results = ended.flatMap(({ hold }) => (hold === undefined ? [] : [hold.returned ?? hold.error_type]));
+    return results.length >= count;
+  });
+  return results;
 }
 
 function tick(...instances: readonly Instance[]): readonly Instance[] {
