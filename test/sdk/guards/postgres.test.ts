@@ -166,4 +166,15 @@ for (const token of [0, -1, 1.5, Number.NaN, 2 ** 53, 0n, -1n]) {
   });
 }
 
+test("a change cannot release the connection of a pool, or use it after the transaction", async () => {
+  const connection = working();
+  const pool = poolOf(connection);
+  const lent = await fencedPostgresTransaction(pool, fence, async (given) => {
+    assert.throws(() => (given as unknown as { release: () => void }).release(), /must not release the connection/);
+    return { given };
+  });
+  assert.match((await rejection(lent.given.query("UPDATE reports"))).message, "the fenced transaction is over");
+  assert.equal([pool.releases.length, connection.statements.includes("UPDATE reports")], [1, false]);
+});
+
 test.run();

@@ -9,7 +9,7 @@ import type { Entry, HardState } from "../../../src/actors/core/messages.ts";
 import { logIndex, nodeId, requestId, term } from "../../../src/actors/core/scalars.ts";
 import { MalformedError } from "../../../src/host/codec/errors.ts";
 import { encode } from "../../../src/host/codec/schema.ts";
-import { newHardState } from "../../../src/storage/load.ts";
+import { newHardState, withLog } from "../../../src/storage/load.ts";
 import { firstBatchAt, logFileBytes, readLogFile, sectorsOf } from "../../../src/storage/log-file.ts";
 import { startStorage } from "../../../src/storage/start.ts";
 import {
@@ -229,6 +229,7 @@ test("a log that was cut short is damage: within a file, within a large batch, a
     [(copy: string) => fs.truncateSync(join(copy, second), 8_000), /log file 2: it was cut short: it has 8000 bytes/],
     [(copy: string) => fs.truncateSync(join(copy, second), logFileBytes + 512), /log file 2: it was cut short/],
     [(copy: string) => [second, third].map((name) => rmSync(join(copy, name))), /log file 2 is missing or empty/],
+    [(copy: string) => filesIn(copy).map((name) => rmSync(join(copy, name))), /the log with term and vote is missing/],
   ] as const) {
     const copy = newPath();
     cpSync(log, copy, { recursive: true });
@@ -236,6 +237,31 @@ test("a log that was cut short is damage: within a file, within a large batch, a
     assert.throws(() => readLog(copy), problem);
   }
   assert.is(readLog(log).entries.length, 2);
+});
+
+test("a gap is damage: between the batches of two files, and between the snapshot and the log", async () => {
+  const [shorter, longer] = [newPath(), newPath()];
+  for (const [log, sizes] of [
+    [shorter, [100, 2 * logFileBytes]],
+    [longer, [100, 100, 2 * logFileBytes]],
+  ] as const) {
+    await createLog(log, newHardState);
+    const running = openLog(log, readLog(log));
+    for (const [index, bytes] of sizes.entries()) {
+      const entries = [entry(index + 1, 1, bytes)];
+      await running.write({ hardState: newHardState, isRestart: false, entries, last: logIndex(index + 1) });
+    }
+    await running.close();
+  }
+  const second = filesIn(longer)[1] as string;
+  copyFileSync(join(longer, second), join(shorter, second));
+  assert.throws(() => readLog(shorter), /batch 3 is missing from the log/);
+
+  const whole = readLog(longer);
+  const database = { snapshot: null, leftovers: [], nextGeneration: 1 };
+  assert.is(withLog(database, whole).entries.length, 3);
+  const withoutFirst = { ...whole, entries: whole.entries.slice(1) };
+  assert.throws(() => withLog(database, withoutFirst), /entries 1 to 1 are neither in the log nor in a snapshot/);
 });
 
 test("a file of release 9e4d005c that ends within a large batch has a torn write, and the log continues", async () => {

@@ -69,6 +69,13 @@ test("a founder that has committed nothing rejects a node that has lost its data
   assert.match(String(problems(founder, identity(null, [0, 0], "new"))[0]), /b has another data directory/);
 });
 
+test("a member that calls from another region than its own is rejected", () => {
+  const known = membership(["a/of a", "b/of b"]);
+  const members = known.members.map((each) => (each.node === "b" ? { ...each, region: regionId("there") } : each));
+  const [problem] = problems(identity({ ...known, members }, [5, 3], "of a"), identity(known, [4, 3], "of b"));
+  assert.match(String(problem), "b is a member of region there, not of default");
+});
+
 test("nodes of two clusters reject each other", () => {
   const other = identity(membership(["a/of a", "b", "c"], { uid: "2" }), [1, 1], "of a");
   const [ofA, ofB] = problems(other, identity(membership(["a/of a", "b/of b"]), [1, 2], "of b"));

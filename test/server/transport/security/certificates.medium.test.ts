@@ -90,6 +90,12 @@ test("a node does not start with invalid certificates, and names the setting and
   }
 });
 
+test("a node does not start with a certificate that has expired", () => {
+  const expired = first.issue({ ips: [host], validTo: new Date(Date.now() - 1_000) });
+  const problem = problemAtStart(writeCertificates(freshDirectory(), expired, first));
+  assert.match((problem as StartError).message, /^TLS_CERT: the certificate in .*cert.pem has expired on /);
+});
+
 test("certificate, key and authorities are replaced while connections continue", async () => {
   const directory = freshDirectory();
   const files = writeCertificates(directory, ofServer, first, second);

@@ -369,4 +369,24 @@ test("a call with the id of the service's pings and an invalid watch fail, and t
   assert.is(harness.requests().at(-1)?.operation.type, "inspect");
 });
 
+test("a read that has waited too long for its turn is refused, and one that has waited less is sent", async () => {
+  for (const [earlyMs, sent] of [
+    [1, 3],
+    [0, 2],
+  ] as const) {
+    const harness = newOpenSession();
+    const before = harness.requests().length;
+    const list = { $case: "listLeases", value: { owner: "", pageSize: 0, pageToken: "" } } as const;
+    harness.send(list, list, list);
+    harness.advance(harness.context.settings.requestMsMax - earlyMs);
+    harness.result({ type: "refused", refusal: "stopping" });
+    await new Promise((resolve) => process.nextTick(resolve));
+    const isRefused = harness
+      .takeFrames()
+      .flat()
+      .some(({ message }) => message?.$case === "error" && message.value.message.includes("did not start within"));
+    assert.equal([harness.requests().length - before, isRefused], [sent, sent === 2]);
+  }
+});
+
 test.run();
