@@ -7,9 +7,9 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"strings"
 	"time"
@@ -70,12 +70,11 @@ func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, cha
 	if strings.Contains(err.Error(), noCommit) || isDone && errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
 		err = ended(err)
 	}
-	// Programs compare err with the errors of their driver, so it stays as it is if it has ended the connection.
-	wasLost := ctx.Err() != nil || errors.Is(failure, driver.ErrBadConn) || errors.Is(failure, sql.ErrConnDone)
-	if failure == nil || isDone || wasLost {
-		return err
+	// Programs compare err with their own errors and with those of their driver, so it stays as it is.
+	if failure != nil && !isDone && ctx.Err() == nil {
+		slog.Warn("lockmgr: the rollback of a fenced transaction failed, so its connection was closed", "error", failure)
 	}
-	return errors.Join(err, fmt.Errorf("the rollback failed, so the connection was closed: %w", failure))
+	return err
 }
 
 func run(ctx context.Context, t *transaction, fence Fence, change func(*sql.Tx) error) error {

@@ -11,6 +11,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"reflect"
+	"sync"
 	"sync/atomic"
 )
 
@@ -25,19 +26,31 @@ type transaction struct {
 	tx   *sql.Tx
 	gate *commitGate // Nil if sql.Tx lacks the field. A block must then close its rows.
 	rest driver.Tx   // The driver's transaction, from closeRows until its end.
+
+	release func() error // Returns conn to the pool once, when tx has ended.
 }
 
 // A commitGate stands between a sql.Tx and the transaction of its driver.
 type commitGate struct {
 	driver.Tx
 	holdsNext atomic.Bool
+	release   func() error // A block that ends its transaction may need the connection for the pool's next statement.
 }
 
 func (g *commitGate) Commit() error {
 	if g.holdsNext.Swap(false) {
 		return nil
 	}
+	go g.release()
 	return g.Tx.Commit()
+}
+
+func (g *commitGate) Rollback() error {
+	err := g.Tx.Rollback()
+	if err == nil {
+		go g.release()
+	}
+	return err
 }
 
 // begin skips the broken connections of the pool, as db.BeginTx does. Each failure removes one.
@@ -49,7 +62,7 @@ func begin(ctx context.Context, db *sql.DB) (*transaction, error) {
 		}
 		tx, err := conn.BeginTx(ctx, nil)
 		if err == nil {
-			return &transaction{conn: conn, tx: tx}, nil
+			return &transaction{conn: conn, tx: tx, release: sync.OnceValue(conn.Close)}, nil
 		}
 		conn.Close()
 		if retries == 0 || !errors.Is(err, driver.ErrBadConn) {
@@ -64,7 +77,7 @@ func (t *transaction) addGate(ctx context.Context) error {
 		field := reflect.ValueOf(t.tx).Elem().FieldByName("txi")
 		if field.IsValid() && field.Type() == reflect.TypeFor[driver.Tx]() {
 			driverTx := (*driver.Tx)(field.Addr().UnsafePointer())
-			t.gate = &commitGate{Tx: *driverTx}
+			t.gate = &commitGate{Tx: *driverTx, release: t.release}
 			*driverTx = t.gate
 		}
 	}))
@@ -118,9 +131,9 @@ func (t *transaction) end(how func(driver.Tx) error) error {
 func (t *transaction) close(ctx context.Context) {
 	t.rollback()
 	if ctx.Err() == nil {
-		t.conn.Close()
+		t.release()
 		return
 	}
 	// database/sql rolls back in the background, after a statement that may still run. Close waits for that.
-	go t.conn.Close()
+	go t.release()
 }

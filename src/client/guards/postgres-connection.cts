@@ -154,13 +154,13 @@ export async function rollBack(client: NodePostgresClient): Promise<void> {
     await (typeof client.end === "function" ? client.query("ROLLBACK") : insistOnRollback(client));
   } catch (failure) {
     broken.add(client);
-    const outcome = await close(client).then(
-      () => "the guard has closed the connection",
-      (error: unknown) => `close the connection, because the guard could not (${error})`,
-    );
-    process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
-      code: "LOCKMGR_ROLLBACK",
-    });
+    const warn = (outcome: string): void =>
+      process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
+        code: "LOCKMGR_ROLLBACK",
+      });
+    // Not awaited: up to version 8.9, `end` of node-postgres never settles on a connection that has ended.
+    close(client).catch((error: unknown) => warn(`close the connection, because the guard could not (${error})`));
+    if (typeof client.end === "function") warn("the guard closes the connection");
   }
 }
 

@@ -72,7 +72,7 @@ test("a stale token rolls back before the change, and the error names the latest
 });
 
 for (const [what, methods, outcome] of [
-  ["closes the connection", { end: async () => undefined }, /has closed the connection/],
+  ["closes the connection, even if `end` never settles", { end: () => new Promise(() => undefined) }, /guard closes/],
   ["cannot close a connection without `end`", {}, /close the connection.*no method end/],
   ["cannot close a connection whose `end` fails", { end: () => Promise.reject(new Error("busy")) }, /could not.*busy/],
 ] as const) {
@@ -84,7 +84,7 @@ for (const [what, methods, outcome] of [
     );
     assert.is(error.message, "no room");
     for await (const [{ message }] of warnings) {
-      if (message.includes(`failed (Error: ${what})`)) return assert.match(message, outcome);
+      if (message.includes(`failed (Error: ${what})`) && outcome.test(message)) return;
     }
   });
 }

@@ -2,9 +2,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
+	"log"
 	"math"
 	"strings"
 	"testing"
@@ -113,7 +115,22 @@ func TestAConnectionThatHasBrokenInThePoolIsSkipped(t *testing.T) {
 	}
 }
 
-func TestAFailedRollbackIsReportedBesideTheErrorOfTheChange(t *testing.T) {
+func TestAChangeThatHasRolledBackCanUseThePool(t *testing.T) {
+	withEachDriver(t, func(t *testing.T, db *sql.DB) {
+		failure := errors.New("a failure")
+		err := guards.FencedPostgresTransaction(t.Context(), db, valid, func(tx *sql.Tx) error {
+			return cmp.Or(tx.Rollback(), db.Ping(), failure)
+		})
+		if err != failure {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAFailedRollbackIsLoggedAndLeavesTheErrorOfTheChange(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
 	db, err := sql.Open("postgres", "sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
@@ -125,8 +142,8 @@ func TestAFailedRollbackIsReportedBesideTheErrorOfTheChange(t *testing.T) {
 		return failure
 	})
 	open := db.Stats().OpenConnections
-	if !errors.Is(err, failure) || !strings.Contains(err.Error(), "the rollback failed") || open != 0 {
-		t.Errorf("got %v and %d connections", err, open)
+	if err != failure || !strings.Contains(logged.String(), "rollback of a fenced transaction failed") || open != 0 {
+		t.Errorf("got %v, %d connections and the log %q", err, open, &logged)
 	}
 }
 
