@@ -238,4 +238,18 @@ rule("a grant that is taken away before its detach is LOST", async (client, node
   assert.is(codeOf(await rejection(acquireTicket(client, "a", 60_000))), "LOST");
 });
 
+rule("during closing, the last block within a plain lock waits for the release", async (client, node) => {
+  const lock = await client.acquire("a");
+  const block = await begin(client, { within: lock });
+  await lock.release();
+  node.withhold("release");
+  const closed = client.close();
+  const ended = block.end();
+  const release = await node.next("release");
+  assert.is(await Promise.race([ended, "pending"]), "pending");
+  release.respond();
+  assert.is(await ended, "LOST");
+  await closed;
+});
+
 test.run();

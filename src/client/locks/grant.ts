@@ -29,6 +29,8 @@ export class Grant implements HeldLock {
   state: LockState = "held";
   loss: { readonly reason: LossReason; readonly error: LockError } | null = null;
   asked: YieldAsked | null = null;
+  /** Its request was that of a block, or a block has entered it. */
+  hasBlock: boolean;
   readonly #parts: LockParts;
   readonly #name: string;
   readonly #lease: HeldLease;
@@ -41,6 +43,7 @@ export class Grant implements HeldLock {
 
   constructor(parts: LockParts, spec: AcquireSpec, { call, token, lease, holdDeadline }: Granted) {
     this.spec = spec;
+    this.hasBlock = spec.block !== undefined;
     this.call = call;
     this.token = token;
     this.leaseId = lease.id;
@@ -79,7 +82,7 @@ export class Grant implements HeldLock {
 
   close(): void {
     this.update();
-    if (this.spec.block === undefined) this.#setLost("closed");
+    if (!this.hasBlock) this.#setLost("closed");
     else if (isHeld(this.state)) this.#signalLoss("closed", lostError(this.#name, "closed"));
   }
 

@@ -71,6 +71,7 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
   const aborting = checkedSignal(update);
   entries.add(follow);
   follow();
+  grant.hasBlock ||= block !== undefined;
   if (!isFirst && block !== undefined) link.post({ type: "entered", call, block });
 
   const release = (how?: unknown): Promise<Ended> => {
