@@ -144,6 +144,11 @@ function partsOf(language: keyof typeof clients): Part[] {
       }),
       isTimed: true as const,
     },
+    interop(`${language}-released`, [`released ${language}`], {
+      tests: ["test/released/programs/"],
+      inputs: [...withNodes, "test/interop/spring/", "test/interop/guards/", "examples/"],
+      tools: [...tools, "stores"],
+    }),
   ];
   if (!hasOwnChecks) return parts;
   return [
@@ -151,11 +156,6 @@ function partsOf(language: keyof typeof clients): Part[] {
     interop(`${language}-pages`, [`pages ${language}`], {
       tests,
       inputs: [...withNodes, ...pages, "docs/use/TESTING.md"],
-      tools,
-    }),
-    interop(`${language}-released`, [`released ${language}`], {
-      tests: ["test/released/programs/"],
-      inputs: [...withNodes, "test/interop/spring/"],
       tools,
     }),
   ];
