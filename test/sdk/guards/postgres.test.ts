@@ -72,7 +72,7 @@ test("a stale token rolls back before the change, and the error names the latest
 });
 
 for (const [what, methods, outcome] of [
-  ["closes the connection", { end: async () => undefined }, /has closed the connection/],
+  ["closes the connection, even if `end` never settles", { end: () => new Promise(() => undefined) }, /guard closes/],
   ["cannot close a connection without `end`", {}, /close the connection.*no method end/],
   ["cannot close a connection whose `end` fails", { end: () => Promise.reject(new Error("busy")) }, /could not.*busy/],
 ] as const) {
@@ -84,7 +84,7 @@ for (const [what, methods, outcome] of [
     );
     assert.is(error.message, "no room");
     for await (const [{ message }] of warnings) {
-      if (message.includes(`failed (Error: ${what})`)) return assert.match(message, outcome);
+      if (message.includes(`failed (Error: ${what})`) && outcome.test(message)) return;
     }
   });
 }
@@ -165,5 +165,16 @@ for (const token of [0, -1, 1.5, Number.NaN, 2 ** 53, 0n, -1n]) {
     assert.not(connection.statements.some((statement) => statement.startsWith("INSERT")));
   });
 }
+
+test("a change cannot release the connection of a pool, or use it after the transaction", async () => {
+  const connection = working();
+  const pool = poolOf(connection);
+  const lent = await fencedPostgresTransaction(pool, fence, async (given) => {
+    assert.throws(() => (given as unknown as { release: () => void }).release(), /must not release the connection/);
+    return { given };
+  });
+  assert.match((await rejection(lent.given.query("UPDATE reports"))).message, "the fenced transaction is over");
+  assert.equal([pool.releases.length, connection.statements.includes("UPDATE reports")], [1, false]);
+});
 
 test.run();
