@@ -1,47 +1,83 @@
-// Keeps one job for each report in a queue of BullMQ. With a name and seconds it enqueues a job; without, it is a worker.
+// One running and one waiting job for each report, in a queue of BullMQ. Every job runs at least once.
+// With a name and seconds it enqueues a job; without, it is a worker.
 
-import { setTimeout as work } from "node:timers/promises";
-import { Queue, Worker } from "bullmq";
-import { acquireTicket, connect, releaseTicket } from "lockmgr";
+import { realpathSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { DelayedError, Queue, Worker } from "bullmq";
+import { acquireTicket, createClient, releaseTicket } from "lockmgr";
 
 const connection = { url: process.env.REDIS_URL ?? "redis://localhost:6379" };
-const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
+const client = createClient(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
+export const queue = new Queue("reports", { connection });
 
-async function enqueue(queue, name, seconds) {
-  let ticket;
+const noRoom = ["OVERLOADED", "QUOTA_EXCEEDED"];
+const unavailable = ["UNREACHABLE", "NO_QUORUM", "UNKNOWN_OUTCOME", "LOST", ...noRoom];
+
+export async function enqueue(name, seconds, detachedMs = 300_000) {
+  let ticket = null;
   try {
-    ticket = await acquireTicket(client, `reports/${name}`, 3_600_000, { waitMs: 0 });
+    ticket = await acquireTicket(client, `reports/queued/${name}`, detachedMs, { waitMs: 0 });
   } catch (error) {
-    if (error.code !== "LOCKED") throw error;
-    return "already queued or running";
+    if (error.code === "LOCKED") return "already queued";
+    if (!unavailable.includes(error.code)) throw error;
   }
   try {
-    await queue.add("build", { name, seconds, ticket });
+    const added = queue.add("build", { name, seconds, ticket }, { attempts: 3, backoff: 1000 });
+    // Without a limit, `add` waits for as long as Redis is away.
+    const limit = sleep(10_000, undefined, { ref: false }).then(() => Promise.reject(new Error("Redis is away")));
+    await Promise.race([added, limit]);
   } catch (error) {
-    await releaseTicket(client, ticket);
+    await release(ticket);
     throw error;
   }
-  return "queued";
+  return ticket === null ? "queued without a ticket" : "queued";
 }
 
-async function build({ data: { name, seconds, ticket } }) {
+/** Lets the next job be queued. The ticket of a retry or of a late job is already spent. */
+async function release(ticket) {
   try {
-    await client.withLock(`reports/${name}`, { ticket }, async ({ token, signal }) => {
-      console.log(`process ${process.pid} builds ${name} with token ${token}`);
-      await work(seconds * 1000, undefined, { signal });
-    });
+    if (ticket !== null) await releaseTicket(client, ticket);
   } catch (error) {
-    if (error.code !== "NOT_HELD") throw error;
-    console.log(`skips ${name}: its ticket is spent`);
+    if (error.code !== "NOT_HELD" && error.code !== "NOT_FOUND") throw error;
   }
 }
 
-const [name, seconds = "1"] = process.argv.slice(2);
-if (name === undefined) {
-  const worker = new Worker("reports", build, { connection, lockDuration: 5000, stalledInterval: 5000 });
-  worker.on("failed", (_, error) => console.error(error));
-} else {
-  const queue = new Queue("reports", { connection });
-  console.log(await enqueue(queue, name, Number(seconds)));
-  await Promise.all([queue.close(), client.close()]);
+async function run(job, work) {
+  const { name, ticket } = job.data;
+  let hasBegun = false;
+  try {
+    await client.withLock(`reports/running/${name}`, { waitMs: 0 }, async (lock) => {
+      // After the lock, so that only one job waits. Before the work, which would miss a later request.
+      await release(ticket);
+      hasBegun = true;
+      await work(job.data, lock);
+    });
+  } catch (error) {
+    if (hasBegun || !["LOCKED", ...unavailable].includes(error.code)) throw error;
+    // Tickets may be what fills the lock table. If this fails too, the next delivery repeats it.
+    if (noRoom.includes(error.code)) await release(ticket).catch(console.error);
+    // The job waits in the queue, where it needs no worker and uses up no attempt.
+    console.log(`postpones ${name}: ${error.code}`);
+    await job.moveToDelayed(Date.now() + 2000, job.token);
+    throw new DelayedError();
+  }
+}
+
+export function startWorker(work) {
+  const options = { connection, concurrency: 2, lockDuration: 10_000, stalledInterval: 5000 };
+  return new Worker("reports", (job) => run(job, work), options).on("failed", (_, error) => console.error(error));
+}
+
+async function build({ name, seconds }, { token, signal }) {
+  console.log(`process ${process.pid} builds ${name} with token ${token}`);
+  await sleep(seconds * 1000, undefined, { signal });
+}
+
+if (realpathSync(process.argv[1]) === import.meta.filename) {
+  const [name, seconds = "1"] = process.argv.slice(2);
+  if (name === undefined) startWorker(build);
+  else {
+    console.log(await enqueue(name, Number(seconds)));
+    await Promise.all([queue.close(), client.close()]);
+  }
 }

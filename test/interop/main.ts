@@ -47,7 +47,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
   guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),
-  queues: () => withNode(({ grpc }) => runQueues(report, grpc)),
+  queues: () => runQueues(report, word),
 };
 const allParts: typeof usualParts = {
   ...usualParts,
