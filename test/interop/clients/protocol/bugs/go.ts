@@ -158,10 +158,10 @@ export const goBugs: readonly Bug[] = [
     rule: "G7 the result is that",
   },
   {
-    name: "a forbidden release with a result is dropped",
+    name: "a forbidden release is sent again with its result",
     file: "clients/go/grant.go",
-    search: "err.Code == ErrForbidden",
-    replace: "false",
+    search: "g.releaseMessage(nil)",
+    replace: "g.releaseMessage(g.finalResult())",
     rule: "G7 a retry",
   },
 ];

@@ -223,10 +223,10 @@ export const javaBugs: readonly Bug[] = [
     rule: "G7 the result is that",
   },
   {
-    name: "a forbidden release with a result is dropped",
+    name: "a forbidden release is sent again with its result",
     file: `${folder}/Release.java`,
-    search: "call.ifForbidden = ifForbidden;",
-    replace: "",
+    search: "null : message(null)",
+    replace: "null : message(result)",
     rule: "G7 a retry",
   },
 ];
