@@ -5,6 +5,8 @@ import { type handleUnaryCall, Server, ServerCredentials, status } from "@grpc/g
 import * as assert from "uvu/assert";
 import {
   GapKind,
+  HandOverStep,
+  type HistoryHold,
   type HistoryRecord,
   HistoryServiceService,
   type ListHistoryRequest,
@@ -133,7 +135,65 @@ test("a full disk that several nodes have seen is one outage, and explains the l
     return [{ presence: { sinceMs: atMs, members: 3, absences: [], rejections } }];
   };
   const { stdout } = await run("history a --expect-success 2024-01-01", full(2_000n), full(0n));
-  assert.match(stdout, /^a: no success: outage from .*03:00:00.* to .*03:00:11.*all new locks \(disk-full\)\n$/);
+  assert.match(
+    stdout,
+    /^a: no success: no attempt .*; outage from .*03:00:00.* to .*03:00:11.*new locks \(disk-full\) /,
+  );
+});
+
+const runOf = (owner: string, mode: Mode, end: Partial<HistoryHold>): HistoryRecord => ({
+  ...hold(owner),
+  mode,
+  what: { $case: "hold", value: { token: 7n, how: Ending.ENDING_RELEASED, forcedBy: "", reason: "", ...end } },
+});
+const check = "history a --expect-success 2024-01-01";
+
+test("--failed lists the failures of all locks, also from a node that ignores the filter", async () => {
+  const ends = [
+    { exitCode: 0 },
+    { how: Ending.ENDING_EXPIRED },
+    { returned: true },
+    { exitCode: 3 },
+    { errorType: "E" },
+  ];
+  const pages = ends.map((end) => ({ records: [runOf("x", Mode.MODE_EXCLUSIVE, end)] }));
+  const { stdout, stderr, requests } = await run("history --failed --limit 2", pages);
+  assert.match(stdout, /^history of \* .*\nNAME.*\na .*exit code 3\na .*threw E\n$/);
+  assert.equal([stderr, requests[0]?.onlyFailed], ["", true]);
+  assert.match((await run("history a --failed", pages.slice(0, 3))).stdout, /\nno failure was recorded\n$/);
+});
+
+test("readers beyond --limit hide no failed writer, and no refused one, but succeed alone", async () => {
+  const readers = { records: Array(3).fill(runOf("reader", Mode.MODE_SHARED, { exitCode: 0 })) };
+  const failed = runOf("writer", Mode.MODE_EXCLUSIVE, { exitCode: 1 });
+  const attempts = { how: 1, count: 1n, blockerKind: 1, blockerOwner: "reader", blockerToken: 7n } as const;
+  const refused: HistoryRecord = { ...failed, what: { $case: "attempts", value: attempts } };
+  for (const [records, code, line] of [
+    [[failed], 2, "failed on writer"],
+    [[refused], 2, "tried on writer"],
+    [[], 0, "succeeded on reader"],
+  ] as const) {
+    const ended = await run(`${check} --limit 2`, [readers, { records: [...records] }]);
+    assert.match(ended.stdout, line);
+    assert.is(ended.code, code);
+  }
+});
+
+test("a hand-over is known only by its field, which a newer node can add", async () => {
+  const gaps = [{ kind: GapKind.GAP_KIND_AWAY, sinceMs: atMs, untilMs: atMs }];
+  const records = [runOf("x", Mode.MODE_EXCLUSIVE, { reason: "taken over as token 8" })];
+  const newer = { records: [runOf("x", Mode.MODE_EXCLUSIVE, { handOver: HandOverStep.HAND_OVER_STEP_QUEUED })] };
+  assert.is((await run(check, [{ records }])).code, 3);
+  assert.is((await run(check, [{ records, gaps }], [newer])).code, 2);
+  assert.is(JSON.parse((await run("history a --json", [newer])).stdout).records[0].hold.hand_over, "queued");
+});
+
+test("a check that cannot read the history still writes its object", async () => {
+  const { code, stdout, stderr } = await run(`${check} --json`, [null]);
+  const { message, ...rest } = JSON.parse(stdout);
+  const since = "2023-12-31T23:00:00.000Z";
+  assert.equal(rest, { lock: "a", exit_code: 70, mode: null, since, until: null, sources: [] });
+  assert.equal([code, message], [70, `unknown: cannot read the history: ${JSON.parse(stderr).error.message}`]);
 });
 
 test("a node that hangs is passed over, first or last, and a slow one is not", () =>
@@ -162,6 +222,9 @@ test("options that do not fit together are refused before any request", async ()
   for (const [line, message] of [
     ["history", "without --prefix"],
     ["history a --at 1h --since 2h", "cannot be used with"],
+    ["history a --expect-success 1h --failed", "cannot be used with"],
+    ["history a --expect-success 1h --mode read", "exclusive, semaphore, shared"],
+    ...["25", "1w", "25hr"].map((time) => [`history a --expect-success ${time}`, "like 90m, 25h or 7d"] as const),
     ["top --by losses", "--by needs --since"],
   ] as const) {
     const { code, stderr, requests } = await run(line, [{}]);

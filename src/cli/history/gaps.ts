@@ -24,6 +24,8 @@ const causes: Readonly<Record<number, string>> = {
   [GapKind.GAP_KIND_NOT_KEPT]: "this node kept no history",
 };
 
+export const gapCause = (kind: GapKind): string => causes[kind] ?? "records may be missing";
+
 /** More gaps of one kind share a line, so that they do not push the records off the screen. */
 const linesMax = 5;
 
@@ -36,7 +38,7 @@ export function writeGaps(output: Output, gaps: readonly HistoryGap[]): void {
         ...(gap.holds ? [`holds: ${gap.holds}`] : []),
         ...(gap.attempts ? [`failed attempts: ${gap.attempts}`] : []),
       ];
-      const cause = [causes[kind] ?? "records may be missing", ...counts].join("; ");
+      const cause = [gapCause(kind), ...counts].join("; ");
       output.line(`${output.paint("yellow", "incomplete")}${times} ${formatPeriod(gap)}: ${cause}`);
     }
   }

@@ -2,14 +2,14 @@
 
 import { type Command, Option } from "commander";
 import { argument, type Call, setAction, textOf } from "../command.ts";
-import { exitCodes, usageError } from "../exit.ts";
+import { exitCodes, failureOf, usageError } from "../exit.ts";
 import { escaped } from "../output.ts";
 import { gapDocument, writeGaps } from "./gaps.ts";
 import { formatPeriod, periodDocument, periodOf, timesHelp } from "./period.ts";
 import { recordDocument, writeRecords } from "./records.ts";
-import { outageText, readHistory } from "./sources.ts";
-import { verdictOf } from "./success.ts";
-import { parseTime } from "./times.ts";
+import { type JoinedHistory, outageText, readHistory } from "./sources.ts";
+import { modes, strongestMode, type Verdict, verdictOf } from "./success.ts";
+import { formatTime, parseTime } from "./times.ts";
 
 export const addHistoryCommand = (program: Command): void =>
   void setAction(
@@ -20,10 +20,12 @@ export const addHistoryCommand = (program: Command): void =>
       .option("--since <time>", "the beginning of the period (default: as far back as the history goes)")
       .option("--until <time>", "the end of the period (default: now)")
       .option("--prefix", "show all locks whose names begin with the name; without a name, all locks")
+      .option("--failed", "only runs whose recorded result is a failure; without a name, those of all locks")
+      .addOption(new Option("--mode <mode>", "only holds and attempts in this mode").choices(modes))
       .option("--limit <n>", "the most records to show", "100")
       .addOption(
-        new Option("--expect-success <time>", "check that a run has ended with 0 in this time, such as 25h")
-          .conflicts(["at", "since", "until", "prefix"])
+        new Option("--expect-success <time>", "check that a run has succeeded in this time, such as 25h")
+          .conflicts(["at", "since", "until", "prefix", "failed"])
           .implies({ limit: "10000" }),
       )
       .addHelpText("after", timesHelp),
@@ -32,12 +34,15 @@ export const addHistoryCommand = (program: Command): void =>
 
 async function history(call: Call): Promise<number> {
   const { output, options } = call;
-  const isPrefix = options.prefix === true;
+  const onlyFailed = options.failed === true || undefined;
+  const mode = textOf(call, "mode") || undefined;
+  const isPrefix = options.prefix === true || (onlyFailed === true && call.args.length === 0);
   const lock = isPrefix ? "" : argument(call, 0, "without --prefix, the lock name");
   const prefix = isPrefix ? (call.args[0] ?? "") : "";
-  if (options.expectSuccess !== undefined) return expectSuccess(call, lock);
+  if (options.expectSuccess !== undefined) return expectSuccess(call, lock, mode);
   const period = periodOf(options, Date.now());
-  const { sources, records: items, gaps, outages, isCut } = await readHistory(call, { lock, prefix, ...period });
+  const selection = { lock, prefix, mode, onlyFailed, ...period };
+  const { sources, records: items, gaps, outages, isCut } = await readHistory(call, selection);
   output.either(
     {
       nodeId: sources[0],
@@ -57,6 +62,8 @@ async function history(call: Call): Promise<number> {
       output.line(escaped(`history of ${lock || `${prefix}*`} on ${sources.join(", ")}, ${formatPeriod(period)}`));
       if (items.length > 0) writeRecords(output, items, isPrefix);
       else if (gaps.length > 0) output.line("no records, but some may be missing");
+      else if (onlyFailed) output.line("no failure was recorded");
+      else if (mode !== undefined) output.line(`no records in ${mode} mode`);
       else output.line(`nobody held ${isPrefix ? "these locks" : "this lock"}`);
       for (const outage of outages) output.line(escaped(outageText(outage)));
       writeGaps(output, gaps);
@@ -66,14 +73,34 @@ async function history(call: Call): Promise<number> {
   return exitCodes.done;
 }
 
-async function expectSuccess(call: Call, lock: string): Promise<number> {
+async function expectSuccess(call: Call, lock: string, wantedMode: string | undefined): Promise<number> {
   const nowMs = Date.now();
-  const { firstMs } = parseTime(textOf(call, "expectSuccess"), "--expect-success", nowMs);
+  const { firstMs } = parseTime(textOf(call, "expectSuccess"), "--expect-success", nowMs, "90m, 25h or 7d");
   if (firstMs >= nowMs) throw usageError("--expect-success must reach into the past, such as 25h");
-  const found = await readHistory(call, { lock, prefix: "", sinceMs: BigInt(Math.max(0, firstMs)), untilMs: 0n });
-  const verdict = verdictOf(found);
-  call.output.either({ lock, ...verdict, sources: found.sources }, () =>
-    call.output.line(escaped(`${lock}: ${verdict.message}`)),
-  );
+  const period = { sinceMs: BigInt(Math.max(0, firstMs)), untilMs: 0n };
+  const read = (mode: string | undefined) => readHistory(call, { lock, prefix: "", mode, ...period });
+  const write = (verdict: Verdict, mode: string | undefined, sources: readonly string[]): void => {
+    const scope = `${mode === undefined ? "" : `${mode} `}runs since ${formatTime(Number(period.sinceMs))}`;
+    call.output.either({ lock, ...verdict, mode: mode ?? null, ...periodDocument(period), sources }, () =>
+      call.output.line(escaped(`${lock}: ${verdict.message} (${scope})`)),
+    );
+  };
+  let found: JoinedHistory;
+  try {
+    found = await read(wantedMode);
+    // Many readers can push the records of a writer beyond --limit.
+    for (const mode of wantedMode === undefined && found.isCut ? modes : []) {
+      found = await read(mode);
+      if (found.records.length > 0) break;
+    }
+  } catch (error) {
+    // A monitoring system shows only standard output.
+    const { exitCode, message } = failureOf(error);
+    write({ exitCode, message: `unknown: cannot read the history: ${message}` }, wantedMode, []);
+    throw error;
+  }
+  const mode = wantedMode ?? strongestMode(found);
+  const verdict = verdictOf(found, mode);
+  write(verdict, mode, found.sources);
   return verdict.exitCode;
 }

@@ -22,7 +22,7 @@ export interface Answer<Response, Item> {
   readonly isCut: boolean;
 }
 
-const pageSizeMax = 1_000;
+export const pageSizeMax = 1_000;
 
 export function readPages<Request, Response extends Page, Item>(
   call: Call,

@@ -4,6 +4,7 @@ import { formatDuration } from "../../client/durations.ts";
 import {
   AttemptEnd,
   BlockerKind,
+  HandOverStep,
   type HistoryAttempts,
   type HistoryHold,
   type HistoryRecord,
@@ -14,7 +15,17 @@ import { writeTable } from "../tables.ts";
 import { wordOf } from "./gaps.ts";
 import { formatTime } from "./times.ts";
 
-const modeOf = ({ mode }: HistoryRecord): string => wordOf(Mode, mode || Mode.MODE_EXCLUSIVE);
+export const modeOf = ({ mode }: HistoryRecord): string => wordOf(Mode, mode || Mode.MODE_EXCLUSIVE);
+
+export const holdIn = ({ what }: HistoryRecord): HistoryHold | undefined =>
+  what?.$case === "hold" ? what.value : undefined;
+
+/** Undefined if no result was recorded, however the hold has ended. */
+export function resultOf(record: HistoryRecord): "success" | "failure" | undefined {
+  const { exitCode, signal, returned, errorType } = holdIn(record) ?? {};
+  if (exitCode === 0 || returned === true) return "success";
+  return (exitCode ?? signal ?? errorType) === undefined ? undefined : "failure";
+}
 
 export function recordDocument(record: HistoryRecord): object {
   const { beganAtMs, endedAtMs, what, ...rest } = record;
@@ -24,7 +35,13 @@ export function recordDocument(record: HistoryRecord): object {
     mode: modeOf(record),
     beganAt: new Date(Number(beganAtMs)),
     endedAt,
-    ...(what?.$case === "hold" && { hold: { ...what.value, how: endedAt && wordOf(Ending, what.value.how) } }),
+    ...(what?.$case === "hold" && {
+      hold: {
+        ...what.value,
+        how: endedAt && wordOf(Ending, what.value.how),
+        handOver: what.value.handOver === undefined ? undefined : wordOf(HandOverStep, what.value.handOver),
+      },
+    }),
     ...(what?.$case === "attempts" && {
       attempts: {
         ...what.value,
@@ -56,10 +73,16 @@ export function outcomeText(record: HistoryRecord): string {
   return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
 }
 
+function reasonOf({ exitCode, signal, returned, errorType, reason }: HistoryHold): string {
+  if (exitCode !== undefined) return `exit code ${exitCode}`;
+  if (errorType !== undefined) return `threw ${errorType}`;
+  return returned === true ? "returned" : (signal ?? reason);
+}
+
 function holdText({ beganAtMs, endedAtMs }: HistoryRecord, hold: HistoryHold): string {
-  const { how, forcedBy, exitCode, signal } = hold;
-  const reason = exitCode === undefined ? (signal ?? hold.reason) : `exit code ${exitCode}`;
-  if (endedAtMs === undefined) return "still held";
+  const { how, forcedBy, handOver } = hold;
+  const reason = reasonOf(hold);
+  if (endedAtMs === undefined) return handOver === HandOverStep.HAND_OVER_STEP_QUEUED ? "queued" : "still held";
   const held = formatDuration(Number(endedAtMs - beganAtMs));
   if (how === Ending.ENDING_UNSPECIFIED) return `held for at most ${held}; this node missed the end`;
   return `${wordOf(Ending, how)}${forcedBy && ` by ${forcedBy}`} after ${held}${reason && `: ${reason}`}`;

@@ -13,8 +13,9 @@ import { type Call, textOf } from "../command.ts";
 import { endpointsOf } from "../connection.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { whileAlive } from "../node-client.ts";
-import { type Answer, readPages } from "./pages.ts";
+import { type Answer, pageSizeMax, readPages } from "./pages.ts";
 import { formatPeriod, type Period } from "./period.ts";
+import { modeOf, resultOf } from "./records.ts";
 
 type Source = Answer<ListHistoryResponse, HistoryRecord>;
 
@@ -38,16 +39,25 @@ export interface JoinedHistory {
 const outageMsMin = 5_000n;
 const noLeader = "no-leader";
 
-export async function readHistory(
-  call: Call,
-  query: Period & { readonly lock: string; readonly prefix: string },
-): Promise<JoinedHistory> {
+interface Selection extends Period {
+  readonly lock: string;
+  readonly prefix: string;
+  readonly mode?: string | undefined;
+  readonly onlyFailed?: true | undefined;
+}
+
+/** `--limit` counts only the selected records. */
+export async function readHistory(call: Call, { mode, ...query }: Selection): Promise<JoinedHistory> {
+  // No node filters by mode, and one of 0.4.0 ignores `onlyFailed`.
+  const isSelected = (record: HistoryRecord): boolean =>
+    (mode === undefined || modeOf(record) === mode) && (!query.onlyFailed || resultOf(record) === "failure");
+  const isFiltered = mode !== undefined || query.onlyFailed;
   const read = (endpoint: string): Promise<Source> =>
     readPages(
       { ...call, shared: { ...call.shared, endpoints: endpoint } },
       HistoryServiceService.listHistory,
-      (page) => ({ ...query, ...page }),
-      ({ records }) => records,
+      (page) => ({ ...query, ...page, ...(isFiltered && { pageSize: pageSizeMax }) }),
+      ({ records }) => records.filter(isSelected),
     );
   const { own, rest } = await firstSource(call, read);
   const { presence } = own.first;
@@ -129,10 +139,11 @@ function identityOf({ lock, mode, owner, principal, what }: HistoryRecord): stri
 }
 
 /** Of two records of the same thing, the one with the higher number says more. */
-function detailOf({ what, endedAtMs }: HistoryRecord): number {
+function detailOf(record: HistoryRecord): number {
+  const { what, endedAtMs } = record;
   if (what?.$case !== "hold") return Number(what?.value.count ?? 0);
-  const { how, exitCode, signal } = what.value;
-  return [endedAtMs !== undefined, how !== 0, (exitCode ?? signal) !== undefined].filter(Boolean).length;
+  const { how, handOver } = what.value;
+  return [endedAtMs !== undefined, how !== 0, resultOf(record), handOver !== undefined].filter(Boolean).length;
 }
 
 function completed(own: Source, other: Source): Source {

@@ -1,56 +1,66 @@
-// `history --expect-success`: whether a run has ended with 0 in a period, and if not, why. It reports a failure only if
-// no missing record could be a success.
+// `history --expect-success`: whether a run has succeeded in a period, and if not, why. Only a recorded result is a
+// success or a failure, and "no success" is said only if no other hold and no missing record could be one. The cases
+// are the table in docs/operate/HISTORY.md.
 
-import type { HistoryHold, HistoryRecord } from "../../transport/generated/lockmgr/v1/history.ts";
-import { Ending } from "../../transport/generated/lockmgr/v1/types.ts";
+import { GapKind, HandOverStep, type HistoryRecord } from "../../transport/generated/lockmgr/v1/history.ts";
 import { exitCodes } from "../exit.ts";
+import { gapCause } from "./gaps.ts";
 import { formatPeriod } from "./period.ts";
-import { outcomeText } from "./records.ts";
+import { holdIn, modeOf, outcomeText, resultOf } from "./records.ts";
 import { type JoinedHistory, outageText } from "./sources.ts";
 import { formatTime } from "./times.ts";
+
+/** Without `--mode`, the job has the first of these that has a record, so that a reader never stands for a writer. */
+export const modes = ["exclusive", "semaphore", "shared"] as const;
+
+export const strongestMode = ({ records }: JoinedHistory): string | undefined =>
+  modes.find((mode) => records.some((record) => modeOf(record) === mode));
 
 export interface Verdict {
   readonly exitCode: number;
   readonly message: string;
 }
 
-const holdIn = ({ what }: HistoryRecord): HistoryHold | undefined => (what?.$case === "hold" ? what.value : undefined);
+const lasts = ({ endedAtMs }: HistoryRecord): boolean => endedAtMs === undefined;
 
 const whereAndWhen = ({ owner, beganAtMs, endedAtMs }: HistoryRecord): string =>
   `on ${owner} ${endedAtMs === undefined ? "since" : "at"} ${formatTime(Number(endedAtMs ?? beganAtMs))}`;
 
-function lacksResult(record: HistoryRecord): boolean {
-  const hold = holdIn(record);
-  if (hold === undefined || record.endedAtMs === undefined || hold.signal !== undefined) return false;
-  return hold.exitCode === undefined && (hold.how === Ending.ENDING_RELEASED || hold.how === Ending.ENDING_UNSPECIFIED);
-}
+const described = (what: string, record: HistoryRecord | undefined): string | undefined =>
+  record && `${what} ${whereAndWhen(record)}${lasts(record) ? "" : `: ${outcomeText(record)}`}`;
 
-function holdText(record: HistoryRecord): string {
-  if (record.endedAtMs === undefined) return `still running ${whereAndWhen(record)}`;
-  return `${lacksResult(record) ? "ended" : "failed"} ${whereAndWhen(record)}: ${outcomeText(record)}`;
-}
-
-function doubtOf({ records, gaps: [gap], isCut }: JoinedHistory): string | null {
-  if (gap !== undefined) return `the history has a gap ${formatPeriod(gap)}`;
-  if (isCut) return "there are more records than --limit";
-  const unknown = records.find(lacksResult);
-  return unknown === undefined ? null : `no exit code was recorded ${whereAndWhen(unknown)}`;
-}
-
-export function verdictOf(history: JoinedHistory): Verdict {
-  const { records, outages } = history;
-  const success = records.find((record) => holdIn(record)?.exitCode === 0);
+/** Judges the records of one mode. Each part of the message names the latest record of its kind. */
+export function verdictOf({ records: all, gaps, outages, isCut }: JoinedHistory, mode: string | undefined): Verdict {
+  const records = all.filter((record) => modeOf(record) === mode);
+  const runs = records.filter((record) => holdIn(record) !== undefined && holdIn(record)?.handOver === undefined);
+  const success = runs.find((run) => resultOf(run) === "success");
   if (success !== undefined) return { exitCode: exitCodes.done, message: `succeeded ${whereAndWhen(success)}` };
-  const hold = records.find(holdIn);
+
+  const failure = runs.find((run) => resultOf(run) === "failure");
+  const unknown = runs.find((run) => !lasts(run) && resultOf(run) === undefined);
+  // An ended ticket needs no mention if a run has followed it.
+  const ticket = records
+    .filter((record) => holdIn(record)?.handOver === HandOverStep.HAND_OVER_STEP_QUEUED)
+    .find((queued) => lasts(queued) || runs.every((run) => run.beganAtMs < queued.beganAtMs));
   const refusal = records.find(({ what }) => what?.$case === "attempts");
+  // No other node and no later check can fill this kind of gap.
+  const gap = gaps.find(({ kind }) => kind === GapKind.GAP_KIND_REMOVED) ?? gaps[0];
   const outage = outages.find(({ certain }) => certain) ?? outages[0];
-  const causes = [
-    hold && holdText(hold),
-    refusal && `tried ${whereAndWhen(refusal)}, ${outcomeText(refusal)}`,
+  const doubts = [
+    described("no result", unknown),
+    gap && `the history has a gap ${formatPeriod(gap)}: ${gapCause(gap.kind)}`,
+    isCut && "there are more records than --limit",
+  ].filter(Boolean);
+  const facts = [
+    described("failed", failure),
+    // Not every hold is a running job, and a node of 0.4.0 does not mark a waiting ticket.
+    described("still running or held", runs.find(lasts)),
+    ticket && described(lasts(ticket) ? "queued" : "a ticket ended", ticket),
+    described("tried", refusal),
+    records.length === 0 && doubts.length === 0 && "no attempt reached the lock",
     outage && outageText(outage),
   ].filter(Boolean);
-  const doubt = doubtOf(history);
-  return doubt === null
-    ? { exitCode: exitCodes.noSuccess, message: `no success: ${causes.join("; ") || "never tried"}` }
-    : { exitCode: exitCodes.unknownSuccess, message: [`unknown: ${doubt}`, ...causes].join("; ") };
+  return doubts.length === 0
+    ? { exitCode: exitCodes.noSuccess, message: `no success: ${facts.join("; ")}` }
+    : { exitCode: exitCodes.unknownSuccess, message: `unknown: ${[...doubts, ...facts].join("; ")}` };
 }

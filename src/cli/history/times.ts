@@ -26,14 +26,15 @@ export function formatTime(atMs: number, zone = localZone): string {
 
 const formatReading = (reading: number): string => new Date(reading).toISOString().slice(0, 19).replace("T", " ");
 
-const notATime = 'is not a time; write it like 03:00, 3am, "yesterday 03:00", "2026-03-14 03:00 UTC" or "2h ago"';
+const timeExamples = '03:00, 3am, "yesterday 03:00", "2026-03-14 03:00 UTC" or "2h ago"';
 const absolute = new RegExp(
   String.raw`^(?:(?<day>today|yesterday|\d{4}-\d\d-\d\d)(?:t(?=\d)| at | |$))?` +
     String.raw`(?<clock>\d\d?(?::\d\d){0,2}(?:[.,]\d+)?(?: ?[ap]m\b)?)? ?(?<zone>[a-z+-][\w/:+-]*)?$`,
 );
 
-/** `flag` names the option in errors. */
-export function parseTime(typed: string, flag: string, nowMs: number): Span {
+/** `flag` names the option in errors, and `examples` are their advice. */
+export function parseTime(typed: string, flag: string, nowMs: number, examples = timeExamples): Span {
+  const notATime = `is not a time; write it like ${examples}`;
   const refuse: Refuse = (problem) => {
     throw usageError(`${flag} "${truncated(typed, 60)}" ${problem}`);
   };
