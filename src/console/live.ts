@@ -4,7 +4,7 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type Contention, readContention } from "./model/contention.ts";
 import { parseEvents } from "./model/event-stream.ts";
-import { type LockHistory, queryOf, readHistory } from "./model/history.ts";
+import { type LockHistory, queryOf, readHistory, type Selection } from "./model/history.ts";
 import type { Lock, LockEvent, LockPage, Ranking } from "./model/responses.ts";
 import { isDotSegment, lockPath, type Parameters, type Period, withQuery } from "./model/routes.ts";
 import { asRequestError, nodeTime, open, type RequestError, request } from "./requests.ts";
@@ -85,15 +85,16 @@ export function useLock(name: string): Live<Lock> {
 /** The node reads its history from the disk, and a period of days changes slowly. */
 const historyPollMs = 15_000;
 
-export function useLockHistory(lock: string, { spanMs, untilMs }: Period): Live<LockHistory> {
+export function useHistory(selection: Selection, { spanMs, untilMs }: Period): Live<LockHistory> {
+  const key = withQuery("", { ...selection, spanMs, untilMs });
   const read = useCallback<Read<LockHistory>>(
     async (_, signal, show) => {
-      const wanted = { lock, period: { spanMs, untilMs }, nowMs: nodeTime() };
+      const wanted = { ...selection, period: { spanMs, untilMs }, nowMs: nodeTime() };
       show(await readHistory((path) => request(path, { signal }), wanted));
     },
-    [lock, spanMs, untilMs],
+    [key],
   );
-  return useRepeated(`${spanMs} ${untilMs} ${lock}`, read, historyPollMs);
+  return useRepeated(key, read, historyPollMs);
 }
 
 export function useRanking(query: Parameters, { spanMs, untilMs }: Period): Live<Ranking> {

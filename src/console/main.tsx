@@ -18,7 +18,7 @@ import { HasOutage } from "./parts/layout.tsx";
 import { setToken, update, useSharedState } from "./state.ts";
 import { ClientView } from "./views/client.tsx";
 import { ClientsView } from "./views/clients.tsx";
-import { HistoryView } from "./views/history.tsx";
+import { FailuresView, HistoryView } from "./views/history.tsx";
 import { LockView } from "./views/lock.tsx";
 import { LocksView } from "./views/locks.tsx";
 import { Overview } from "./views/overview.tsx";
@@ -32,7 +32,7 @@ const tabs = [
   { label: "Locks", views: ["locks", "lock"] },
   { label: "Waits", views: ["waits"] },
   { label: "Clients", views: ["clients", "client"] },
-  { label: "History", views: ["ranking", "history"] },
+  { label: "History", views: ["ranking", "failures", "history"] },
 ];
 
 function Console(): JSX.Element {
@@ -104,6 +104,8 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
       return <WaitsView />;
     case "ranking":
       return <RankingView route={route} />;
+    case "failures":
+      return <FailuresView route={route} />;
     case "history":
       return <HistoryView route={route} cluster={cluster.value} />;
     case "clients":

@@ -1,5 +1,5 @@
-// Reads the history of a lock, and arranges it in lanes. A time without a bar must mean that the lock was free. So the
-// records that the console does not read become a gap, and the owners without a lane of their own share one.
+// Reads the history, and arranges that of a lock in lanes. A time without a bar must mean that the lock was free. So
+// the records that the console does not read become a gap, and the owners without a lane of their own share one.
 
 import { groupBy } from "./blockers.ts";
 import { counted, dateAndTime } from "./format.ts";
@@ -28,11 +28,14 @@ export const queryOf = ({ spanMs, untilMs }: Period, nowMs: number) => ({
   until_ms: untilMs,
 });
 
+/** All records of one lock, or the failed runs of the locks with a prefix. */
+export type Selection = { readonly lock: string } | { readonly prefix: string; readonly only_failed: true };
+
 export async function readHistory(
   get: (path: string) => Promise<HistoryPage>,
-  { lock, period, nowMs }: { lock: string; period: Period; nowMs: number },
+  { period, nowMs, ...selection }: Selection & { period: Period; nowMs: number },
 ): Promise<LockHistory> {
-  const query = { lock, ...queryOf(period, nowMs), page_size: 1_000 };
+  const query = { ...selection, ...queryOf(period, nowMs), page_size: 1_000 };
   const [sinceMs, untilMs] = [query.since_ms, period.untilMs || nowMs];
   const records: HistoryRecord[] = [];
   /** Several pages can name the same gap. */
@@ -49,7 +52,8 @@ export async function readHistory(
   }
   // A hold that has begun before all these records can last until the first exclusive hold among them.
   const first = records.findLast(({ hold, mode, ended_at_ms }) => hold && mode === "exclusive" && ended_at_ms);
-  const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: first?.began_at_ms ?? untilMs };
+  const readSinceMs = "lock" in selection ? first?.began_at_ms : undefined;
+  const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: readSinceMs ?? untilMs };
   return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread], ...known };
 }
 
@@ -120,26 +124,34 @@ export function lanesOf(records: readonly HistoryRecord[]): HistoryLane[] {
 }
 
 export interface Outcome {
-  readonly kind: "holds" | "held" | "lost" | "unsure" | "failed";
+  readonly kind: "holds" | "held" | "lost" | "unsure" | "failed" | "refused" | "skipped";
   readonly text: string;
 }
 
-const failures = {
-  unspecified: "failed",
+const attemptEnds = {
+  unspecified: "not granted",
   refused: "refused",
   timed_out: "timed out",
   given_up: "given up",
   deadlock: "deadlock refused",
 };
 
+/** Only a recorded result makes a run succeed or fail. */
 export function outcomeOf({ hold, attempts, ended_at_ms: endedAtMs }: HistoryRecord): Outcome {
   if (attempts !== undefined) {
     const times = attempts.count > 1 ? ` ${counted(attempts.count, "time")}` : "";
-    return { kind: "failed", text: failures[attempts.how] + times };
+    // This is how a minimum hold keeps the other hosts from repeating a job.
+    if (attempts.how === "refused" && attempts.blocker_kind === "delay")
+      return { kind: "skipped", text: `skipped${times}` };
+    return { kind: "refused", text: attemptEnds[attempts.how] + times };
   }
-  if (endedAtMs === undefined) return { kind: "holds", text: "still holds" };
+  if (endedAtMs === undefined) return { kind: "holds", text: hold?.hand_over === "queued" ? "queued" : "still holds" };
   if (hold === undefined || hold.how === "unspecified") return { kind: "unsure", text: "end unknown" };
-  return { kind: isLoss(hold.how) ? "lost" : "held", text: hold.how === "forced" ? "released by force" : hold.how };
+  const isSuccess = hold.exit_code === 0 || hold.returned === true;
+  if (!isSuccess && (hold.exit_code ?? hold.signal ?? hold.error_type) !== undefined)
+    return { kind: "failed", text: "failed" };
+  if (isLoss(hold.how)) return { kind: "lost", text: hold.how === "forced" ? "released by force" : hold.how };
+  return { kind: "held", text: isSuccess ? "succeeded" : hold.how };
 }
 
 const causes: Readonly<Record<Gap["kind"], string>> = {

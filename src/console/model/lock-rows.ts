@@ -7,6 +7,8 @@ import type { LockOrder } from "./routes.ts";
 export interface LockRow extends Omit<Queue, "waited_ms" | "stalled_ms" | "asked_at_ms" | "token"> {
   readonly stalled_ms: number | null;
   readonly waited_ms: number | null;
+  /** The number of detached grants. A queue does not tell it. */
+  readonly detached?: number;
 }
 
 function rowOf({ name, holders, queue_length: length }: Lock): LockRow {
@@ -20,6 +22,7 @@ function rowOf({ name, holders, queue_length: length }: Lock): LockRow {
     owner,
     lease_id,
     granted_at_ms,
+    detached: holders.filter((holder) => holder.detached).length,
   };
 }
 
@@ -29,7 +32,8 @@ export function lockRows(
   order: LockOrder,
   rowsMax: number,
 ): LockRow[] {
-  const byName = new Map(queues.map((queue) => [queue.lock, queue]));
-  if (order === "name") return locks.map((lock) => byName.get(lock.name) ?? rowOf(lock));
-  return [...queues, ...locks.filter(({ name }) => !byName.has(name)).map(rowOf)].slice(0, rowsMax);
+  const rows = new Map(locks.map((lock) => [lock.name, rowOf(lock)]));
+  const queued = new Map(queues.map((queue) => [queue.lock, { ...rows.get(queue.lock), ...queue }]));
+  if (order === "name") return [...rows.values()].map((row) => queued.get(row.lock) ?? row);
+  return [...queued.values(), ...[...rows.values()].filter(({ lock }) => !queued.has(lock))].slice(0, rowsMax);
 }

@@ -20,6 +20,7 @@ export type Route =
   | { readonly view: "lock"; readonly name: string }
   | { readonly view: "waits" }
   | ({ readonly view: "ranking"; readonly prefix: string; readonly order: RankOrder } & Period)
+  | ({ readonly view: "failures"; readonly prefix: string } & Period)
   | ({ readonly view: "history"; readonly name: string } & Period)
   | { readonly view: "clients"; readonly owner: string; readonly principal: string; readonly order: LeaseOrder }
   | { readonly view: "client"; readonly lease: number };
@@ -55,6 +56,7 @@ export function routeOf(fragment: string): Route {
   }
   if (view === "client" && /^[1-9]\d{0,15}$/.test(text("lease"))) return { view, lease: Number(text("lease")) };
   if (view === "history" && text("name") !== "") return { view, name: text("name"), ...periodOf(text) };
+  if (view === "failures") return { view, prefix: text("prefix"), ...periodOf(text) };
   if (view === "ranking") {
     const known = order === "refusals" || order === "losses" ? order : "waited";
     return { view, prefix: text("prefix"), order: known, ...periodOf(text) };

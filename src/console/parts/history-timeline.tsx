@@ -11,10 +11,12 @@ import { Legend } from "./timeline.tsx";
 const legend = {
   holds: "holds",
   held: "released",
+  failed: "failed run",
   lost: "lost",
   unsure: "end unknown",
   waited: "waited",
-  failed: "failed attempts",
+  refused: "failed attempts",
+  skipped: "skipped",
   gap: "records may be missing",
 };
 

@@ -1,4 +1,4 @@
-// What the two views of the history share: the choice of a period, and what an answer lacks in it.
+// What the views of the history share: the choice of a period, and what an answer lacks in it.
 
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";

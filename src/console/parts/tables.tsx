@@ -5,7 +5,17 @@ import { age, counted } from "../model/format.ts";
 import type { Holder, Waiter } from "../model/responses.ts";
 import { update } from "../state.ts";
 import { type Column, Table } from "./layout.tsx";
-import { ClientLink, Countdown, HolderActions, LockLink, Metadata, Principal, Since, Yielding } from "./values.tsx";
+import {
+  ClientLink,
+  Countdown,
+  Detached,
+  HolderActions,
+  LockLink,
+  Metadata,
+  Principal,
+  Since,
+  Yielding,
+} from "./values.tsx";
 
 export interface Grant {
   readonly lock: string;
@@ -31,7 +41,8 @@ export function Grants(props: { grants: readonly Grant[]; subject: Subject; atMs
       title: subject === "client" ? "Holder" : "Lock",
       cell: ({ lock, holder }) => (
         <>
-          {subject === "client" ? <Client of={holder} /> : <LockLink name={lock} />} <Yielding holder={holder} />
+          {subject === "client" ? <Client of={holder} /> : <LockLink name={lock} />} <Yielding holder={holder} />{" "}
+          <Detached count={holder.detached ? 1 : 0} />
           <Metadata text={holder.metadata} />
         </>
       ),

@@ -101,6 +101,14 @@ export const HolderActions = ({ lock, holder }: { lock: string; holder: Holder }
   </div>
 );
 
+/** Marks a lock of which `count` of `total` grants wait for the holder of their ticket. */
+export const Detached = ({ count, total = 1 }: { count: number; total?: number }): JSX.Element | null =>
+  count === 0 ? null : (
+    <span class="badge" title="Waits for the holder of its ticket">
+      {total > 1 && `${count} `}detached
+    </span>
+  );
+
 export const Yielding = ({ holder: { yielding } }: { holder: Holder }): JSX.Element | null =>
   yielding === undefined ? null : (
     <span class="badge warn" title={yielding.reason}>

@@ -1,25 +1,36 @@
-// The past of one lock: who held it in a period, whose attempts have failed, and what this node does not know.
+// The past of one lock: who held it in a period, whose attempts have failed, and what this node does not know. Also
+// the failed runs of all locks.
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { useLockHistory } from "../live.ts";
+import { useHistory } from "../live.ts";
 import { age, dateAndTime, span, timeOfDay } from "../model/format.ts";
 import { describeOutages, type LockHistory, nodesThatKnowMore, outcomeOf } from "../model/history.ts";
 import type { Node } from "../model/nodes.ts";
 import type { Cluster, HistoryRecord } from "../model/responses.ts";
 import { dayMs, linkTo, type Route } from "../model/routes.ts";
 import { visibleName } from "../model/text.ts";
+import { isLoss } from "../model/timeline.ts";
 import { HistoryTimeline } from "../parts/history-timeline.tsx";
-import { Choice, type Column, Heading, Pager, Panel, pageSize, Table, usePages } from "../parts/layout.tsx";
+import { Choice, type Column, Heading, Pager, Panel, pageSize, Search, Table, usePages } from "../parts/layout.tsx";
 import { Gaps, PeriodChoice } from "../parts/period.tsx";
 import { Metadata, Name, Principal } from "../parts/values.tsx";
 import { nodeTime } from "../requests.ts";
 
 const filters = [
   ["all", "All"],
-  ["failed", "Failed attempts"],
+  ["failed", "Failed runs"],
+  ["attempts", "Failed attempts"],
   ["lost", "Losses"],
 ] as const;
+type Filter = (typeof filters)[number][0];
+
+const selects: Readonly<Record<Filter, (record: HistoryRecord) => boolean>> = {
+  all: () => true,
+  failed: (record) => outcomeOf(record).kind === "failed",
+  attempts: ({ attempts }) => attempts !== undefined,
+  lost: ({ hold }) => isLoss(hold?.how ?? ""),
+};
 
 interface Props {
   readonly route: Extract<Route, { view: "history" }>;
@@ -27,7 +38,7 @@ interface Props {
 }
 
 export function HistoryView({ route, cluster }: Props): JSX.Element {
-  const history = useLockHistory(route.name, route);
+  const history = useHistory({ lock: route.name }, route);
   return (
     <>
       <Heading kind="History" title={route.name}>
@@ -53,6 +64,41 @@ export function HistoryView({ route, cluster }: Props): JSX.Element {
   );
 }
 
+export function FailuresView({ route }: { route: Extract<Route, { view: "failures" }> }): JSX.Element {
+  const { prefix, spanMs, untilMs } = route;
+  const history = useHistory({ prefix, only_failed: true }, route);
+  const lockColumn: Column<HistoryRecord> = {
+    title: "Lock",
+    cell: ({ lock }) => (
+      <a class="name lock" href={linkTo({ view: "history", name: lock, spanMs, untilMs })}>
+        <Name text={lock} />
+      </a>
+    ),
+  };
+  return (
+    <>
+      <Heading title="History">
+        <Search label="Prefix of the locks" value={prefix} route={(text) => ({ ...route, prefix: text })} />
+        <a href={linkTo({ ...route, view: "ranking", order: "waited" })}>Ranking</a>
+      </Heading>
+      <PeriodChoice route={route} />
+      <Panel title="Failed runs" note={history.value && `Read at ${timeOfDay(history.atMs)}`} live={history}>
+        {({ records, gaps }) => (
+          <>
+            <Gaps gaps={gaps} />
+            <PagedRecords
+              key={linkTo(route)}
+              rows={records}
+              columns={[lockColumn, ...columns]}
+              empty="This node knows of no failed run in this period."
+            />
+          </>
+        )}
+      </Panel>
+    </>
+  );
+}
+
 function OtherNodes({ route, others }: { route: Route; others: readonly Node[] }): JSX.Element | null {
   if (others.length === 0) return null;
   return (
@@ -69,11 +115,7 @@ function OtherNodes({ route, others }: { route: Route; others: readonly Node[] }
 }
 
 function Records({ history: { records, gaps } }: { history: LockHistory }): JSX.Element {
-  const [filter, setFilter] = useState<(typeof filters)[number][0]>("all");
-  const pages = usePages(filter);
-  const rows = records.filter((record) => filter === "all" || outcomeOf(record).kind === filter);
-  const start = Number(pages.query.page_token);
-  const end = start + pageSize;
+  const [filter, setFilter] = useState<Filter>("all");
   const none = records.length === 0 ? "No client held this lock in this period." : "There are no such records.";
   return (
     <section class="panel">
@@ -81,14 +123,31 @@ function Records({ history: { records, gaps } }: { history: LockHistory }): JSX.
         <h2>Holds and attempts</h2>
         <Choice label="Records" options={filters} value={filter} choose={setFilter} />
       </header>
-      <Table
-        rows={rows.slice(start, end)}
-        keyOf={(_, index) => index}
+      <PagedRecords
+        key={filter}
+        rows={records.filter(selects[filter])}
         columns={columns}
         empty={gaps.length === 0 ? none : "No record was found, but this period has gaps."}
       />
-      <Pager pages={pages} next={end < rows.length ? String(end) : ""} />
     </section>
+  );
+}
+
+interface PagedProps {
+  readonly rows: readonly HistoryRecord[];
+  readonly columns: readonly Column<HistoryRecord>[];
+  readonly empty: string;
+}
+
+function PagedRecords({ rows, ...table }: PagedProps): JSX.Element {
+  const pages = usePages();
+  const start = Number(pages.query.page_token);
+  const end = start + pageSize;
+  return (
+    <>
+      <Table rows={rows.slice(start, end)} keyOf={(_, index) => index} {...table} />
+      <Pager pages={pages} next={end < rows.length ? String(end) : ""} />
+    </>
   );
 }
 
@@ -110,7 +169,8 @@ const blockers = { holder: "held by", delay: "lock-delay or minimum hold after",
 
 function Details({ record: { hold, attempts } }: { record: HistoryRecord }): JSX.Element {
   if (attempts === undefined) {
-    const end = hold?.exit_code === undefined ? hold?.signal : `exit code ${hold.exit_code}`;
+    const thrown = hold?.error_type && `threw ${visibleName(hold.error_type)}`;
+    const end = hold?.exit_code === undefined ? (hold?.signal ?? thrown) : `exit code ${hold.exit_code}`;
     return <Metadata text={[visibleName(hold?.forced_by ?? ""), hold?.reason, end].filter(Boolean).join(": ")} />;
   }
   const { blocker_kind: kind, blocker_owner: owner, blocker_token: token } = attempts;
@@ -123,7 +183,7 @@ function Details({ record: { hold, attempts } }: { record: HistoryRecord }): JSX
   );
 }
 
-const tones = { holds: "accent", held: "", unsure: "", lost: "bad", failed: "warn" };
+const tones = { holds: "accent", held: "", unsure: "", lost: "bad", failed: "bad", refused: "warn", skipped: "" };
 
 const columns: readonly Column<HistoryRecord>[] = [
   {

@@ -7,7 +7,7 @@ import { type LockRow, lockRows } from "../model/lock-rows.ts";
 import type { LockPage, Queues } from "../model/responses.ts";
 import { type LockOrder, linkTo, withQuery } from "../model/routes.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Search, Table, usePages } from "../parts/layout.tsx";
-import { ClientLink, LockLink, Since } from "../parts/values.tsx";
+import { ClientLink, Detached, LockLink, Since } from "../parts/values.tsx";
 
 const orders = [
   ["length", "Longest queue"],
@@ -72,7 +72,8 @@ const columns: readonly Column<LockRow>[] = [
         <span class="muted">none</span>
       ) : (
         <>
-          <ClientLink of={row} /> {row.holders > 1 && <span class="badge">{count(row.holders - 1)} more</span>}
+          <ClientLink of={row} /> {row.holders > 1 && <span class="badge">{count(row.holders - 1)} more</span>}{" "}
+          <Detached count={row.detached ?? 0} total={row.holders} />
         </>
       ),
   },

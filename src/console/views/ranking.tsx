@@ -40,6 +40,7 @@ export function RankingView({ route }: { route: Extract<Route, { view: "ranking"
           value={order}
           choose={(chosen) => location.replace(linkTo({ ...route, order: chosen }))}
         />
+        <a href={linkTo({ view: "failures", prefix, spanMs, untilMs })}>Failed runs</a>
       </Heading>
       <PeriodChoice route={route} />
       {prefix !== "" && <p>Open the history of the lock {historyOf(prefix)}</p>}

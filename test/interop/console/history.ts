@@ -1,4 +1,4 @@
-// Tests the two views of the history. The node first runs with a clock that is three days behind, so that its history
+// Tests the views of the history. The node first runs with a clock that is three days behind, so that its history
 // covers several days and a restart.
 
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
@@ -42,6 +42,7 @@ export async function runHistory(report: Report, browser: Browser): Promise<void
     await acquire(call, "jobs/slow", second, { wait_ms: 300 });
     await timeline(rule, token);
     await ranking(rule, call);
+    await runs(rule, call);
     await restart({ HISTORY_AGE_MAX: "0" });
     await rule("a history that is turned off names its setting", async ({ page, visit }) => {
       await visit(week);
@@ -81,7 +82,7 @@ export async function runFollower(report: Report, browser: Browser, cluster: Clu
         await untilShown(page, text);
       const link = panel(page, "Timeline").getByRole("link", { name: nodeId });
       ok((await link.getAttribute("href"))?.startsWith(`${http}/#/history?name=cron`));
-      const style = await page.locator(".track .held").last().getAttribute("style");
+      const style = await page.locator(".track .failed").last().getAttribute("style");
       ok(Number(/left: (\S+)%/.exec(String(style))?.[1]) < 99, String(style));
       deepEqual(await accessibilityProblems(page), []);
     },
@@ -110,7 +111,7 @@ async function timeline(rule: Rule, token: number): Promise<void> {
     };
     deepEqual(await daysOf("gaps", ".gap"), [0, 4]);
     deepEqual(await daysOf("run-1", ".lost"), [4, 3]);
-    deepEqual(await daysOf("run-2", ".failed"), [4, 0]);
+    deepEqual(await daysOf("run-2", ".refused"), [4, 0]);
     deepEqual(await daysOf("run-3", ".holds"), [7, 0]);
     await button(page, "Failed attempts").click();
     await untilOwners(page, ["run-2"]);
@@ -142,6 +143,53 @@ async function timeline(rule: Rule, token: number): Promise<void> {
     await untilShown(page, "No record was found, but this period has gaps.");
     await visit(`history?name=unused&untilMs=${Date.now() - dayMs}`);
     await untilShown(page, "No client held this lock in this period.");
+  });
+}
+
+async function runs(rule: Rule, call: Call): Promise<void> {
+  await rule(
+    "a failed run is red and a skip is not, and one list has the failures of all locks",
+    async ({ page, visit }) => {
+      for (const [name, owner, result] of [
+        ["cron/mail", "host-1", { exit_code: 3 }],
+        ["cron/good", "host-3", { exit_code: 0 }],
+        ["import", "host-4", { error_type: "TypeError" }],
+      ] as const) {
+        const lease = await openLease(call, owner);
+        const { token } = (await acquire(call, name, lease, { hold_at_least_ms: 600_000 })).granted;
+        await call(`${pathOf(name)}:release`, { lease_id: lease, token, result });
+      }
+      await acquire(call, "cron/mail", await openLease(call, "host-2"));
+      await visit("ranking");
+      await page.getByRole("link", { name: "Failed runs" }).click();
+      await untilOwners(page, ["host-4", "host-1"]);
+      await untilShown(page, "threw TypeError");
+      deepEqual(await accessibilityProblems(page), []);
+      await page.getByRole("searchbox").fill("cron/");
+      await untilOwners(page, ["host-1"]);
+      await page.getByRole("link", { name: "cron/mail" }).click();
+      await untilOwners(page, ["host-2", "host-1"]);
+      deepEqual(await page.locator("td .badge").allTextContents(), ["skipped", "failed"]);
+      deepEqual(await page.locator("td .badge.bad").allTextContents(), ["failed"]);
+      const areRed = `[...document.querySelectorAll(".track .failed, .track .skipped")].map((bar) =>
+      getComputedStyle(bar).backgroundColor === getComputedStyle(document.querySelector("td .bad")).color)`;
+      deepEqual(await page.evaluate(areRed), [true, false]);
+      await button(page, "Failed runs").click();
+      await untilOwners(page, ["host-1"]);
+    },
+  );
+  await rule("a detached lock is marked, and is queued in its history", async ({ page, visit }) => {
+    const lease = await openLease(call, "producer");
+    await acquire(call, "work/plain", lease);
+    const { token } = (await acquire(call, "work/report", lease)).granted;
+    await call(`${pathOf("work/report")}:detach`, { lease_id: lease, token, ttl_ms: 600_000 });
+    await visit("locks?prefix=work");
+    await untilRows(page, "In use", ["work/plain", "work/report"]);
+    deepEqual(await page.locator("tr", { hasText: "detached" }).locator("a.lock").allTextContents(), ["work/report"]);
+    await page.getByRole("link", { name: "work/report" }).click();
+    await panel(page, "Holders").getByText("detached").waitFor();
+    await page.getByRole("link", { name: "History of this lock" }).click();
+    await panel(page, "Holds and attempts").getByText("queued").waitFor();
   });
 }
 

@@ -22,7 +22,8 @@ async function work(call: Call, owner: string, lock: string, holdMs: number): Pr
     let response = await acquire(call, lock, lease, request);
     while (response.queued !== undefined) response = await acquire(call, lock, lease, request);
     await pause(holdMs * (1 + (turn % 3) / 4));
-    await call(`${pathOf(lock)}:release`, { lease_id: lease, token: response.granted.token });
+    const result = { exit_code: owner === "indexer-2" && turn % 4 === 3 ? 1 : 0 };
+    await call(`${pathOf(lock)}:release`, { lease_id: lease, token: response.granted.token, result });
     await pause(holdMs);
   }
 }

@@ -60,6 +60,23 @@ test("a hold whose end the node has missed is neither released nor lost", () => 
   assert.equal(kinds, ["held", "lost", "unsure"]);
 });
 
+test("only a recorded result fails a run, and only a refusal during a delay is a skip", () => {
+  for (const [change, expected] of [
+    [{ hold: { how: "released", exit_code: 0 } }, "held: succeeded"],
+    [{ hold: { how: "released", returned: true } }, "held: succeeded"],
+    [{ hold: { how: "released", exit_code: 3 } }, "failed: failed"],
+    [{ hold: { how: "released", signal: "SIGKILL" } }, "failed: failed"],
+    [{ hold: { how: "released", error_type: "TypeError" } }, "failed: failed"],
+    [{ hold: { how: "unspecified", hand_over: "queued" }, ended_at_ms: undefined }, "holds: queued"],
+    [{ attempts: { how: "refused", blocker_kind: "delay" } }, "skipped: skipped"],
+    [{ attempts: { how: "timed_out", blocker_kind: "delay" } }, "refused: timed out"],
+    [{ attempts: { how: "refused", blocker_kind: "holder" } }, "refused: refused"],
+  ] as const) {
+    const { kind, text } = outcomeOf({ ...holdOf("a"), ...change } as HistoryRecord);
+    assert.is(`${kind}: ${text}`, expected);
+  }
+});
+
 test("counted holds are summed, and are a minimum if a gap has no count", () => {
   const unknown: Gap = { kind: "counted", since_ms: 1, until_ms: 2 };
   const known = { ...unknown, holds: 5, attempts: 1 };

@@ -32,6 +32,7 @@ test("a link leads to its route, whatever a name contains", () => {
     { view: "client", lease: 7 },
     { view: "waits" },
     { view: "history", name, spanMs: 60_000, untilMs: 1_800_000_000_000 },
+    { view: "failures", prefix: name, spanMs: 1, untilMs: 0 },
     { view: "ranking", prefix: name, order: "losses", spanMs: 1, untilMs: 0 },
   ];
   assert.equal(routes.map(linkTo).map(routeOf), routes);
