@@ -47,6 +47,10 @@ def connect_options(command: Json) -> Json:
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
 
 
+class JobFailed(Exception):
+    """Ends the blocks in `failing`."""
+
+
 class BrokenHandler(logging.Handler):
     """Log handlers are the only callbacks of the client."""
 
@@ -70,6 +74,7 @@ warnings: SimpleQueue[str] = SimpleQueue()
 logging.getLogger("lockmgr").addFilter(disconnections := Disconnections())
 unawaited: set[int] = set()
 """The locks that may still be lost after their blocks."""
+failing: set[int] = set()
 
 
 def lock_options(command: Json) -> Json:
@@ -80,7 +85,7 @@ def lock_options(command: Json) -> Json:
         logging.getLogger("lockmgr").setLevel(logging.DEBUG)
     names = [one if isinstance(one, str) else lockmgr.Demand(**one) for one in command["names"]]
     known = "shared limit permits wait priority lock_delay hold_at_least hold_at_most metadata wait_for_release"
-    return {"names": names, **options(command, f"{known} reentrant ticket within")}
+    return {"names": names, **options(command, f"{known} reentrant ticket within record_result")}
 
 
 def campaign_options(command: Json) -> Json:
@@ -196,6 +201,7 @@ class Threads:
                 return {"token": self.locks[number].token}
             case "lock":
                 with (
+                    suppress(JobFailed),
                     self.client.lock(cancel=self.cancels[number], **lock_options(command)) as outer,
                     self.client.lock(command["nested"]) if "nested" in command else nullcontext(outer) as lock,
                 ):
@@ -204,6 +210,8 @@ class Threads:
                     write(command, {"token": lock.token})
                     while inner := self.blocks[number][0].get():
                         self.respond(inner)
+                    if number in failing:
+                        raise JobFailed("secret")
             case "detach":
                 given = {"ttl": command["forMs"] / 1000, **lock_options(command)}
                 return {"ticket": self.client.acquire_detached(cancel=self.cancels[number], **given)}
@@ -213,6 +221,8 @@ class Threads:
                 self.locks[command["lock"]].release()
             case "unlock":
                 steps, left = self.blocks[command["lock"]]
+                if command.get("throws"):
+                    failing.add(command["lock"])
                 steps.put(None)
                 return left.result()
             case "cancel":
@@ -291,6 +301,8 @@ class Tasks:
                 response = await self.execute(command)
         except lockmgr.LockError as error:
             response = shown(error)
+        except JobFailed:
+            response = {}
         except asyncio.CancelledError:
             response = {"error": "ABORTED"}
         if command["id"] not in self.blocks:
@@ -333,6 +345,8 @@ class Tasks:
                     self.locks[number], self.blocks[number] = lock, asyncio.Queue()
                     write(command, {"token": lock.token})
                     await self.stay_in_block(self.blocks[number])
+                    if number in failing:
+                        raise JobFailed("secret")
             case "detach":
                 return {
                     "ticket": await self.client.acquire_detached(ttl=command["forMs"] / 1000, **lock_options(command))
@@ -342,6 +356,8 @@ class Tasks:
             case "unlock" if command["lock"] not in self.blocks:
                 await self.locks[command["lock"]].release()
             case "unlock":
+                if command.get("throws"):
+                    failing.add(command["lock"])
                 self.blocks[command["lock"]].put_nowait(None)
                 return await self.results[command["lock"]]
             case "cancel":

@@ -114,6 +114,7 @@ class AsyncClient(BaseClient):
         wait: float | None = None,
         cover_returned_work: bool | None = None,
         wait_for_release: bool | None = None,
+        record_result: bool = False,
         **options: Unpack[LockOptions],
     ) -> AsyncLocking[AsyncLock]:
         """Holds the locks for an `async with` block, or for each call of an `async def` that it decorates.
@@ -121,7 +122,7 @@ class AsyncClient(BaseClient):
         If the locks are lost, it cancels the block and raises LOST.
         """
         return AsyncLocking(
-            lambda: self._async_block(AsyncLock, names, wait, options, wait_for_release),
+            lambda: self._async_block(AsyncLock, names, wait, options, wait_for_release, record_result),
             self._covers(cover_returned_work),
         )
 

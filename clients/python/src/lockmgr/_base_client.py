@@ -32,8 +32,8 @@ class BaseClient:
     def _waits_for_release(self, of_call: bool | None) -> bool:
         return self._settings.wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
-    def _request(self, names: Names, wait: float | None, options: LockOptions, *, is_block: bool = False) -> Request:
-        return Request(self._settings, self._current_link, names, wait, options, is_block=is_block)
+    def _request(self, names: Names, wait: float | None, options: LockOptions, **of_block: bool) -> Request:
+        return Request(self._settings, self._current_link, names, wait, options, **of_block)
 
     def _candidacy(self, name: str, value: Metadata, wait: float | None, options: CampaignOptions) -> Request:
         check.require_known(options, CampaignOptions)
@@ -48,9 +48,10 @@ class BaseClient:
         wait: float | None,
         options: LockOptions,
         wait_for_release: bool | None,
+        record_result: bool,
     ) -> AsyncIterator[AnyLock]:
         waits = self._waits_for_release(wait_for_release)
-        with self._request(names, wait, options, is_block=True) as request:
+        with self._request(names, wait, options, is_block=True, record_result=record_result) as request:
             entry = await request.wait_async()
             async with AsyncLock(entry, waits):
                 yield view(entry)

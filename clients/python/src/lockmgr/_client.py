@@ -81,6 +81,7 @@ class Client(BaseClient):
         wait: float | None = None,
         cover_returned_work: bool | None = None,
         wait_for_release: bool | None = None,
+        record_result: bool = False,
         **options: Unpack[LockOptions],
     ) -> Locking:
         """Holds the locks for a `with` block, or for each call of a function that it decorates.
@@ -92,8 +93,14 @@ class Client(BaseClient):
         If `wait_for_release` is False, here or else in `connect`, the block ends when the release is sent. Later calls
         of this client come after the release, and `close` waits for it. A loss that only the response reveals is logged
         as a warning, and makes `lost` of the lock true.
+
+        With `record_result`, the history of the first lock records whether the block has ended normally or raised an
+        exception, with its class but not its message.
         """
-        return Locking(lambda: self._block(names, wait, options, wait_for_release), self._covers(cover_returned_work))
+        return Locking(
+            lambda: self._block(names, wait, options, wait_for_release, record_result),
+            self._covers(cover_returned_work),
+        )
 
     def lock_async(
         self,
@@ -102,11 +109,13 @@ class Client(BaseClient):
         wait: float | None = None,
         cover_returned_work: bool | None = None,
         wait_for_release: bool | None = None,
+        record_result: bool = False,
         **options: Unpack[LockOptions],
     ) -> AsyncLocking[Lock]:
         """As `lock`, for `async with` and `async def`. If the locks are lost, it cancels the block and raises LOST."""
         return AsyncLocking(
-            lambda: self._async_block(Lock, names, wait, options, wait_for_release), self._covers(cover_returned_work)
+            lambda: self._async_block(Lock, names, wait, options, wait_for_release, record_result),
+            self._covers(cover_returned_work),
         )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Lock:
@@ -185,8 +194,11 @@ class Client(BaseClient):
 
     @contextmanager
     def _block(
-        self, names: Names, wait: float | None, options: LockOptions, wait_for_release: bool | None
+        self, names: Names, wait: float | None, options: LockOptions, wait_for_release: bool | None, record_result: bool
     ) -> Iterator[Lock]:
         waits = self._waits_for_release(wait_for_release)
-        with self._request(names, wait, options, is_block=True) as request, Lock(request.wait(), waits) as lock:
+        with (
+            self._request(names, wait, options, is_block=True, record_result=record_result) as request,
+            Lock(request.wait(), waits) as lock,
+        ):
             yield lock

@@ -160,6 +160,7 @@ def _finish(result: object, lock: BaseLock) -> None:
             work.search(future.result(), depth + 1)
     while work.is_running():
         pause()
+    lock._entry.work_result = work.result()
     _warn_of_late_work(work, lock)
 
 
@@ -186,6 +187,7 @@ async def _finish_async(result: object, lock: BaseLock) -> None:
         raise
     finally:
         timer.cancel()
+    lock._entry.work_result = work.result()
     _warn_of_late_work(work, lock)
 
 

@@ -29,6 +29,7 @@ from ._exit import Exit
 from ._green import Hub, current_hub, is_patched, start_native_thread
 from ._options import Settings
 from ._process import KeeperProcess
+from ._results import RETURNED, WorkResult, combined, raised
 from ._stage import Stage, Wakeups
 from ._trace import traceparent
 
@@ -74,6 +75,8 @@ class Call:
         """Whether the grant was lost to its longest hold."""
         self.entries: set[Entry] = set()
         """The uses of the grant that have not ended."""
+        self.work_result: WorkResult = None
+        """Goes with the release, unless the grant is lost by then (G7)."""
 
     def __enter__(self) -> Self:
         return self
@@ -136,9 +139,9 @@ class Call:
         self.endings.append("released")
         entries = self.entries.copy()
         self.entries.clear()
-        self.link.send(
-            type="end", number=self.number, is_seen=self.is_seen, traceparent=traceparent, is_detached=self.is_detached
-        )
+        fields = {"is_seen": self.is_seen, "traceparent": traceparent, "is_detached": self.is_detached}
+        result = {"result": self.work_result} if self.work_result and self.endings[0] == "released" else {}
+        self.link.send(type="end", number=self.number, **fields, **result)
         for entry in entries:
             entry.wake()
 
@@ -171,6 +174,10 @@ class Entry:
         """The native threads that have entered a block with it."""
         self.has_closed = False
         """Whether its block has called `close`."""
+        self.records_result = False
+        """Whether its request has made the grant, with `record_result`."""
+        self.work_result = RETURNED
+        """That of the work which its function has returned."""
 
     @property
     def is_open(self) -> bool:
@@ -199,6 +206,15 @@ class Entry:
         """Comes before the check of the lock. So either `close` sees the block, or the block sees the loss."""
         _enclosing.set((*(entry for entry in _enclosing.get() if entry.is_open), self))
         self.threads.append(get_native_id())
+
+    def leave_block(self, error_type: type[BaseException] | None) -> None:
+        """Notes the result. That of a re-entrant block only counts after the block that has made the grant (G7)."""
+        call = self.call
+        # A further `with` on the same lock releases it before the end of the first.
+        is_first = self.records_result and len(self.threads) == 1
+        if self.is_open and (is_first or call.work_result):
+            result = self.work_result if error_type is None else raised(error_type)
+            call.work_result = result if is_first else combined(call.work_result, result)
 
     def end(self, traceparent: str | None = None, *, is_detached: bool = False) -> bool:
         """Returns whether this ends the grant. May be repeated."""

@@ -272,6 +272,7 @@ def require_known(options: Mapping[str, object], kind: type) -> None:
         hint = (
             "wait" if option in ("timeout", "blocking") and kind is not ClientOptions else f"one of {', '.join(known)}"
         )
+        require(option != "record_result", "record_result needs a block whose end is the result; use `lock`")
         require(option in known, f"unknown option {option}; use {hint}")
 
 

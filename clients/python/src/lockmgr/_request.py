@@ -40,8 +40,10 @@ class Request:
         *,
         is_block: bool = False,
         is_election: bool = False,
+        record_result: bool = False,
     ) -> None:
         self._settings, self._is_block = settings, is_block
+        self._records_result = bool_in("record_result", record_result)
         self._named = text_in("context", options["context"], 0, 128) if "context" in options else None
         self._within = _entry_in(options.get("within"), settings)
         self._place = self._find_place()
@@ -102,6 +104,8 @@ class Request:
                 for option, key in _FIXED_TERMS.items()
                 if option in self._options and terms[key] != call.terms[key]
             ]
+            if self._records_result and not call.terms["record_result"]:
+                changed.append("record_result")
             require(not changed, f"a re-entrant request cannot change {', '.join(changed)} of the held {lock.name!r}")
             if lock.lost:
                 self._link()  # Raises CLOSED.
@@ -125,7 +129,9 @@ class Request:
         request = {**self._fields, "context": party.context}
         if parties and "ticket" not in request:
             request["within"] = {"parties": parties}
-        self._entry, call.terms = Entry(call, party, outer), self._fields | self._times
+        call.terms = self._fields | self._times | {"record_result": self._records_result}
+        self._entry = Entry(call, party, outer)
+        self._entry.records_result = self._records_result
         call.entries.add(self._entry)
         call.link.start(call, type="acquire", request=request, wait=self._wait, **self._times)
         return self._entry

@@ -15,6 +15,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Literal
 
 from ._green import current_greenlet, library_of
+from ._results import RETURNED, WorkResult, combined, raised
 
 # Limits of one search. A larger result is data, so that a function may return any number of rows.
 DEPTH_MAX = 16
@@ -73,6 +74,19 @@ class Work:
     def unfinished(self) -> list[object]:
         futures = [future for future, _ in self.futures if not future.done()]
         return [*futures, *(part for part, is_running in self.running if is_running())]
+
+    def result(self) -> WorkResult:
+        """How the work has ended, when none is unfinished. A thread or a greenlet has no exit code to say so."""
+        result = None if self.late else RETURNED
+        for future, _ in self.futures:
+            if future.cancelled():
+                result = combined(result, raised(asyncio.CancelledError))
+            elif (error := future.exception()) is not None:
+                result = combined(result, raised(type(error)))
+        for part, _ in self.running:
+            code = getattr(part, "returncode", getattr(part, "exitcode", None))
+            result = combined(result, None if code is None else raised(type(part)) if code else RETURNED)
+        return result
 
     def _add(self, part: Any, depth: int, level: list[Iterable[object]]) -> None:
         self._seen[id(part)] = part

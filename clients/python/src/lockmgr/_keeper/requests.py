@@ -16,6 +16,7 @@ from .._clock import now
 from .._deadlines import SLOTS
 from .._errors import ErrorCode, LockError, LossReason
 from .._options import DAY
+from .._results import WorkResult
 from ..v1 import lock_pb2 as wire
 from ..v1 import types_pb2 as types
 from . import queries
@@ -45,6 +46,7 @@ class End(NamedTuple):
     traceparent: str | None
     is_detached: bool = False
     """Whether it only waits until the release is sent."""
+    result: WorkResult = None
 
 
 Ended = asyncio.Future[End]
@@ -106,6 +108,7 @@ class Requests:
         """For each open cancellation of a detach, the warning if closing gives it up."""
         self._queued: deque[dict[str, Any]] | None = None
         """While a cancellation starts, the commands behind it."""
+        self._has_dropped_result = False
 
     def is_busy(self) -> bool:
         return len(self._open) > 1
@@ -140,7 +143,8 @@ class Requests:
             return self._close(command)
         number = command["number"]
         if command["type"] == "end":
-            self._end(number, End(command["is_seen"], command["traceparent"], command.get("is_detached", False)))
+            is_detached, result = command.get("is_detached", False), command.get("result")
+            self._end(number, End(command["is_seen"], command["traceparent"], is_detached, result))
         elif command["type"] == "read":
             if watch := self._watches.get(number):
                 watch.read()
@@ -410,7 +414,7 @@ class Requests:
 
         grant.lost.add_done_callback(report_loss)
         try:
-            (is_seen, traceparent, is_detached), grant.is_ended = await ended, True
+            (is_seen, traceparent, is_detached, result), grant.is_ended = await ended, True
         finally:
             grant.lost.remove_done_callback(report_loss)
         del self._grants[number]
@@ -430,7 +434,9 @@ class Requests:
         # A lost grant is released, too: the service may still have one that could not be verified.
         is_detached = is_detached and not grant.lost.done()
         on_sent = functools.partial(self._post, type="sent", number=number) if is_detached else None
-        outcome = await self._release(lease, token, Caller(traceparent, retried=RETRIED_BY_KEEPER, on_sent=on_sent))
+        caller = Caller(traceparent, retried=RETRIED_BY_KEEPER, on_sent=on_sent)
+        of_block = {"lock": names[0], "result": result} if result and not grant.lost.done() else {}
+        outcome = await self._release(lease, token, caller, of_block)
         ending = _ending_of(grant, lease, outcome, is_detached)
         if is_detached and ending != "released":
             logger.warning("%r was lost (%s)", names[0], ending)
@@ -441,7 +447,9 @@ class Requests:
             self._unconfirmed[number] = ending
         return ending
 
-    async def _release(self, lease: Lease, token: int, caller: Caller) -> wire.ServerMessage | LockError | None:
+    async def _release(
+        self, lease: Lease, token: int, caller: Caller, of_block: dict[str, Any]
+    ) -> wire.ServerMessage | LockError | None:
         """Returns None if the lease is lost first. The release then continues, since the service may have the lease."""
         fields = {"lease_id": lease.id, "token": token, "request_id": new_request_id(), "without_event": True}
         if settled := asyncio.Future[None]() if caller.on_sent else None:
@@ -449,14 +457,29 @@ class Requests:
         lease.releasing.add(token)
         try:
             with Until(lease.lost):
-                return await self._call(lease, caller, release=fields)
+                outcome = await self._call(lease, caller, release=fields | of_block)
+                if of_block and isinstance(outcome, LockError) and outcome.code == "FORBIDDEN":
+                    # G4: a release without the name needs no right.
+                    fields["request_id"], caller.attempts, of_block = new_request_id(), 0, {}
+                    return await self._call(lease, caller, release=fields)
+                if of_block and not isinstance(outcome, LockError) and not caller.is_late_retry:
+                    self._check_recorded(outcome.released)
+                return outcome
         finally:
             lease.releasing.discard(token)
             if settled:
                 self._session.detached_releases.remove(settled)
                 settled.set_result(None)
-        self._start_call(lease, caller.traceparent, release=fields)
+        self._start_call(lease, caller.traceparent, release=fields | of_block)
         return None
+
+    def _check_recorded(self, response: wire.ReleaseResponse) -> None:
+        is_own = response.how == types.ENDING_RELEASED and not response.already_released
+        if is_own and not response.result_recorded and not self._has_dropped_result:
+            self._has_dropped_result = True
+            logger.warning(
+                "record_result has no effect: the cluster records results only when all its nodes run 0.5.0 or later"
+            )
 
     async def _limit_hold(self, number: int, lease: Lease, grant: Grant, notice: float, ended: Ended) -> None:
         """Signals the loss, and releases the grant in place of the program after the notice (G5)."""

@@ -45,6 +45,8 @@ class Caller:
     attempts: int = 0
     error: LockError | None = None
     """The latest error after which the call was retried."""
+    is_late_retry: bool = False
+    """The grant of this release had already been released, perhaps by its first attempt."""
 
 
 class Greeting(NamedTuple):
@@ -127,7 +129,8 @@ class Session:
             if message is None:
                 continue
             if caller.attempts > 1 and message.released.already_released:
-                message.released.already_released = False  # The other request may have been the first attempt.
+                message.released.already_released = False
+                caller.is_late_retry = True
             if not message.HasField("error"):
                 return message
             error = caller.error = self.note_error(message.error, fields.get("lease_id", 0))

@@ -174,4 +174,25 @@ export const pythonBugs: readonly Bug[] = [
     replace: 'None, Caller(command["traceparent"]), detach',
     rule: "H2 neither",
   },
+  {
+    name: "a lost lock has a result",
+    file: `${program}/_link.py`,
+    search: ' and self.endings[0] == "released" else {}',
+    replace: " else {}",
+    rule: "G7 a block that returns",
+  },
+  {
+    name: "the last entry decides the result",
+    file: `${program}/_link.py`,
+    search: "combined(call.work_result, result)",
+    replace: "result",
+    rule: "G7 the result is that",
+  },
+  {
+    name: "a late retry warns of a dropped result",
+    file: `${keeper}/requests.py`,
+    search: " and not caller.is_late_retry",
+    replace: "",
+    rule: "G7 the client warns",
+  },
 ];
