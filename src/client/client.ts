@@ -26,6 +26,7 @@ import type { Listeners } from "./locks/listeners.ts";
 import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
+import { returned, thrown } from "./locks/results.ts";
 import { finishWork } from "./locks/returned-work.ts";
 import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
@@ -108,11 +109,18 @@ function requestFor(
 ): Placed {
   if (setting.withoutLease) throw invalid("a client with lease: false holds no locks; use acquireDetached");
   const spec = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
+  if (recordsResult(options, kind?.block !== undefined)) Object.assign(spec, { recordResult: true });
   // H3: a job that lacks its ticket must not run as a plain acquire.
   if ("ticket" in options) Object.assign(spec, { ticket: ticketIn(options.ticket), waitMs: 0 });
   if (spec.waitMs === null && options.onQueued === undefined) Object.assign(spec, { ignoresQueue: true });
   // A spread with a further property is slow in V8.
   return tasks.place(Object.assign(spec, kind), options);
+}
+
+function recordsResult({ recordResult }: GivenOptions, hasBlock: boolean): boolean {
+  if (!booleanIn("recordResult", recordResult ?? false)) return false;
+  if (!hasBlock) throw invalid("recordResult needs a function whose end is the result; use withLock");
+  return true;
 }
 
 const namesOf = ({ demands }: AcquireSpec): string[] => demands.map(({ lock }) => lock);
@@ -175,15 +183,22 @@ function lockMethods(parts: Parts): LockMethods {
       const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
       const request = requestFor(parts, names, options, { block: tasks.newBlock() });
       const scope = await acquireLock(parts, request, options);
-      const { lock } = scope;
+      const { lock, grant } = scope;
+      const isRecorded = () => grant.spec.recordResult === true && !scope.isReleased;
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {
           span?.setAttribute("lockmgr.token", lock.token);
           return hold(lock, waits, (held) =>
             tasks.inside(scope, async () => {
-              const result = await use(held);
-              if (coversWork) await finishWork(result, { lock, warn: parts.warn });
-              return result;
+              try {
+                const result = await use(held);
+                const ofWork = coversWork ? await finishWork(result, { lock, warn: parts.warn }) : returned;
+                if (isRecorded()) grant.noteResult(request.spec, ofWork);
+                return result;
+              } catch (error) {
+                if (isRecorded()) grant.noteResult(request.spec, thrown(error));
+                throw error;
+              }
             }),
           );
         });
@@ -212,6 +227,7 @@ async function acquireUnrenewed(
   options: GivenOptions,
 ): Promise<DetachedGrant> {
   if ("ticket" in options) throw invalid("acquireDetached takes no ticket; use withLock or acquire");
+  recordsResult(options, false);
   const alone = specOf(demandsOf(names, options), options, options.context ?? tasks.newContext());
   const spec = namesLock(options.within) ? tasks.place(alone, options).spec : alone;
   if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
@@ -232,7 +248,7 @@ async function acquireUnrenewed(
 }
 
 /** Options before they are checked. */
-type GivenOptions = GivenMode & GrantOptions & EntryOptions & WaitOptions;
+type GivenOptions = GivenMode & GrantOptions & EntryOptions & WaitOptions & Pick<WithLockOptions, "recordResult">;
 
 const withSignal = gettersFor<Pick<Held, "signal">>({ signal: "writable" });
 

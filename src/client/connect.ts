@@ -97,9 +97,14 @@ function newParts(
   /** The last disconnection was no reason for a warning yet (C12). */
   let wasRoutine = false;
   let hasEnteredByContext = false;
+  let hasDroppedResult = false;
 
   const link = newLink(setting, traceparent, (message) => {
     if (message.type === "closed") for (const warning of closeWarnings(message.left, closeTimeoutMs)) warn(warning);
+    if (message.type === "resultDropped" && !hasDroppedResult) {
+      hasDroppedResult = true;
+      warn("recordResult has no effect: the cluster records results only when all its nodes run 0.5.0 or later");
+    }
     if (closed.signal.aborted) return;
     switch (message.type) {
       case "connected":

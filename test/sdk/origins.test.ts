@@ -173,7 +173,7 @@ test("memory is bounded, and other locks do not displace a detached grant", () =
   origins.note(connected("first"));
   const result = { $case: "granted", value: { token: 1n, leaseId: 1n, ttlMs: 0n, usableMs: 0n } } as const;
   origins.note({ type: "responded", call: 1, response: { $case: "acquired", value: { result } } });
-  const lease = { key: 1, id: 1, deadline: 0, atRiskMs: 0, expectedLoss: "expired" } as const;
+  const lease = { key: 1, id: 1, deadline: 0, atRiskMs: 0, expectedLoss: "expired", level: 0 } as const;
   const last = 2 * rememberedMin + 2;
   for (let token = 2; token <= last; token++) origins.note({ type: "granted", call: token, token, lease });
   origins.note(connected("second"));

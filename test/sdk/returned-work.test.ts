@@ -5,8 +5,9 @@ import { once } from "node:events";
 import { PassThrough, Readable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
+import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
-import { connect } from "../../src/client/index.ts";
+import { connect, type Held } from "../../src/client/index.ts";
 import { type Cover, finishWork } from "../../src/client/locks/returned-work.ts";
 import { rejection } from "../support/promises.ts";
 import { withNode } from "../support/scripted-node/node.ts";
@@ -108,6 +109,32 @@ test("after ten seconds, a warning names the unfinished work, the lock and the o
     child.kill();
   }
 });
+
+test("a recorded result is that of the function and of all the work that it returns", () =>
+  withClient(
+    async (client, node) => {
+      const broken = () => new PassThrough().on("error", () => undefined).resume();
+      const longName = `x${"é".repeat(100)}`;
+      const cases: readonly (readonly [use: (held: Held) => unknown, result: unknown])[] = [
+        [() => [sleep(1), spawn("true")], true],
+        [() => [sleep(1).then(() => Promise.reject(new RangeError("secret"))), rows()], "RangeError"],
+        [() => spawn("false"), "ChildProcess"],
+        [() => broken().destroy(new TypeError("secret")), "TypeError"],
+        [() => new Worker("", { eval: true }), undefined],
+        [rows, undefined],
+        [({ lock }) => lock.release(), undefined],
+        [() => Promise.reject("secret"), "string"],
+        [() => Promise.reject(null), "object"],
+        [() => Promise.reject({ constructor: { name: longName } }), longName.slice(0, 64)],
+      ];
+      for (const [use, result] of cases) {
+        await client.withLock("a", { recordResult: true }, use).catch(() => undefined);
+        assert.is(node.values("release").at(-1)?.result?.outcome?.value, result, String(use));
+      }
+      assert.is(node.all("release").length, cases.length);
+    },
+    { ...patient, logger: { warn: () => undefined } },
+  ));
 
 test("coverReturnedWork of a call overrides that of the client", async () => {
   for (const ofClient of [true, false]) {

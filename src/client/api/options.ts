@@ -213,6 +213,11 @@ export type WithLockOptions = LockOptions & {
    * reveals aborts the signal of the lock, and causes a warning. Default: the option of `connect`.
    */
   readonly waitForRelease?: boolean;
+  /**
+   * True: the history of the first lock records whether the function has returned or thrown, with the class of the error
+   * but not its message. Default: false.
+   */
+  readonly recordResult?: boolean;
 };
 
 /** The state of a request that waits. */

@@ -48,6 +48,7 @@ const optionNames: ReadonlySet<string> = new Set(
     onQueued: 0,
     coverReturnedWork: 0,
     waitForRelease: 0,
+    recordResult: 0,
     value: 0,
     afterRevision: 0,
     onBegun: 0,

@@ -111,7 +111,8 @@ function publish(keeper: Keeper, lease: Lease): void {
 
 export function viewOf(keeper: Keeper, lease: Lease): LeaseView {
   const { key, id, deadline, expectedLoss } = lease;
-  return { key, id: Number(id), deadline, expectedLoss, atRiskMs: scaled(keeper, lease.ttlMs, keeper.config.atRiskMs) };
+  const atRiskMs = scaled(keeper, lease.ttlMs, keeper.config.atRiskMs);
+  return { key, id: Number(id), deadline, expectedLoss, atRiskMs, level: keeper.level };
 }
 
 /** Whether the lease holds a lock, or may get one. */

@@ -8,6 +8,7 @@ import {
   type AcquireSpec,
   type ClientPayload,
   grantGone,
+  type ReleaseFields,
   type ServerPayload,
   unverifiable,
 } from "../threads/messages.ts";
@@ -140,15 +141,16 @@ export function onNoticeTimeout(keeper: Keeper, lock: HeldLock): void {
   if (lock.stage.type === "held") releaseLock(keeper, lock);
 }
 
-export function releaseLock(keeper: Keeper, lock: HeldLock, traceparent?: string): void {
+export function releaseLock(keeper: Keeper, lock: HeldLock, fields: ReleaseFields = {}): void {
   keeper.closing.kept.delete(lock.number);
   if (lock.stage.type === "lost") forgetLock(keeper, lock);
-  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.isForbidden ? "" : lock.name, traceparent);
+  else if (lock.stage.type === "held") sendRelease(keeper, lock, lock.isForbidden ? "" : lock.name, fields);
 }
 
-function sendRelease(keeper: Keeper, lock: HeldLock, name: string, traceparent?: string): void {
+function sendRelease(keeper: Keeper, lock: HeldLock, name: string, { traceparent, result }: ReleaseFields = {}): void {
   const { lease, token } = lock;
   const value = { leaseId: lease.id, token, lock: name, requestId: newRequestId(keeper), withoutEvent: true };
+  if (result !== undefined && name !== "") Object.assign(value, { result });
   const call = startCall(keeper, { type: "release", lease, lock }, { $case: "release", value }, traceparent);
   lock.stage = { type: "releasing", call };
 }
@@ -170,7 +172,12 @@ export function onReleased(keeper: Keeper, lock: HeldLock, call: Call, { $case, 
   if ($case === "released") {
     // After a retry, the other request may have been the first attempt.
     const wasTaken = value.alreadyReleased === true && attempts === 1;
-    return endRelease(keeper, lock, wasTaken ? "forced" : (endings[value.how] ?? "released"));
+    const ending = wasTaken ? "forced" : (endings[value.how] ?? "released");
+    const hasResult = lock.spec.recordResult && sent.$case === "release" && sent.value.result !== undefined;
+    if (hasResult && ending === "released" && !value.alreadyReleased && !value.resultRecorded) {
+      notify(keeper, { type: "resultDropped" });
+    }
+    return endRelease(keeper, lock, ending, value.resultRecorded);
   }
   const reason = $case === "error" ? value.reason : "";
   // The right to the lock was withdrawn while it was held. A release without its name needs no right.
@@ -178,8 +185,9 @@ export function onReleased(keeper: Keeper, lock: HeldLock, call: Call, { $case, 
   else endRelease(keeper, lock, reason === "stale-token" ? "forced" : "expired");
 }
 
-function endRelease(keeper: Keeper, lock: HeldLock, ending: Ended): void {
-  notify(keeper, { type: "ended", call: lock.number, ending });
+function endRelease(keeper: Keeper, lock: HeldLock, ending: Ended, isResultRecorded = false): void {
+  const ended = { type: "ended", call: lock.number, ending } as const;
+  notify(keeper, isResultRecorded ? { ...ended, isResultRecorded } : ended);
   forgetLock(keeper, lock);
 }
 

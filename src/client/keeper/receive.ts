@@ -75,7 +75,7 @@ function handle(keeper: Keeper, message: Inbox): void {
     case "release":
       return ifPresent(keeper, keeper.locks.get(message.call), (_, lock) => {
         if (message.isUnawaited) keeper.unawaited.set(lock.number, keeper.lastId);
-        releaseLock(keeper, lock, message.traceparent);
+        releaseLock(keeper, lock, message);
       });
     case "entered":
       return void keeper.locks.get(message.call)?.blocks.add(message.block);
@@ -214,6 +214,7 @@ function onWelcome(keeper: Keeper, greeting: Greeting, welcome: Welcome): void {
   if (isOtherCluster(keeper, welcome)) leaveCluster(keeper);
   keeper.clusterUid = clusterUid || keeper.clusterUid;
   keeper.term = term;
+  keeper.level = Math.max(keeper.level, welcome.level ?? 0);
   keeper.responseMs = keeper.now - sentAt;
   for (const call of keeper.calls.values()) admitCall(keeper, call);
   const resumed = [...keeper.leases.values()];
@@ -234,6 +235,7 @@ function onWelcome(keeper: Keeper, greeting: Greeting, welcome: Welcome): void {
 }
 
 function leaveCluster(keeper: Keeper): void {
+  keeper.level = 0;
   keeper.idleLeases.clear();
   for (const lease of keeper.leases.values()) loseLease(keeper, lease, "revoked", "ended");
   for (const { lease } of keeper.locks.values()) lease.phase = "ended";
@@ -322,6 +324,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
       return;
     case "renew":
       if ($case !== "renewed") return;
+      keeper.level = Math.max(keeper.level, value.level ?? 0);
       leases.onRenewed(keeper, purpose.lease, call.sentAt as number, value.usableMs);
       onLeaderNamed(keeper, value.leaderId);
       return compareAfterRenewal(keeper, purpose.lease, value.term);

@@ -9,6 +9,7 @@ import { type AcquireSpec, type CallNumber, type Granted, grantGone, unverifiabl
 import { nowMs } from "../threads/monotonic.ts";
 import type { CallMessage, Link } from "../threads/worker.ts";
 import type { HeldLease, HeldLock, HeldLocks } from "./held-locks.ts";
+import { combined, type WorkResult } from "./results.ts";
 
 export interface LockParts {
   readonly link: Link;
@@ -31,6 +32,9 @@ export class Grant implements HeldLock {
   asked: YieldAsked | null = null;
   /** Its request was that of a block, or a block has entered it. */
   hasBlock: boolean;
+  /** Goes with the release, unless the grant is lost by then (G7). */
+  result: WorkResult = null;
+  isResultRecorded = false;
   readonly #parts: LockParts;
   readonly #name: string;
   readonly #lease: HeldLease;
@@ -52,6 +56,22 @@ export class Grant implements HeldLock {
     this.#holdDeadline = holdDeadline ?? Number.POSITIVE_INFINITY;
     this.#lease = parts.heldLocks.add(lease, this);
     this.#logState("debug");
+  }
+
+  /** The level of the cluster's formats, as of the last renewal. 0: the nodes do not name it. */
+  get level(): number {
+    return this.#lease.view.level;
+  }
+
+  /** G7: the block of this request has ended. That of an entry only counts after the block that has made the grant. */
+  noteResult(request: AcquireSpec, result: WorkResult): void {
+    if (request === this.spec) this.result = result;
+    else if (this.result !== null) this.result = combined(this.result, result);
+  }
+
+  proclaim(lock: string, metadata: string, signal?: AbortSignal): Promise<unknown> {
+    const value = { lock, leaseId: BigInt(this.leaseId), token: BigInt(this.token), metadata, requestId: "" };
+    return this.#parts.link.query({ $case: "proclaim", value }, "proclaimed", signal);
   }
 
   /** Returns the remaining time. */
@@ -93,6 +113,7 @@ export class Grant implements HeldLock {
       this.asked = message.request;
       for (const follow of this.entries) follow();
     } else if (message.type === "ended") {
+      this.isResultRecorded = message.isResultRecorded === true;
       if (this.#isUnawaited && message.ending !== "released") this.#setLost(message.ending);
       else this.#finish(message.ending);
     }
@@ -103,8 +124,10 @@ export class Grant implements HeldLock {
   release(waits = true): Promise<Ended> {
     const returnsAtOnce = !waits && isHeld(this.state);
     this.#isUnawaited ||= returnsAtOnce;
+    const message = { type: "release", call: this.call, isUnawaited: returnsAtOnce } as const;
+    const outcome = isHeld(this.state) ? this.result : null;
     if (isHeld(this.state)) this.#setState("released");
-    this.#parts.link.post({ type: "release", call: this.call, isUnawaited: returnsAtOnce });
+    this.#parts.link.post(outcome === null ? message : { ...message, result: { outcome } });
     return returnsAtOnce ? Promise.resolve("released") : this.#ended;
   }
 

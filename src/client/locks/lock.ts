@@ -103,10 +103,7 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
       const text = metadataIn(metadata);
       lock.throwIfLost();
       const { signal } = optionsIn(options);
-      const value = { leaseId: BigInt(leaseId), token: BigInt(token), metadata: text, requestId: "" };
-      await Promise.all(
-        names.map((each) => link.query({ $case: "proclaim", value: { ...value, lock: each } }, "proclaimed", signal)),
-      );
+      await Promise.all(names.map((each) => grant.proclaim(each, text, signal)));
     },
     on: listeners.on,
     [Symbol.asyncDispose]: async () => void (await release()),

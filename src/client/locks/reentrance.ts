@@ -17,7 +17,8 @@ const terms = ["ttlMs", "lockDelayMs", "holdAtLeastMs", "holdAtMostMs", "metadat
 
 /** Throws if the program has set an option to another value than the grant has. */
 export function checkTerms(held: AcquireSpec, wanted: AcquireSpec, given: GrantOptions): void {
-  const changed = terms.filter((name) => (given[name] ?? null) !== null && wanted[name] !== held[name]);
+  const changed: string[] = terms.filter((name) => (given[name] ?? null) !== null && wanted[name] !== held[name]);
+  if (wanted.recordResult && !held.recordResult) changed.push("recordResult");
   if (changed.length === 0) return;
   throw invalid(
     `a re-entrant call cannot change ${changed.join(", ")} of ${JSON.stringify(wanted.demands[0]?.lock)}; ` +

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import type { Lock } from "../api/interface.ts";
 import { onAbort } from "./abort.ts";
+import { combined, returned, thrown, type WorkResult } from "./results.ts";
 import { searchLimits, type Work, workIn } from "./returned-values.ts";
 
 const slowMs = 10_000;
@@ -46,14 +47,18 @@ function startRealTimer(ms: number, expire: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** Waits for all work that has started. Its results and errors are left to the caller. */
-export async function finishWork(result: unknown, { lock, warn, startTimer = startRealTimer }: Cover): Promise<void> {
-  if (typeof result !== "object" || result === null) return;
+/** Waits for all work that has started, and returns how it has ended. Its values and errors are left to the caller. */
+export async function finishWork(
+  result: unknown,
+  { lock, warn, startTimer = startRealTimer }: Cover,
+): Promise<WorkResult> {
+  if (typeof result !== "object" || result === null) return returned;
   const seen = new Set<object>();
   const found = workIn(result, 0, seen);
-  if (found.length === 0) return;
+  if (found.length === 0) return returned;
   const names = lock.names.map((name) => JSON.stringify(name)).join(", ");
   const pending = new Set<Work>();
+  let ofAll = returned;
 
   function warnOfLateWork(late: Late): void {
     if (hasWarnedOfLateWork) return;
@@ -71,10 +76,12 @@ export async function finishWork(result: unknown, { lock, warn, startTimer = sta
       const [outcome] = await Promise.allSettled([work.promise]);
       pending.delete(work);
       if (outcome.status === "fulfilled") await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
+      else ofAll = combined(ofAll, thrown(outcome.reason));
     } else {
       const late = await finishOther(work, lock.signal);
       pending.delete(work);
       if (late !== undefined) warnOfLateWork(late);
+      ofAll = combined(ofAll, late === undefined ? resultOf(work) : null);
     }
   }
 
@@ -87,9 +94,20 @@ export async function finishWork(result: unknown, { lock, warn, startTimer = sta
   );
   try {
     await Promise.all(found.map(finish));
+    return ofAll;
   } finally {
     cancelTimer();
   }
+}
+
+/** A `Worker` that has ended does not say how. */
+function resultOf(work: Work): WorkResult {
+  if (work.kind === "task") {
+    if (work.task instanceof Worker) return null;
+    return work.task.exitCode === 0 ? returned : thrown(work.task);
+  }
+  const error = work.kind === "stream" ? work.stream.errored : work.kind === "source" && work.source.errored;
+  return error ? thrown(error) : returned;
 }
 
 function describe(work: Work): string {

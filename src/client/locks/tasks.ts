@@ -42,7 +42,10 @@ export interface Placed {
 
 /** Under it, a lock has a function that tells its own client the scope. So a proxy of the lock works too. */
 const scopeKey = Symbol("scope");
-type Scoped = { readonly [scopeKey]?: (asking: Tasks) => Scope | undefined };
+type Scoped = { readonly [scopeKey]?: (asking?: Tasks) => Scope | undefined };
+
+/** For `lockmgr run`, which needs more than the public API. */
+export const grantOf = (lock: Lock): Grant => ((lock as Lock & Required<Scoped>)[scopeKey]() as Scope).grant;
 
 export class Tasks {
   /** Those of all clients that have a running block. */
@@ -148,7 +151,7 @@ export class Tasks {
       isReleased: false,
       hasEnded: false,
     };
-    const value: Scoped[typeof scopeKey] = (asking) => (asking === this ? scope : undefined);
+    const value: Scoped[typeof scopeKey] = (asking = this) => (asking === this ? scope : undefined);
     Object.defineProperty(lock, scopeKey, { value, configurable: true });
     return scope;
   }

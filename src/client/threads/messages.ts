@@ -1,6 +1,11 @@
 // The messages between the program's thread and the keeper of a client.
 
-import type { AcquireResponse, ClientMessage, ServerMessage } from "../../transport/generated/lockmgr/v1/lock.ts";
+import type {
+  AcquireResponse,
+  ClientMessage,
+  RunResult,
+  ServerMessage,
+} from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { Ended } from "../api/interface.ts";
 import type { Queued, TaskId } from "../api/options.ts";
 import type { Demand, YieldAsked } from "../api/views.ts";
@@ -65,6 +70,8 @@ export interface AcquireSpec {
   readonly ignoresQueue?: true;
   /** Identifies the `withLock` that will use the lock. */
   readonly block?: number;
+  /** The release says how the block has ended (G7). */
+  readonly recordResult?: true;
   /** Never empty. */
   readonly within?: readonly TaskId[];
 }
@@ -75,12 +82,16 @@ export interface Traced {
   readonly traceparent?: string | undefined;
 }
 
+export interface ReleaseFields extends Traced {
+  readonly result?: RunResult;
+}
+
 export type ToKeeper =
   | ({ readonly type: "acquire"; readonly call: CallNumber; readonly spec: AcquireSpec } & Traced)
   /** Aborts an acquire, which still gets its response. */
   | { readonly type: "abandon"; readonly call: CallNumber }
   /** The program has stopped using a lock, lost or not. */
-  | ({ readonly type: "release"; readonly call: CallNumber; readonly isUnawaited?: boolean } & Traced)
+  | ({ readonly type: "release"; readonly call: CallNumber; readonly isUnawaited?: boolean } & ReleaseFields)
   /** A further block uses a lock, or a block has left it to other entries. */
   | { readonly type: "entered" | "left"; readonly call: CallNumber; readonly block: number }
   /** The deadline of a lease has passed for the program, even if a later one was on its way. */
@@ -139,7 +150,9 @@ export type FromKeeper =
   /** `why`: the reason given to a force-release. */
   | { readonly type: "lost"; readonly call: CallNumber; readonly reason: LossReason; readonly why: string }
   /** The response to `release`, unless the lock was reported as lost. */
-  | { readonly type: "ended"; readonly call: CallNumber; readonly ending: Ended }
+  | { readonly type: "ended"; readonly call: CallNumber; readonly ending: Ended; readonly isResultRecorded?: true }
+  /** The cluster has released a lock, but does not know the result of its block. */
+  | { readonly type: "resultDropped" }
   /** A step of the worker thread has thrown, and the thread continues. */
   | { readonly type: "faulted"; readonly message: string }
   /** Closing only waits for blocks that are themselves inside `close`. */
@@ -176,6 +189,8 @@ export interface LeaseView {
   readonly atRiskMs: number;
   /** The reason of the loss if the deadline passes. */
   readonly expectedLoss: LossReason;
+  /** The level of the cluster's formats. 0: no node has named it. */
+  readonly level: number;
 }
 
 /** A `LockError` as plain data. */

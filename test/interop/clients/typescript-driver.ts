@@ -35,7 +35,7 @@ import type {
 interface Block {
   readonly lock: Lock;
   readonly signal: AbortSignal;
-  readonly leave: () => Promise<void>;
+  readonly leave: (throws?: true) => Promise<void>;
   /** Calls a function inside the block. */
   readonly run: <Result>(use: () => Result) => Result;
 }
@@ -44,6 +44,8 @@ interface Reader {
   readonly next: () => Promise<Response>;
   readonly stop: () => Promise<unknown>;
 }
+
+class JobFailed extends Error {}
 
 let client: Client;
 let disconnections = 0;
@@ -100,7 +102,7 @@ async function execute(id: number, command: Command): Promise<Response> {
       await releaseTicket(client, command.ticket);
       return {};
     case "unlock":
-      await blockOf(command).leave();
+      await blockOf(command).leave(command.throws);
       return {};
     case "cancel":
       waits.get(command.lock)?.abort();
@@ -217,10 +219,13 @@ function enter(
   const options = { ...withMode(fields), ...enclosed(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {
     const stay = ({ token, signal, lock }: Held) =>
-      new Promise<void>((resolve) => {
-        const leave = () => {
-          resolve();
-          return result;
+      new Promise<void>((resolve, fail) => {
+        const leave = (throws?: true) => {
+          if (throws) fail(new JobFailed("secret"));
+          else resolve();
+          return result.catch((error) => {
+            if (!(error instanceof JobFailed)) throw error;
+          });
         };
         blocks.set(id, { lock, signal, leave, run: AsyncLocalStorage.snapshot() });
         if (hasBrokenCallbacks) addBrokenCallbacks(lock);

@@ -1,10 +1,33 @@
-// Releases that the program does not wait for. The proxy holds each back, so a client that waited would hang.
+// Releases with a result, and those that the program does not wait for. The proxy holds each of the latter back, so a
+// client that waited would hang.
 
 import assert from "node:assert/strict";
+import { at, until } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { assertNewer, brief, expect, type Scenario } from "../scenario.ts";
 
 export const releaseScenarios: readonly Scenario[] = [
+  {
+    rule: "the history has the result of a block for its first lock, without the message of its error",
+    run: async ({ name, hold, send, cluster }) => {
+      const further = `0-${name}`;
+      await expect((await hold({ recordResult: true, names: [name, further] })).unlock());
+      await expect(send({ op: "unlock", lock: (await hold({ recordResult: true })).id, throws: true }));
+      await expect((await hold()).unlock());
+      const resultsOf = async (lock: string, count: number) => {
+        let holds: { how?: string; returned?: boolean; error_type?: string }[] = [];
+        await until("the history has the end of each hold", async () => {
+          const text = await (await fetch(`${at(cluster.sites, 0).http}/v1/history?lock=${lock}`)).text();
+          assert.doesNotMatch(text, /secret/);
+          holds = JSON.parse(text).records.map((record: { hold: unknown }) => record.hold);
+          return holds.filter(({ how }) => /released/i.test(how ?? "")).length === count;
+        });
+        return holds.map((each) => each.error_type?.replace(/.*(?=JobFailed$)/, "") ?? each.returned ?? "none");
+      };
+      assert.deepEqual(await resultsOf(name, 3), ["none", "JobFailed", true]);
+      assert.deepEqual(await resultsOf(further, 1), ["none"]);
+    },
+  },
   {
     rule: "the next requests of a client come after its unawaited release",
     run: async ({ name, hold, request, send, proxy }) => {

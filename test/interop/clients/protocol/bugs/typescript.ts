@@ -164,4 +164,25 @@ export const typescriptBugs: readonly Bug[] = [
     replace: "if (options.ticket) Object",
     rule: "H3 a ticket that is empty",
   },
+  {
+    name: "a lost lock has a result",
+    file: "src/client/locks/grant.ts",
+    search: "isHeld(this.state) ? this.result : null",
+    replace: "this.result",
+    rule: "G7 a block that returns",
+  },
+  {
+    name: "the last entry decides the result",
+    file: "src/client/locks/grant.ts",
+    search: "combined(this.result, result)",
+    replace: "result",
+    rule: "G7 the result is that",
+  },
+  {
+    name: "a late retry warns of a dropped result",
+    file: "src/client/keeper/locks.ts",
+    search: " && !value.alreadyReleased",
+    replace: "",
+    rule: "G7 the client warns",
+  },
 ];
