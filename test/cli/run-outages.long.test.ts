@@ -54,7 +54,10 @@ const cutOff = () =>
     running.signal("SIGTERM");
     const { code, stderr } = await running.ended;
     assert.is(code, 0);
-    assert.match(stderr, /^lockmgr: lock "left" may stay held until \d{4}-\S+Z: .*\n$/);
+    assert.match(
+      stderr,
+      /^lockmgr: the history of left may lack .*\nlockmgr: lock "left" may stay held until \d{4}-\S+Z: .*\n$/,
+    );
   });
 
 // Both only wait, so they do it together.

@@ -3,7 +3,6 @@
 // does that even if this process cannot.
 
 import { constants } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../client/connect.ts";
 import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../client/index.ts";
 import { argument, type Call, durationOf, textOf, ticketOf, waitOf } from "../command.ts";
@@ -16,6 +15,7 @@ import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
 import { checkSurroundings, type Guard, interruptingSignals, type Outcome, startGuard } from "./guard.ts";
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
+import { type CommandEnd, releaseWithResult } from "./result.ts";
 import { becomeSubreaper } from "./subreaper.ts";
 
 interface Plan {
@@ -48,9 +48,6 @@ interface Ending {
   /** Why the client was not connected at that time. */
   readonly connectionError: LockError | null;
 }
-
-/** How long `run` waits for the service to confirm the release. A longer ttl must not delay the caller. */
-const releaseMsMax = 10_000;
 
 export async function run(call: Call): Promise<number> {
   const plan = planOf(call);
@@ -95,10 +92,9 @@ export async function run(call: Call): Promise<number> {
     isStarted = true;
     const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
-    // The release follows in the same stream without waiting, so a failure costs only the record in the history.
-    const { metadata = "" } = ownerAndMetadata(call);
-    lock.proclaim(`${metadata}\0lockmgr run: ${commandEndOf(plan, ending, lock)}`).catch(() => undefined);
-    await Promise.race([lock.release(), sleep(releaseMsMax, undefined, { ref: false })]);
+    if (!(await releaseWithResult(lock, commandEndOf(plan, ending, lock)))) {
+      call.output.note(`the history of ${plan.name} may lack the result of this run: the service has not confirmed it`);
+    }
     return exitCodeOf(plan, ending, { lock, wasTaken });
   } catch (error) {
     const first = interrupts.first();
@@ -267,13 +263,13 @@ async function hold(
 }
 
 /** A command that `run` has stopped is no success, even if it exits with 0. */
-function commandEndOf(plan: Plan, ending: Ending, lock: Lock): string {
+function commandEndOf(plan: Plan, ending: Ending, lock: Lock): CommandEnd {
   const { outcome } = ending;
-  if (outcome.type === "gone" && outcome.signal !== null) return `signal ${outcome.signal}`;
+  if (outcome.type === "gone" && outcome.signal !== null) return { signal: outcome.signal };
   try {
-    return `exit code ${exitCodeOf(plan, ending, { lock, wasTaken: false })}`;
+    return { exitCode: exitCodeOf(plan, ending, { lock, wasTaken: false }) };
   } catch (error) {
-    return `exit code ${failureOf(error).exitCode}`;
+    return { exitCode: failureOf(error).exitCode };
   }
 }
 
