@@ -7,12 +7,12 @@ import {
   index,
   integer,
   list,
-  mark,
   nullable,
   oneOf,
   optional,
   record,
   tagged,
+  taggedMark,
   term,
   text,
   time,
@@ -164,7 +164,7 @@ const selection = {
 };
 
 /** `lock` is empty for all locks with the prefix. */
-export const historyQueryFields = { lock: text, onlyFailed: mark, ...selection };
+export const historyQueryFields = { onlyFailed: taggedMark(1), lock: text, ...selection };
 export const historyQuery = record(historyQueryFields);
 export type HistoryQuery = ValueOf<typeof historyQuery>;
 

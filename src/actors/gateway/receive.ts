@@ -151,6 +151,9 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       if (message.isReached) state.limits.add(message.limit);
       else state.limits.delete(message.limit);
       return [send("raft", message)];
+    case "ticketLimit":
+      state.isFullForTickets = message.isReached;
+      return [];
     case "quorum":
       state.isQuorumReachable = message.isReachable;
       state.hasRegions = message.regions > 1;

@@ -19,6 +19,7 @@ import {
   type Result,
   type Write,
 } from "../formats/operations.ts";
+import { ticketPart } from "../rules/limits.ts";
 import { countEntry, mayBeginBackup, takeCredit } from "./accounts.ts";
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import {
@@ -317,6 +318,7 @@ function arrivalIndex(state: GatewayState, pending: Pending): LogIndex {
 
 function writeCommand(state: GatewayState, pending: Pending, write: Write): Command {
   const { requestId, attempt, callers } = pending;
+  const bytesMax = Math.floor(state.node.lockTableBytesMax * (write.type === "detach" ? ticketPart : 1));
   const command = {
     type: "write",
     requestId,
@@ -324,7 +326,7 @@ function writeCommand(state: GatewayState, pending: Pending, write: Write): Comm
     attempt,
     write,
     // Without the limit, replicas of every version skip the check of the principal's share.
-    ...(state.level >= chargeLevel && !isSmallTakeOver(write) && { bytesMax: state.node.lockTableBytesMax }),
+    ...(state.level >= chargeLevel && !isSmallTakeOver(write) && { bytesMax }),
     ...(state.level >= aliasLevel && write.by === undefined && { isPlain: true as const }),
   } as const;
   if (!state.hasRegions) return command;

@@ -161,6 +161,7 @@ export interface GatewayState {
   reportedStatus: ClusterStatus | null;
   /** The highest index that is known to be committed. */
   committed: LogIndex;
+  isFullForTickets: boolean;
   /** The level of the cluster. */
   level: number;
   draining: boolean;
@@ -204,6 +205,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   draining: false,
   isDrainAwaited: false,
   limits: new Set(),
+  isFullForTickets: false,
   elapsedProposedAt: instant(Number.NEGATIVE_INFINITY),
   responded: 0,
   refused: {},
@@ -260,8 +262,11 @@ const mayBeWaiting = ({ waiting }: Loads): Load => ({
 });
 
 /** The limit at which the leader refuses this operation; null if it does not. */
-export const limitFor = (state: GatewayState, account: GatewayAccount, operation: Operation): Limit | null =>
-  addsState(operation) ? reachedLimit(state, account, isSmallTakeOver(operation) ? "lock-table-full" : null) : null;
+export function limitFor(state: GatewayState, account: GatewayAccount, operation: Operation): Limit | null {
+  if (!addsState(operation)) return null;
+  if (operation.type === "detach" && state.isFullForTickets) return "lock-table-full";
+  return reachedLimit(state, account, isSmallTakeOver(operation) ? "lock-table-full" : null);
+}
 
 /** The first limit that the node has reached, and that applies to the account. */
 export function reachedLimit(

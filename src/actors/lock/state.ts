@@ -42,8 +42,9 @@ export interface LockState {
    * table.
    */
   restoredIndex: LogIndex;
-  /** Whether the gateway knows that the table is full. */
+  /** Whether the gateway knows that the table is full, and that it has no room for tickets. */
   isFull: boolean;
+  isFullForTickets: boolean;
   /** Whether an `elapsed` entry was applied since the gateway last received the applied index. */
   isGatewayBehind: boolean;
   /** The index that each `catchUp` waits for. There is at most one for each instance of `clients`. */
@@ -92,6 +93,7 @@ export function startLock({ cluster, node }: Config): LockState {
     restoration: null,
     restoredIndex: logIndex(0),
     isFull: false,
+    isFullForTickets: false,
     isGatewayBehind: false,
     catchUps: new Map(),
     watching: noWatching(),

@@ -10,6 +10,9 @@ const resetShare = 0.975;
 export const isAtLimit = (amount: number, limit: number, before: boolean): boolean =>
   amount >= (before ? resetShare * limit : limit);
 
+/** Tickets may fill only this part of the lock table. Their workers need the rest for leases and other locks. */
+export const ticketPart = 15 / 16;
+
 const headerBytes = 24;
 const wordBytes = 8;
 const arrayBytes = 120;

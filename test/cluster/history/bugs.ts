@@ -24,6 +24,14 @@ export const bugs: readonly Bug[] = [
     says: /wrong blocker/,
   },
   {
+    name: "every result is recorded as a success",
+    file: "actors/lock/history/recorder.ts",
+    search: "hold.result = end.result",
+    replace: 'hold.result = { type: "returned" }',
+    stage: "calm",
+    says: /wrong result/,
+  },
+  {
     name: "a snapshot of the leader leaves no gap",
     file: "actors/rules/history-continuity.ts",
     search: "batch.after > stored.index",

@@ -5,44 +5,74 @@ import * as assert from "uvu/assert";
 import { at, until } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { newProc, perform, startWorkload } from "../clients/workload.ts";
+import { newProc, type Outcome, perform, startWorkload } from "../clients/workload.ts";
 import { operationsOf } from "../recording/recording.ts";
 import { startRecording } from "../recording/recording-check.ts";
-import type { Answer, Told } from "./rules.ts";
+import type { Answer, RunResult, Told } from "./rules.ts";
 
 const locks = ["a", "b", "c"];
+const results: readonly RunResult[] = [
+  { exit_code: 0 },
+  { exit_code: 3 },
+  { signal: "SIGKILL" },
+  { returned: true },
+  { error_type: "JobFailed" },
+];
+
+/** Null if the node is down or unavailable. */
+async function textOf(url: string, options: RequestInit = {}): Promise<string | null> {
+  const reply = await fetch(url, { ...options, signal: AbortSignal.timeout(patienceMs) })
+    .then(async (response) => ({ status: response.status, text: await response.text() }))
+    .catch(() => null);
+  if (reply === null || reply.status === 503) return null;
+  assert.is(reply.status, 200, reply.text);
+  return reply.text;
+}
 
 export class Observer {
   readonly recording = startRecording({ locks: locks.length, nodes: 3, ttlMs: 2_000 });
   readonly answers: Answer[] = [];
   readonly #sites: readonly Site[];
+  /** By token. */
+  readonly #runs = new Map<number, Told["run"]>();
 
   constructor(sites: readonly Site[]) {
     this.#sites = sites;
   }
 
-  /** Takes a free lock through the first node, for longer than the run. Returns the function that releases it. */
+  /**
+   * Takes a free lock, for longer than the run. Returns the function that releases it with a result. Both ask the first
+   * node, and then one after the other until they have a response.
+   */
   async hold(lock: string): Promise<() => Promise<unknown>> {
-    const { http, nodeId: node } = at(this.#sites, 0);
-    const post = async (verb: string, body: object): Promise<unknown> => {
-      const response = await fetch(`${http}/v1/locks/${lock}:${verb}`, { method: "POST", body: JSON.stringify(body) });
-      const text = await response.text();
-      assert.ok(response.ok, text);
-      return JSON.parse(text);
-    };
     const [proc, ttlMs] = [newProc(), 300_000];
+    const send = <Body>(verb: string, fields: object, outcomeOf: (body: Body) => Outcome) => {
+      const deadline = performance.now() + patienceMs;
+      let attempts = 0;
+      return async (request_id: string) => {
+        assert.ok(performance.now() < deadline, `no node responds to the ${verb} of ${lock}`);
+        if (attempts > 0) await pause(100);
+        const { http, nodeId: node } = at(this.#sites, attempts++ % this.#sites.length);
+        const body = JSON.stringify({ ...fields, request_id });
+        const text = await textOf(`${http}/v1/locks/${lock}:${verb}`, { method: "POST", body });
+        return { node, outcome: text === null ? null : outcomeOf(JSON.parse(text)) };
+      };
+    };
     let grant = { token: 0, lease_id: 0 };
-    await perform(this.recording, { proc, action: "acquire", lock, ttlMs }, async () => {
-      grant = ((await post("acquire", { owner: `client-${proc}`, ttl_ms: ttlMs })) as { granted: typeof grant })
-        .granted;
-      return { node, outcome: { kind: "ok", out: "granted", token: grant.token } };
-    });
+    const granted = (body: { granted: typeof grant }): Outcome => {
+      grant = body.granted;
+      return { kind: "ok", out: "granted", token: grant.token };
+    };
+    const request = { owner: `client-${proc}`, ttl_ms: ttlMs };
+    await perform(this.recording, { proc, action: "acquire", lock, ttlMs }, send("acquire", request, granted));
     const { token, lease_id } = grant;
-    return () =>
-      perform(this.recording, { proc, action: "release", lock, token }, async () => {
-        await post("release", { token, lease_id });
-        return { node, outcome: { kind: "ok", out: "released" } };
-      });
+    const sent = at(results, this.#runs.size % results.length);
+    const released = (body: { result_recorded?: true }): Outcome => {
+      this.#runs.set(token, { sent, isRecorded: body.result_recorded === true });
+      return { kind: "ok", out: "released" };
+    };
+    const intent = { proc, action: "release", lock, token } as const;
+    return () => perform(this.recording, intent, send("release", { token, lease_id, result: sent }, released));
   }
 
   /** Null if the node is down or unavailable. The first pages are short, so that holds end between them. */
@@ -51,12 +81,9 @@ export class Observer {
     do {
       const page_size = String(pages.length < 3 ? 1 : 500);
       const query = new URLSearchParams({ page_size, page_token: pages.at(-1)?.next_page_token ?? "" });
-      const reply = await fetch(`${http}/v1/history?${query}`, { signal: AbortSignal.timeout(patienceMs) })
-        .then(async (response) => ({ status: response.status, text: await response.text() }))
-        .catch(() => null);
-      if (reply === null || reply.status === 503) return null;
-      assert.is(reply.status, 200, reply.text);
-      pages.push(JSON.parse(reply.text));
+      const text = await textOf(`${http}/v1/history?${query}`);
+      if (text === null) return null;
+      pages.push(JSON.parse(text));
     } while (pages.at(-1)?.next_page_token);
     const answer = { node, records: pages.flatMap(({ records }) => records), gaps: pages.flatMap(({ gaps }) => gaps) };
     this.answers.push(answer);
@@ -72,7 +99,7 @@ export class Observer {
     await release();
   }
 
-  /** Clients compete for locks, and all histories are read, until `during` ends. */
+  /** Clients compete for locks, a job runs, and all histories are read, until `during` ends. */
   async underLoad(during: () => Promise<void>): Promise<void> {
     const [recording, sites] = [this.recording, this.#sites];
     const workload = startWorkload({
@@ -88,11 +115,14 @@ export class Observer {
     const readers = sites.map(async (site) => {
       for (; isRunning; await pause(700)) await this.read(site);
     });
+    const runJobs = async (): Promise<void> => {
+      for (; isRunning; await pause(200)) await (await this.hold("job"))();
+    };
     const work = during().finally(() => {
       isRunning = false;
       return workload.stop();
     });
-    await Promise.all([work, ...readers]);
+    await Promise.all([work, runJobs(), ...readers]);
   }
 
   told(): Told[] {
@@ -108,6 +138,7 @@ export class Observer {
       invokedAt: origin + operation.invokedAt,
       endedAt: origin + operation.endedAt,
       transmissions: transmissions.get(operation.id) ?? 0,
+      run: this.#runs.get(operation.token ?? 0),
     }));
   }
 }

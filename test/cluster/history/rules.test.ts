@@ -62,6 +62,7 @@ const cases: Record<string, [RegExp | null, ...Answer[]]> = {
   "a late release": [/wrong end/, answer(ended(anna, 3500, "released"))],
   "a release as an expiry": [/wrong end/, answer(ended(anna, 3000, "expired"))],
   "an early expiry": [/wrong end/, answer(ended(bert, 5000, "expired"))],
+  "an invented result": [/wrong result/, answer({ ...released, hold: { ...released.hold, returned: true } })],
   "a missing refusal": [/0 refusals/, answer(bert, released)],
   "a refusal that counts twice": [/2 refusals/, blocked({ count: 2 })],
   "a refusal at another time": [/not refused/, answer({ ...refused, ended_at_ms: 2500 })],
@@ -72,6 +73,22 @@ for (const [name, [says, ...answers]] of Object.entries(cases)) {
   test(`${name} is ${says === null ? "accepted" : "reported"}`, () =>
     assert.match(violations(told, answers).join("\n"), says ?? /^$/));
 }
+
+test("a hold has exactly the result of its release, unless that was not confirmed", () => {
+  const isWrong = (isRecorded: boolean, result: object): boolean => {
+    const run = { sent: { exit_code: 1 }, isRecorded };
+    const withRun = told.map((each) => (each.action === "release" ? { ...each, run } : each));
+    return violations(withRun, [answer({ ...released, hold: { ...released.hold, ...result } })]).length > 0;
+  };
+  const listed = [{ exit_code: 1 }, {}, { exit_code: 0 }];
+  assert.equal(
+    [true, false].map((isRecorded) => listed.map((result) => isWrong(isRecorded, result))),
+    [
+      [false, true, true],
+      [false, false, true],
+    ],
+  );
+});
 
 test("the text that a planted bug replaces occurs once in its file", () => {
   for (const bug of bugs) mutated(bug);

@@ -10,6 +10,15 @@ export interface Told extends Pick<Operation, "action" | "lock" | "invokedAt" | 
   readonly owner: string;
   readonly ttlMs: number;
   readonly transmissions: number;
+  /** Of a release: the result that it has sent, and whether the response has confirmed that. */
+  readonly run?: { readonly sent: RunResult; readonly isRecorded: boolean } | undefined;
+}
+
+export interface RunResult {
+  readonly exit_code?: number;
+  readonly signal?: string;
+  readonly returned?: true;
+  readonly error_type?: string;
 }
 
 /** A record as the HTTP API gives it. */
@@ -18,7 +27,7 @@ export interface Listed {
   readonly owner: string;
   readonly began_at_ms: number;
   readonly ended_at_ms?: number;
-  readonly hold?: { readonly token: number; readonly how?: string };
+  readonly hold?: RunResult & { readonly token: number; readonly how?: string };
   readonly attempts?: {
     readonly how: string;
     readonly count: number;
@@ -61,11 +70,22 @@ function grantOf({ grants, acquires }: Index, token: number, key: string): Told 
   return grant !== undefined && keyOf(grant) === key ? grant : undefined;
 }
 
-function problemOfHold(index: Index, record: Listed, { token, how }: NonNullable<Listed["hold"]>): string | null {
+const textOf = ({ exit_code, signal, returned, error_type }: RunResult): string =>
+  JSON.stringify({ exit_code, signal, returned, error_type });
+
+/** A hold has no result but that of its release. It may lack one that was not confirmed, or if its end was missed. */
+function hasRightResult({ releases }: Index, hold: NonNullable<Listed["hold"]>): boolean {
+  const run = hold.how === "released" ? releases.get(hold.token)?.run : undefined;
+  return textOf(hold) === textOf(run?.sent ?? {}) || (!run?.isRecorded && textOf(hold) === "{}");
+}
+
+function problemOfHold(index: Index, record: Listed, hold: NonNullable<Listed["hold"]>): string | null {
+  const { token, how } = hold;
   const { began_at_ms: began, ended_at_ms: ended } = record;
   const grant = grantOf(index, token, keyOf(record));
   if (grant === undefined) return "was not granted to this owner";
   if (!overlaps(grant, began)) return "has a wrong beginning";
+  if (!hasRightResult(index, hold)) return "has a wrong result";
   if (ended === undefined) return null;
   const release = index.releases.get(token);
   const mayBeReleased = release?.result === "released" || release?.result === "unknown";

@@ -72,6 +72,53 @@ const lineOf = ({ owner, hold, attempts }: Json): string =>
   hold ? `${owner} ${hold.how}` : `${owner} ${attempts.how} ${attempts.count} by ${attempts.blocker_owner}`;
 const linesOf = async (lock: string) => (await list(`history?lock=${lock}`)).map(lineOf).sort();
 
+test("a release records its result over HTTP and gRPC, and a retry gets the same response", async () => {
+  const { lease_id, token } = await hold("runs/http", "anna");
+  const request = { lease_id, token, request_id: "end", result: { error_type: "JobFailed" } };
+  for (const _ of [1, 2])
+    assert.equal(await onLock("runs/http", "release", request), { how: "released", result_recorded: true });
+  const other = await hold("runs/grpc", "anna");
+  const named = { lease_id: other.lease_id, token: other.token, result: { exit_code: 0 } };
+  const refusal = await grpc("LockService/Release", named).catch(({ message }: Error) => message);
+  assert.match(refusal, "a result belongs to the lock that the release names");
+  await grpc("LockService/Release", { ...named, lock: "runs/grpc" });
+  await untilApplied();
+  const resultsOf = async (query: string) =>
+    (await list(`history?prefix=runs/${query}`)).map(({ hold }) => hold.error_type ?? hold.exit_code);
+  assert.equal([await resultsOf(""), await resultsOf("&only_failed=true")], [[0, "JobFailed"], ["JobFailed"]]);
+});
+
+test("an invalid result names its limit, and releases nothing", async () => {
+  const { lease_id, token } = await hold("invalid", "anna");
+  const cases = [
+    [{}, "invalid result: empty (it needs one of exit_code, signal, returned and error_type)"],
+    [{ exit_code: 256 }, "invalid result.exit_code: 256 (maximum 255)"],
+    [{ signal: "" }, "invalid result.signal: missing (1 to 32 bytes of UTF-8)"],
+    [{ returned: false }, "invalid result.returned: must be true if it is given"],
+    [{ error_type: "é".repeat(65) }, "invalid result.error_type: 130 bytes (maximum 128)"],
+  ] as const;
+  for (const [result, message] of cases)
+    assert.is((await onLock("invalid", "release", { lease_id, token, result })).message, message);
+  assert.equal(await release("invalid", { lease_id, token }), { how: "released" });
+});
+
+test("only a detached grant is marked, even if another one copies its context", async () => {
+  const { lease_id, token } = await hold("ticket/real", "anna");
+  await onLock("ticket/real", "detach", { lease_id, token, ttl_ms: 300_000 });
+  const holders = async () => (await get("locks?prefix=ticket/")).locks.map((lock: Json) => lock.holders[0]);
+  const [{ context }] = await holders();
+  await onLock("ticket/same", "acquire", { owner: "anna", ttl_ms: 300_000, context });
+  assert.equal(
+    (await holders()).map(({ detached }: Json) => detached),
+    [true, undefined],
+  );
+  await untilApplied();
+  assert.equal(
+    (await list("history?prefix=ticket/")).map(({ hold }) => hold.hand_over),
+    ["queued", undefined, "detaching"],
+  );
+});
+
 test("failed attempts name their blocker, and a forced hold names the principal and the reason", async () => {
   const lock = "jobs/nightly";
   const { token } = await hold(lock, "backfill");

@@ -16,9 +16,6 @@ import { assertHas } from "./fixtures.ts";
 
 const test = suite("released/data/upgrade");
 
-/** A node can return to this release, or to a later one, even after the whole upgrade. */
-const hasTodaysLevel = (release: Release): boolean => isSince("c571f2e0", release);
-
 async function upgradeFrom(release: Release): Promise<void> {
   const hasTickets = isSince("c571f2e0", release);
   const released = { program: join(await buildRelease(release), "dist", "src", "main.js") };
@@ -113,10 +110,12 @@ async function upgradeFrom(release: Release): Promise<void> {
         const times = await Promise.all(sites.map((site) => eventTimes(site, lock, 1)));
         return new Set([await grantTime(at(sites, last), lock), ...times.flat()]).size === 1;
       });
-      const revocation = `${at(sites, first).http}/v1/leases/${lease_id}?only_unused=true`;
-      await until("the cluster has today's level", async () =>
-        (await (await fetch(revocation, { method: "DELETE" })).text()).includes("lease-in-use"),
-      );
+      await until("the cluster has today's level", async () => {
+        const lock = randomUUID();
+        const { token, lease_id } = (await early.acquire(lock)).granted ?? {};
+        const { body } = await post(first, `/v1/locks/${lock}:release`, { token, lease_id, result: { exit_code: 0 } });
+        return "result_recorded" in (body as object);
+      });
       await handOver(first, last, "worker after the upgrade");
       if (queued !== null) assert.is((await early.takeOver("queued", queued)).status, 200);
       await post(last, "/v1/locks/final:acquire", { owner: "late", ttl_ms: 300_000 });
@@ -125,14 +124,9 @@ async function upgradeFrom(release: Release): Promise<void> {
       await stop(first);
       const outdated = launch(at(sites, first), released);
       nodes[first] = outdated;
-      if (hasTodaysLevel(release)) {
-        await untilReady(outdated);
-        await handOver(last, first, "worker after the return");
-      } else {
-        await until("the old node refuses to start", () => !outdated.isRunning());
-        await outdated.ended;
-        assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
-      }
+      await until("the old node refuses to start", () => !outdated.isRunning());
+      await outdated.ended;
+      assert.match(outdated.stdout() + outdated.stderr(), "was written by a newer version");
     });
   } finally {
     await workload.stop();
@@ -141,8 +135,8 @@ async function upgradeFrom(release: Release): Promise<void> {
 }
 
 for (const name of testedReleases) {
-  const when = hasTodaysLevel(name) ? "even after the upgrade" : "until the last is upgraded";
-  test(`nodes of ${name} work with new ones, and a node can go back ${when}`, () => upgradeFrom(name));
+  test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
+    upgradeFrom(name));
 }
 
 test.run();

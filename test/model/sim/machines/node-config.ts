@@ -2,7 +2,7 @@
 
 import type { Config } from "../../../../src/actors/core/config.ts";
 import { type NodeId, type WallTime, wallTime } from "../../../../src/actors/core/scalars.ts";
-import { firstLevel, holdLevel, ticketLevel } from "../../../../src/actors/formats/members.ts";
+import { firstLevel, holdLevel, resultLevel } from "../../../../src/actors/formats/members.ts";
 import type { Settings } from "../../../../src/config/settings.ts";
 import { type Electorate, regionOf } from "../checkers/electorate.ts";
 import { losesEntries } from "../checkers/loss-rules.ts";
@@ -39,7 +39,7 @@ interface Fleet {
 
 /** Nodes begin with the oldest version that can run the plan, unless it names a level. */
 export const initialLevel = ({ level, queues }: Plan): number =>
-  level ?? (queues?.detachChance ? ticketLevel : queues?.minimumHoldMax ? holdLevel : firstLevel);
+  level ?? (queues?.detachChance ? resultLevel : queues?.minimumHoldMax ? holdLevel : firstLevel);
 
 /** The other nodes in the settings of a node. The host of each is its id. */
 export const peersIn = ({ founders, joining }: Fleet, id: NodeId): Settings["peers"] =>

@@ -56,13 +56,13 @@ function notFound(model: Model, lock: string, { lease, token }: Named): Outcome 
   return { type: isNamed ? "heldByAnotherOwner" : "staleToken", holder: anyHolder };
 }
 
-export function releaseAll(turn: Turn, { lease, token, lock, by }: WriteOf<"releaseAll">): Outcome {
+export function releaseAll(turn: Turn, { lease, token, lock, result, by }: WriteOf<"releaseAll">): Outcome {
   const { model } = turn;
   const holds = model.holds.filter((one) => one.token === token && (lock === undefined || one.lock === lock));
   const hold = holds.find((one) => one.lease === lease);
   if (hold !== undefined) {
     end(turn, hold, "released", { mayRetry: false });
-    return { type: "released", token };
+    return { type: "released", token, ...(result && lock !== undefined && { hasResult: true }) };
   }
   const isHidden = lock === undefined && holds.some((one) => belongsToAnother(model, one.lease, by));
   if (holds.length > 0) return isHidden ? { type: "notHeld" } : { type: "heldByAnotherLease", holder: anyHolder };

@@ -228,7 +228,9 @@ function hold(
     if (worker.isLost || lease === null) return task.done();
     if (queues.detachChance && !work.isClosing && random.chance(queues.detachChance))
       return detach(queueing, worker, { token, demands: operation.demands, done: task.done });
-    perform(queueing, worker.client, { operation: { type: "releaseAll", lease, token } }, task.done);
+    // Below its level, the gateway removes the result.
+    const run = token % 2 === 0 && { lock: operation.demands[0]?.lock ?? "", result: { type: "returned" } as const };
+    perform(queueing, worker.client, { operation: { type: "releaseAll", lease, token, ...run } }, task.done);
   };
   if (random.chance(0.1)) proclaim(queueing, worker, { token, lock: operation.demands[0]?.lock ?? "" });
   // Requests more locks while it holds this one, which can cause deadlocks.

@@ -58,6 +58,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
     calls,
     streams: new OpenStreams(),
     admission: { ...admission, reads, checks: reads, begins: turns, pages: turns },
+    cluster: () => null,
     clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
     audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },
   } satisfies Partial<RequestContext> as unknown as RequestContext;

@@ -11,13 +11,14 @@ import {
   operationRows,
   outcomeName,
   type Result,
+  takeOverMetadataMax,
   type Write,
 } from "../../../../src/actors/formats/operations.ts";
 import { backupMark } from "../../../../src/actors/gateway/accounts.ts";
 import { gateway } from "../../../../src/actors/gateway/receive.ts";
 import { configOf } from "../config.ts";
 import * as table from "../lock/build.ts";
-import { detach, releaseTicket } from "../lock/queue-build.ts";
+import { detach, releaseTicket, takeOver } from "../lock/queue-build.ts";
 import { acquireAll, at, forwarded, forwardedRequest, leading, limit, renew, request } from "./builders.ts";
 
 const test = suite("actors/gateway: tenants");
@@ -116,6 +117,54 @@ test("releaseTicket passes the limits of the node only if it frees a lock", () =
   assert.is(times(100, () => run("anna", releaseTicket(1))).at(-1), "disk-full");
   assert.is(times(100, () => run("bert", releaseTicket(2))).at(-1), "disk-full");
   assert.is(run("anna", releaseTicket(2)), "released");
+});
+
+/** Anna has detached x1 as token 2. */
+function withTicket() {
+  const leader = holding("anna");
+  leader.receive({ type: "level", level: 6 });
+  assert.is(leader.run("anna", detach(1, 1, "x1")), "granted");
+  return leader;
+}
+const takeX1 = (ticket: number, characters = takeOverMetadataMax): Write =>
+  takeOver(ticket, acquireAll("x1", { under: { lease }, metadata: "m".repeat(characters) }));
+
+test("a full table allows a take-over and its retry, but no new lock, wrong ticket or large metadata", () => {
+  const { log, receive, run } = withTicket();
+  receive(limit("lock-table-full"));
+  const before = log.length;
+  for (const write of [acquire("x2"), takeX1(1), takeX1(2, takeOverMetadataMax + 1)])
+    assert.is(run("anna", write), "lock-table-full");
+  assert.is(log.length, before);
+  assert.equal(
+    ["first", "first", "second"].map((id) => run("anna", takeX1(2), id)),
+    ["granted", "granted", "lock-table-full"],
+  );
+});
+
+test("a full table allows the release of a ticket, and a full disk allows no take-over", () => {
+  const { receive, run } = withTicket();
+  for (const reached of ["lock-table-full", "disk-full"] as const) receive(limit(reached));
+  assert.equal([run("anna", takeX1(2)), run("anna", releaseTicket(2))], ["disk-full", "released"]);
+});
+
+test("a detach is refused while other requests still have room", () => {
+  const { state, receive, run } = holding("anna");
+  receive({ type: "level", level: 6 });
+  receive({ type: "ticketLimit", isReached: true });
+  assert.equal([run("anna", detach(1, 1, "x1")), run("bert", openLease)], ["lock-table-full", "leaseOpened"]);
+  receive({ type: "ticketLimit", isReached: false });
+  assert.is(run("anna", detach(1, 1, "x1")), "granted");
+  assert.is(state.refused["lock-table-full"], 1);
+});
+
+test("a principal that has used up its share can take a lock over", () => {
+  const { state, run } = withTicket();
+  Object.assign(state.node, { lockTableBytesMax: 1 });
+  assert.equal(
+    [acquire("x2"), takeX1(2, takeOverMetadataMax + 1), takeX1(2)].map((write) => run("anna", write)),
+    ["quota", "quota", "granted"],
+  );
 });
 
 test("a backup begins at a limit, however many releases of nothing arrive, and has a limit of its own", () => {

@@ -108,8 +108,10 @@ function compareWith(released: typeof current, name: Release): void {
       for (const lease of [1, 2, 3, 4]) compare(writeCommand(state, openLease(ownerOf(lease))), principals[lease + 1]);
       for (const [index, step] of [...history, ...older].entries()) {
         // The gateway rejects an operation while a node of a lower level is a member.
+        // It also removes a result.
+        const plain = step.act === "releaseWithResult" ? ({ ...step, act: "release" } as const) : step;
         if ((hasLevel6 || step.act !== "endUnused") && (canSetTtl || step.act !== "setTtl"))
-          compare(entryOf(state, step), principals[step.other % principals.length]);
+          compare(entryOf(state, plain), principals[step.other % principals.length]);
         const next = older[index % older.length] as Step;
         compare(olderWrite(state, next), principals[(next.one + index) % principals.length]);
       }

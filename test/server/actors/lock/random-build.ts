@@ -72,7 +72,16 @@ const acts = [
   "second",
 ] as const;
 
-const ticketActs = ["detach", "detach", "detach", "takeOver", "takeOver", "takeOver", "releaseTicket"] as const;
+const ticketActs = [
+  "detach",
+  "detach",
+  "detach",
+  "takeOver",
+  "takeOver",
+  "takeOver",
+  "releaseTicket",
+  "releaseWithResult",
+] as const;
 
 const locks = ["a", "a/b", "c"] as const;
 const number = fc.integer({ min: 0, max: 1_000 });
@@ -202,6 +211,8 @@ function changeOf(
   { act, other, mistake, lock: another }: Pick<Step, "act" | "other" | "mistake"> & { readonly lock: string },
 ): Write | null {
   switch (act) {
+    case "releaseWithResult":
+      return { ...releaseAll(lease, token, mistake === 0 ? another : lock), result: { type: "returned" } } as Write;
     case "release":
       return releaseAll(lease, token, mistake === 0 ? another : lock);
     case "detach":

@@ -8,7 +8,7 @@ import { identityOf } from "../../../../../src/transport/security/access-file.ts
 import { until } from "../../../../support/nodes/cluster.ts";
 import { anyone } from "../../security/callers.ts";
 import { clusterStatus } from "../scripted-gateway.ts";
-import { blocker, event } from "./context.ts";
+import { blocker, event, ownCluster } from "./context.ts";
 import {
   acquire,
   cases,
@@ -43,7 +43,10 @@ test("hello opens a lease and watches it, and the welcome has the first revision
   const lease = { leaseId: 7n, ttlMs: 10_000n, usableMs: 9_850n };
   const value = { lease, nodeId: "a", revision: 20n, clusterUid: undefined, term: 0n, leaderId: undefined };
   const { requestBytesMax } = harness.context.settings;
-  assert.equal(welcome, { id: 1n, message: { $case: "welcome", value: { ...value, requestBytesMax } } });
+  assert.equal(welcome, {
+    id: 1n,
+    message: { $case: "welcome", value: { ...value, requestBytesMax, level: undefined } },
+  });
   assert.is(harness.pipe.resumed, 1);
   harness.watched(22, [event(21, { kind: "forced", text: "why" })]);
   const [events] = harness.takeFrames().flat();
@@ -131,6 +134,22 @@ test("neither a welcome nor a renewal names the leader to a principal with a quo
   assert.equal(namedFor({ locks: 5 }), ["b", "b"]);
   assert.equal(namedFor({ watches: 5 }), [undefined, undefined]);
   assert.equal(namedFor({ per_second: 5 }), [undefined, undefined]);
+});
+
+test("the welcome and each renewal name the level that the node knows", () => {
+  let level = 6;
+  const harness = newTestSession({ cluster: () => ({ ...ownCluster, level }) });
+  harness.send(hello());
+  harness.result(opened);
+  harness.watched(20);
+  level = 7;
+  harness.send({ $case: "renew", value: { leaseId: 0n } });
+  harness.result({ type: "leaseRenewed", lease: leaseId(7), ttl: millis(10_000) });
+  const messages = harness.takeFrames().flat();
+  assert.equal(
+    messages.map(({ message }) => (message?.value as { level?: number } | undefined)?.level),
+    [6, 7],
+  );
 });
 
 test("a lease of another cluster is not renewed, also if this node learns of its cluster only later", async () => {

@@ -1,0 +1,180 @@
+// The results of runs and the steps of hand-overs in the history, at today's level and in the rows of 0.4.0.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { fencingToken, implicitLease, term } from "../../../../../src/actors/core/scalars.ts";
+import type { HistoryQuery, HoldRecord, RunResult } from "../../../../../src/actors/formats/history.ts";
+import { resultLevel } from "../../../../../src/actors/formats/members.ts";
+import { withOldResult } from "../../../../../src/actors/formats/old-run-result.ts";
+import { forLevel, type Write } from "../../../../../src/actors/formats/operations.ts";
+import { readableAt } from "../../../../../src/actors/lock/snapshot/backup.ts";
+import { applyWrite, snapshotOf, upgradeEntry } from "../build.ts";
+import {
+  acquireAll,
+  detach,
+  endLease,
+  forceRelease,
+  proclaim,
+  releaseAll,
+  releaseTicket,
+  shared,
+  takeOver,
+} from "../queue-build.ts";
+import { RecordingNode, withStore } from "./build.ts";
+
+const test = suite("the results in the history");
+
+function scenario(name: string, isUpgraded: boolean, body: (node: RecordingNode) => void): void {
+  test(isUpgraded ? name : `${name}, below level 7`, () =>
+    withStore((store) => {
+      const node = new RecordingNode(store);
+      if (isUpgraded) node.replay([upgradeEntry(node.state)]);
+      body(node.openLeases());
+    }),
+  );
+}
+
+const threw: RunResult = { type: "threw", errorType: "JobFailed" };
+const releaseWith = (result: RunResult, token: number, lock = "x") =>
+  ({ ...releaseAll(1, token, lock), result }) as Write;
+const mark = "detached 90fe9e309029b4f4";
+
+/** In the order of the tokens. */
+const holdsOf = (node: RecordingNode, query: Partial<HistoryQuery> = {}): HoldRecord[] =>
+  node
+    .page({ limit: 1000, ...query })
+    .records.filter((record) => record.type === "hold")
+    .sort((a, b) => a.token - b.token || a.lock.localeCompare(b.lock));
+const stepsOf = (node: RecordingNode): string[] => holdsOf(node).map(({ handOver = "none" }) => handOver);
+
+scenario("a result belongs to the lock that the release names, also during a minimum hold", true, (node) => {
+  node.write(10, acquireAll(1, ["a", "b", "c"], { hold: 60_000 }));
+  node.write(11, releaseWith(threw, 1, "b"));
+  assert.equal(
+    holdsOf(node).map(({ result }) => result),
+    [undefined, threw, undefined],
+  );
+  assert.is(node.state.table.delays.size, 3);
+});
+
+scenario("a release of an ended grant records nothing", true, (node) => {
+  node.write(10, acquireAll(1, "x"));
+  node.write(11, forceRelease("x"));
+  node.write(12, releaseWith({ type: "returned" }, 1));
+  assert.equal(
+    holdsOf(node).map(({ how, result }) => [how, result]),
+    [["forced", undefined]],
+  );
+});
+
+scenario("what level 7 adds is left out of older requests and backups", true, (node) => {
+  const plain = acquireAll(1, "x", { ttl: 60_000, context: mark });
+  const pairs = [
+    [{ ...plain, mimicsMark: true }, plain],
+    [releaseWith(threw, 2, "y"), releaseAll(1, 2, "y")],
+  ] as const;
+  node.write(9, pairs[0][0]);
+  node.write(10, acquireAll(1, "y"));
+  applyWrite(node.state, pairs[1][0]);
+  for (const [newer, older] of pairs)
+    assert.equal([forLevel(newer, resultLevel), forLevel(newer, resultLevel - 1)], [newer, older]);
+  const namesAt = (level: number) =>
+    JSON.stringify(snapshotOf(node.state).map((slice) => readableAt(level, slice))).match(/hasResult|mimicsMark/g);
+  assert.equal([namesAt(resultLevel)?.length, namesAt(resultLevel - 1)], [2, null]);
+});
+
+scenario("a failed run of a busy lock is notable, and a successful one is routine", true, (node) => {
+  for (let token = 1; token <= 200; token += 1) {
+    node.write(11, acquireAll(1, "x"));
+    node.write(11, releaseWith({ type: "exited", code: token === 200 ? 1 : 0 }, token));
+  }
+  assert.equal(
+    holdsOf(node)
+      .slice(-2)
+      .map(({ tier }) => tier),
+    ["routine", "notable"],
+  );
+});
+
+scenario("the pages of failed runs have those of all locks, and no other record", true, (node) => {
+  const results: RunResult[] = [
+    threw,
+    { type: "returned" },
+    { type: "exited", code: 0 },
+    { type: "exited", code: 1 },
+    { type: "signalled", signal: "SIGKILL" },
+  ];
+  for (const [index, result] of results.entries()) {
+    node.write(10 + index, acquireAll(1, `job${index}`));
+    node.write(10 + index, acquireAll(2, `job${index}`, { wait: 0 }));
+    node.write(10 + index, releaseWith(result, index + 1, `job${index}`));
+  }
+  node.write(20, acquireAll(1, "lasting"));
+  const first = node.page({ onlyFailed: true, limit: 2 });
+  const second = node.page({ onlyFailed: true, limit: 2, after: first.next });
+  assert.equal(
+    [first, second].map(({ records }) => records.map(({ lock }) => lock)),
+    [["job4", "job3"], ["job0"]],
+  );
+  assert.is(second.next, "");
+});
+
+scenario("a context that looks like a mark detaches nothing", true, (node) => {
+  node.write(10, { ...acquireAll(1, "x", { ttl: 60_000, context: mark }), mimicsMark: true });
+  node.write(10, acquireAll(1, "y", { context: mark }));
+  assert.equal(stepsOf(node), ["none", "none"]);
+});
+
+for (const isUpgraded of [true, false]) {
+  scenario("a result in the metadata is read, but none in the reason of a force-release", isUpgraded, (node) => {
+    const ends = [releaseAll(1, 1), releaseAll(1, 2), { ...forceRelease("x"), reason: "exit code 1" }, endLease(1)];
+    for (const [index, end] of ends.entries()) {
+      const result = index === 1 ? { signal: "SIGKILL" } : { exitCode: index };
+      node.write(10 + index, acquireAll(1, "x"));
+      node.write(10 + index, proclaim("x", 1, index + 1, withOldResult("mine", result)));
+      node.write(10 + index, end as Write);
+    }
+    assert.equal(
+      holdsOf(node).map(({ result, reason }) => [result, reason]),
+      [
+        [{ type: "exited", code: 0 }, ""],
+        [{ type: "signalled", signal: "SIGKILL" }, ""],
+        [undefined, "exit code 1"],
+        [{ type: "exited", code: 3 }, ""],
+      ],
+    );
+    assert.equal(
+      holdsOf(node, { onlyFailed: true }).map(({ token }) => token),
+      [2, 4],
+    );
+  });
+
+  const ends: Record<string, (node: RecordingNode) => void> = {
+    lasts: () => undefined,
+    "is taken over": (node) => node.write(20, takeOver(3, acquireAll(2, shared("x")), mark)),
+    "is released by its ticket": (node) => node.write(20, releaseTicket(3, mark)),
+    "is forced": (node) => node.write(20, forceRelease("x", 3)),
+    expires: (node) =>
+      node.apply(90, { type: "expire", lease: implicitLease(fencingToken(3)), term: term(1), renewals: 0 }),
+  };
+  for (const [name, end] of Object.entries(ends)) {
+    scenario(`a detached grant that ${name} is queued, and a holder beside it is not`, isUpgraded, (node) => {
+      node.write(10, acquireAll(1, shared("x")));
+      node.write(11, acquireAll(3, shared("x")));
+      node.write(11, detach(1, 1, "x", mark));
+      node.write(11, releaseAll(3, 2));
+      end(node);
+      assert.equal(stepsOf(node), ["detaching", "none", "queued", ...(name === "is taken over" ? ["none"] : [])]);
+    });
+  }
+
+  scenario("the reason of a force-release is no step of a hand-over", isUpgraded, (node) => {
+    for (const reason of ["detached as token 2", "taken over as token 3"]) {
+      node.write(10, acquireAll(1, "x"));
+      node.write(10, { ...forceRelease("x"), reason } as Write);
+    }
+    assert.equal(stepsOf(node), ["none", "none"]);
+  });
+}
+
+test.run();
