@@ -1743,7 +1743,42 @@ export interface components {
       /** @description On a session: the holder itself asks for this release, so the stream needs no event after the response. */
       readonly without_event?: boolean | null;
       /** @description How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the other locks of the grant. The release does not depend on it; see `result_recorded`. */
-      readonly result?: components["schemas"]["RunResult"] | null;
+      readonly result?: {
+        readonly exit_code: unknown;
+        readonly signal?: null;
+        readonly returned?: null;
+        readonly error_type?: null;
+      } | {
+        readonly exit_code?: null;
+        readonly signal: unknown;
+        readonly returned?: null;
+        readonly error_type?: null;
+      } | {
+        readonly exit_code?: null;
+        readonly signal?: null;
+        readonly returned: unknown;
+        readonly error_type?: null;
+      } | {
+        readonly exit_code?: null;
+        readonly signal?: null;
+        readonly returned?: null;
+        readonly error_type: unknown;
+      } | ({
+        /**
+         * Format: int64
+         * @description The exit code of a command, 0 to 255. Only 0 is a success.
+         */
+        readonly exit_code?: number | null;
+        /** @description The signal that has ended a command, such as "SIGKILL". */
+        readonly signal?: string | null;
+        /**
+         * @description Always true. The function of a program has returned, which is a success.
+         * @enum {boolean|null}
+         */
+        readonly returned?: true;
+        /** @description The type of the error that such a function has thrown, without its message: 1 to 128 bytes of UTF-8. */
+        readonly error_type?: string | null;
+      }) | null;
     };
     /** @description The locks have been released. */
     readonly ReleaseResponse: {
@@ -1819,20 +1854,6 @@ export interface components {
        * @description The number of locks that it held.
        */
       readonly locks: number;
-    };
-    /** @description How the work under a lock has ended. */
-    readonly RunResult: {
-      /**
-       * Format: int64
-       * @description The exit code of a command, 0 to 255. Only 0 is a success.
-       */
-      readonly exit_code?: number;
-      /** @description The signal that has ended a command, such as "SIGKILL". */
-      readonly signal?: string;
-      /** @description Always true. The function of a program has returned, which is a success. */
-      readonly returned?: boolean;
-      /** @description The type of the error that such a function has thrown, without its message: 1 to 128 bytes of UTF-8. */
-      readonly error_type?: string;
     };
     /** @description Changes the ttl of a lease. From when it is sent, a shorter ttl voids the `usable_ms` of every call that is sent before its response arrives. */
     readonly SetLeaseTtlRequest: {
