@@ -39,7 +39,7 @@ async function run(job, work) {
   let hasBegun = false;
   try {
     // The metadata tell a second delivery that this one is running.
-    await client.withLock(`mails/${name}`, { ticket, metadata: ticket }, async (lock) => {
+    await client.withLock(`mails/${name}`, { ticket, metadata: ticket, recordResult: true }, async (lock) => {
       hasBegun = true;
       await work(job.data, lock);
       await store.set(`done:${ticket}`, 1, "EX", weekSeconds);

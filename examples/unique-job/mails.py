@@ -49,7 +49,7 @@ def send(task: Any, name: str, seconds: float, ticket: str) -> None:
     has_begun = False
     try:
         # The metadata tell a second delivery that this one is running.
-        with client.lock(f"mails/{name}", ticket=ticket, metadata=ticket) as lock:
+        with client.lock(f"mails/{name}", ticket=ticket, metadata=ticket, record_result=True) as lock:
             has_begun = True
             work(name, seconds, lock)
             store.set(f"done:{ticket}", 1, ex=WEEK)

@@ -46,7 +46,7 @@ async function run(job, work) {
   const { name, ticket } = job.data;
   let hasBegun = false;
   try {
-    await client.withLock(`reports/running/${name}`, { waitMs: 0 }, async (lock) => {
+    await client.withLock(`reports/running/${name}`, { waitMs: 0, recordResult: true }, async (lock) => {
       // After the lock, so that only one job waits. Before the work, which would miss a later request.
       await release(ticket);
       hasBegun = true;

@@ -63,7 +63,7 @@ def release(ticket: str | None) -> None:
 def build(task: Any, name: str, seconds: float, ticket: str | None, attempt: int = 1) -> None:
     has_begun = False
     try:
-        with client.lock(f"reports/running/{name}", wait=0) as lock:
+        with client.lock(f"reports/running/{name}", wait=0, record_result=True) as lock:
             # After the lock, so that only one job waits. Before the work, which would miss a later request.
             release(ticket)
             has_begun = True

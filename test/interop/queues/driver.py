@@ -34,7 +34,8 @@ def ended(task_id: str, args: list[str], state: str, **_: object) -> None:
     words = {"SUCCESS": "completed", "FAILURE": "failed"}
     if state in words:
         listed = program.app.AsyncResult(task_id).state
-        say(f"ended {args[0]}: {words.get(listed, listed)}")
+        # Two deliveries of a task share one record. A postponed one may overwrite it, until it ends too.
+        say(f"ended {args[0]}: {words[state] if listed in (state, 'RETRY') else f'listed as {listed}'}")
 
 
 @signals.after_task_publish.connect

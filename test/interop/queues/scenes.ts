@@ -55,6 +55,7 @@ export const atLeastOnce: Recipe = {
       deepEqual(await stage.printed("successor of chain: "), ["queued"]);
       (await stage.run("chain", 2)).end("return");
       deepEqual(await stage.ended("chain", 2), ["completed", "completed"]);
+      await untilSuccess(stage, "reports/running/chain");
     },
   },
   ofService: {
@@ -86,6 +87,7 @@ export const atMostOnce: Recipe = {
       equal(await stage.ask("repeat"), "repeated");
       deepEqual(await stage.ended("twice", 3), ["completed", "completed", "completed"]);
       equal(stage.runsOf("twice").length, 1);
+      await untilSuccess(stage, "mails/twice");
     },
     "a job that throws fails, and so does its second delivery, while the next job runs": async (stage) => {
       equal(await stage.enqueue("throws"), "queued");
@@ -144,6 +146,12 @@ async function completes(stage: Stage, name: string, run = 1): Promise<void> {
   (await stage.run(name, run)).end("return");
   deepEqual(await stage.ended(name), ["completed"]);
 }
+
+/** The history is written after the release. */
+const untilSuccess = (stage: Stage, lock: string): Promise<void> =>
+  until(`the history of ${lock} has a success`, () =>
+    stage.command("history", lock, "--expect-success", "1h", "--mode", "exclusive").then(Boolean, () => false),
+  );
 
 const untilFree = (client: Client, lock: string): Promise<void> =>
   until(`${lock} is free`, async () => (await client.check(lock)).holders.length === 0);
