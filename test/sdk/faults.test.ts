@@ -54,6 +54,23 @@ test("the worker thread continues to renew after exceptions, and reports the fir
     }
   }));
 
+test("the program gets a warning about an exception in the worker thread", () =>
+  withNode((node) => {
+    const body = `
+      const { default: threads } = await import("node:worker_threads");
+      threads.Worker = class extends threads.Worker {
+        constructor(source, options) {
+          super('setTimeout(() => { throw new Error("stray"); });' + source, options);
+        }
+      };
+      (await import("node:module")).syncBuiltinESMExports();
+      await connect(${JSON.stringify(node.endpoint)}, { ttlMs: 600_000, logger: { warn: print } });`;
+    const keepAlive = "await new Promise(() => setInterval(() => undefined, 60_000));";
+    return withProgram({ endpoints: node.endpoint, options: {}, body: body + keepAlive }, async ({ next }) =>
+      assert.match(await next(), "the worker thread of the client continues after an unexpected error: Error: stray"),
+    );
+  }));
+
 test("the timer of a deadline continues after an exception", () =>
   withNode((node) => {
     const body = `

@@ -132,6 +132,20 @@ test("the deadline of another lease counts from the first attempt to open it", (
   assert.is(leaseOfGrant()?.deadline, 59_100);
 });
 
+test("a first welcome begins a session only before the deadline of its lease", () => {
+  for (const [now, phase] of [
+    [58_999, "up"],
+    [59_000, "down"],
+  ] as const) {
+    const keeper = startKeeper({ ...settingOf("a:1", { ttlMs: 60_000 }), incarnation: "i" });
+    receive(keeper, { type: "start" }, 0);
+    const stream = keeper.lastStream;
+    receive(keeper, { type: "accepted", stream }, 0);
+    receive(keeper, { type: "received", stream, message: { id: BigInt(stream), message: welcome } }, now);
+    assert.equal([keeper.session.type, keeper.leases.size], [phase, phase === "up" ? 1 : 0]);
+  }
+});
+
 test("a welcome after the deadline does not restore the lease", () => {
   const { step, respond } = acquiring();
   respond("acquire", granted);

@@ -199,4 +199,16 @@ test("the error of a start names its cause", async () => {
   assert.match(await failureOf(startTestNode()), "invalid LOCKMGR_TEST_NODE");
 });
 
+test("a server that prints no addresses, and a node without a gRPC address, are named", async () => {
+  process.env.LOCKMGR_SERVER = join(temporaryDirectory(), "other.js");
+  writeFileSync(process.env.LOCKMGR_SERVER, 'console.log("hello"); setInterval(() => undefined, 60_000);');
+  assert.match(await failureOf(startTestNode(patient)), "did not print its addresses, but: hello");
+  const server = createServer((_, response) => response.end('{"node":{}}'));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  process.env.LOCKMGR_TEST_NODE = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const failure = await failureOf(startTestNode(patient));
+  server.close();
+  assert.match(failure, /^no gRPC address is known .*\?grpc=host:port$/);
+});
+
 test.run();

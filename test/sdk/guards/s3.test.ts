@@ -228,4 +228,19 @@ test("checkS3Conditions detects a store that ignores a condition", async () => {
   }
 });
 
+test("after conflicts in all attempts the outcome is unknown, unless the driver has sent each only once", async () => {
+  for (const [sent, message] of [
+    [2, /cannot tell whether .* a write was in progress in 20 attempts/],
+    [1, /other writers were faster in 20 attempts/],
+  ] as const) {
+    const store = memoryStore();
+    store.before.put = () => {
+      throw new Status(409, "ConditionalRequestConflict", sent);
+    };
+    const error = await rejection(fencedS3Update(store, { ...place, token: 1 }, append("one")));
+    assert.match(error.message, message);
+    assert.is(error.code, sent === 1 ? undefined : "UNKNOWN_OUTCOME");
+  }
+});
+
 test.run();

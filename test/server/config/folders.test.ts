@@ -9,6 +9,7 @@ import { addGlobalOptions } from "../../../src/cli/command.ts";
 import { profileOptions } from "../../../src/cli/profile.ts";
 import { readFlags } from "../../../src/config/flags.ts";
 import { readNodeFolder } from "../../../src/config/node-folder.ts";
+import { needing } from "../../support/needs.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { badProfiles, goodProfiles, tokenName } from "../../support/profiles.ts";
 import { suite } from "../../support/suite.ts";
@@ -99,6 +100,19 @@ test("a profile means the same, however it was saved", () => {
   for (const [name, content] of Object.entries(goodProfiles("a:1", folder))) {
     save(content);
     deepEqual(profileOptions(typed("--profile", folder), { HOME: homedir() }), { endpoints: "a:1", ...files }, name);
+  }
+});
+
+needing("/proc", test)("CREATE_CLUSTER=once warns if the node cannot create the folder of its file", () => {
+  // Even root cannot write in /proc/sys.
+  for (const [parent, canWrite] of [
+    [folder, true],
+    ["/proc/sys", false],
+  ] as const) {
+    const CREATED_FILE = join(parent, "missing", "created");
+    const { writesCreatedFile = false, warnings = [] } = settingsOf(["--create-cluster=once"], { CREATED_FILE });
+    const isWarned = warnings.some((warning) => warning.startsWith("CREATED_FILE: this node cannot write"));
+    deepEqual([writesCreatedFile, isWarned], [canWrite, !canWrite]);
   }
 });
 

@@ -93,6 +93,11 @@ test("ports must differ, unless the system chooses them or they listen on differ
   settingsOf(["--raft-addr=127.0.0.2:9090"], { LISTEN_HOST: "127.0.0.1" });
 });
 
+test("a share of the heap is from 1% to 90%", () => {
+  for (const share of ["0.9%", "91%"])
+    one({ LOG_BYTES_MAX: share }, `LOG_BYTES_MAX: "${share}" is out of range; it must be from 1% to 90%`);
+});
+
 test("RAFT_PEERS contains each node once", () => {
   one({ RAFT_PEERS: "b:h:1,b:h:2" }, "RAFT_PEERS: contains b more than once");
   one({ RAFT_PEERS: "b:h:1,c:h:1" }, "RAFT_PEERS: two nodes have the same address, h:1");

@@ -115,6 +115,26 @@ test("a clean stop warns about a transfer that does not end, and goes on", async
   assert.ok(node.lines.includes("gateway drains"));
 });
 
+test("a clean stop warns about requests and an actor that do not end, and goes on", async () => {
+  const node = startToy("drain never ends");
+  await node.prints("serving");
+  node.process.kill("SIGTERM");
+  assert.is((await node.end).code, 0);
+  assert.equal(timeouts(node), ["some requests were still in progress when the node stopped"]);
+  assert.is(logged(node, 40).find(({ msg }) => msg === "actor did not stop in time")?.actor, "clients");
+  assert.ok(node.lines.includes("storage stops"));
+});
+
+test("a thread that misses health checks is reported, and stops the node at the 60th", async () => {
+  const node = startToy("checks are missed", "shared");
+  assert.is((await node.end).code, 70);
+  const messages = node.lines.flatMap((line) => /"msg":"(.*(?:respond|missed))"/.exec(line)?.[1] ?? []);
+  assert.equal(
+    [...new Set(messages)],
+    ["thread does not respond", "59 checks were missed", "node stops: a thread does not respond"],
+  );
+});
+
 test("a clean stop warns about records that do not reach the history, and goes on", async () => {
   const node = startToy("flush never ends");
   await node.prints("serving");

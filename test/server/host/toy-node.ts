@@ -1,6 +1,7 @@
 // The main thread of a toy node, which runs as a separate process. Its argument is the placement.
 
 import { writeSync } from "node:fs";
+import { mock } from "node:test";
 import { instant, millis } from "../../../src/actors/core/scalars.ts";
 import { openLog } from "../../../src/host/logger.ts";
 import { runNode, type Timing } from "../../../src/host/supervisor.ts";
@@ -31,5 +32,12 @@ const timing: Timing = {
   exitMsMax: toy.startsWith("broken while others") ? 500 : patienceMs,
   endMsMax: toy === "broken while others hang" ? 1_000 : patienceMs,
 };
+if (toy === "checks are missed") mock.timers.enable({ apis: ["setInterval"] });
 await runNode({ settings, entry: () => new URL("./toy-worker.js", import.meta.url), log, timing });
 log.info("serving");
+// No response of a thread is read between these health checks.
+if (toy === "checks are missed") {
+  mock.timers.tick(60_000);
+  log.info("59 checks were missed");
+  mock.timers.tick(1_000);
+}

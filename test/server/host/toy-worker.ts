@@ -37,6 +37,7 @@ const idleActor = <Self extends ActorName>(name: string): IoActor<Self> => ({
   inspect: () => ({ thread: threadId }),
   stop: async () => {
     print(`${name} stops`);
+    if (toy === "drain never ends" && name === "clients") await new Promise(() => undefined);
     while (toy === `${name} never stops`) {
       await sleep(500);
       print(`${name} still stops`);
@@ -65,7 +66,7 @@ serveThread({
       receive: (_, message) => {
         if (message.type === "drain") {
           print("gateway drains");
-          return [send("supervisor", { type: "drained" })];
+          return toy === "drain never ends" ? [] : [send("supervisor", { type: "drained" })];
         }
         if (message.type === "count") return [send("lock", { type: "count", call: message.call })];
         if (message.type === "counted") return [send("clients", message)];

@@ -9,6 +9,7 @@ import {
   renameSync,
   statSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
@@ -23,7 +24,7 @@ import { MalformedError } from "../../../src/host/codec/errors.ts";
 import { slice as sliceCodec } from "../../../src/host/codec/replication.ts";
 import { encode } from "../../../src/host/codec/schema.ts";
 import { exitCodes, StartError } from "../../../src/host/io-actor.ts";
-import { type BackupHeader, newBackupEncoder } from "../../../src/storage/backup/format.ts";
+import { type BackupHeader, newBackupEncoder, readBackup } from "../../../src/storage/backup/format.ts";
 import { createBackup } from "../../../src/storage/backup/new-file.ts";
 import { restoreBackup } from "../../../src/storage/backup/restore.ts";
 import { saveStopped } from "../../../src/storage/backup/save.ts";
@@ -282,6 +283,17 @@ test("the backup of a stopped node contains its snapshot and all entries of its 
     (await refusal(() => saveStopped(freshDirectory(), (write) => createBackup(file, write)))).message,
     /contains no data of a node/,
   );
+});
+
+test("a backup that shrinks while it is read is incomplete", () => {
+  const [file, encoder] = [freshFile(), newBackupEncoder()];
+  writeFileSync(file, Buffer.concat([encoder.begin(header), encoder.slice(pack(encode(sliceCodec, emptySlice)))]));
+  const read = () =>
+    readBackup(file, ({ slices }) => {
+      truncateSync(file);
+      return [...slices];
+    });
+  assert.throws(read, /the backup ends at byte \d+/);
 });
 
 test.run();

@@ -303,4 +303,27 @@ test("a holder is notified if another process takes over its lock", async () => 
   assert.ok(readdirSync(path).includes("lockmgr.lock"), "the lock of another process is not removed");
 });
 
+test("a file of the directory that cannot be read or written is named with the cause", async () => {
+  const isRefusal = (message: RegExp) => (error: StartError) =>
+    error.exitCode === exitCodes.cannotCreate && message.test(error.message);
+  for (const [name, message] of [
+    ["identity.json", /^cannot read DATA_DIR .*EISDIR/],
+    ["lockmgr.lock", /^cannot write to DATA_DIR .*EISDIR/],
+  ] as const) {
+    const path = freshDirectory();
+    (await openAs(path)).release();
+    rmSync(join(path, name), { force: true });
+    mkdirSync(join(path, name));
+    const error = await refusal(path);
+    assert.ok(isRefusal(message)(error), error.message);
+  }
+  const path = freshDirectory();
+  const directory = await openAs(path);
+  for (const name of ["identity.json.new", "other-cluster"]) mkdirSync(join(path, name));
+  assert.throws(directory.markInUse, isRefusal(/^cannot write to DATA_DIR .*EISDIR/));
+  assert.throws(() => recordOtherCluster(path, "b"), isRefusal(/cannot be recorded in DATA_DIR .*EISDIR/));
+  directory.release();
+  assert.is(identityOf(path).inUse, false);
+});
+
 test.run();

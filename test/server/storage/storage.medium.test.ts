@@ -8,6 +8,7 @@ import type { Entry, HardState } from "../../../src/actors/core/messages.ts";
 import { leaseId, logIndex, millis, nodeId, requestId, term } from "../../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../../src/actors/formats/records.ts";
 import { exitCodes, StartError } from "../../../src/host/io-actor.ts";
+import { openDataDirectory } from "../../../src/storage/data-directory.ts";
 import { diskShareOf, isDiskLow } from "../../../src/storage/disk-space.ts";
 import { readLogFile, sectorsOf, sizeOnDisk } from "../../../src/storage/log-file.ts";
 import { startStorage } from "../../../src/storage/start.ts";
@@ -296,6 +297,18 @@ test("a file that the system cannot read is not reported as damaged", async () =
   const error = await startError(dataDir);
   assert.is(error.exitCode, exitCodes.io);
   assert.match(error.message, /cannot use DATA_DIR .*EISDIR/);
+});
+
+test("a database that cannot be created is not reported as damaged", async () => {
+  const dataDir = freshDirectory();
+  const { clusterId, regionId } = settingsOf().config.cluster;
+  const identity = { clusterId, regionId, nodeId: "a", restoreId: null };
+  const { databasePath, release } = await openDataDirectory(dataDir, identity, () => assert.unreachable());
+  release();
+  mkdirSync(databasePath);
+  const error = await startError(dataDir);
+  assert.is(error.exitCode, exitCodes.cannotCreate);
+  assert.match(error.message, /^cannot create the database in DATA_DIR/);
 });
 
 test("a failed write stops the node, and durable entries are kept", async () => {

@@ -260,4 +260,21 @@ test("a request to catch up goes to the lock actor with the commit index, and it
   expect(state, 0, { type: "caughtUp", call: 2 }, [send("clients", { type: "caughtUp", call: 2 })]);
 });
 
+test("a forwarded retry through a second node joins its request, unless the leader is overloaded", () => {
+  for (const others of [0, 3]) {
+    const state = gatewayAfter(
+      ...leading,
+      forwarded("b", forwardedRequest("r", acquire("x"))),
+      ...Array.from({ length: others }, (_, call) => request(call, check("y"))),
+      forwarded("c", forwardedRequest("r", acquire("x"), { gateway: "j" })),
+    );
+    const answeredAfter = (attempt: number) =>
+      gateway
+        .receive(state, applied(8, { ...to("r", granted), attempt }), at(1))
+        .flatMap((effect) => (effect.type === "send" && effect.message.type === "reply" ? effect.message.to : []));
+    const answered = [...answeredAfter(1), ...answeredAfter(state.attempts)];
+    assert.equal(answered, others === 0 ? ["b", "c"] : ["b"]);
+  }
+});
+
 test.run();

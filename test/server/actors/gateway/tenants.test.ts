@@ -18,7 +18,7 @@ import { gateway } from "../../../../src/actors/gateway/receive.ts";
 import { configOf } from "../config.ts";
 import * as table from "../lock/build.ts";
 import { detach, releaseTicket } from "../lock/queue-build.ts";
-import { acquireAll, at, forwarded, forwardedRequest, leading, limit, renew, request } from "./builders.ts";
+import { acquireAll, at, cancelled, forwarded, forwardedRequest, leading, limit, renew, request } from "./builders.ts";
 
 const test = suite("actors/gateway: tenants");
 
@@ -106,6 +106,19 @@ test("endUnusedLease passes the limits of the node only if its lease is unused",
   receive(limit("disk-full"));
   assert.is(times(100, () => run("anna", { type: "endUnusedLease", lease })).at(-1), "disk-full");
   assert.is(run("anna", { type: "endUnusedLease", lease: leaseId(2) }), "leaseClosed");
+});
+
+test("a release at a limit is dropped if its caller leaves before the lock table has said what it frees", () => {
+  for (const leaves of [true, false]) {
+    const { state, log, receive, settle, send, run } = holding("anna");
+    receive(limit("disk-full"));
+    times(100, () => run("anna", { type: "endLease", lease: leaseId(2) }));
+    const before = log.length;
+    const call = send("anna", { type: "endLease", lease });
+    if (leaves) receive(cancelled(call));
+    settle();
+    assert.equal([log.length - before, state.pending.size, state.freeing.size], [leaves ? 0 : 1, 0, 0]);
+  }
 });
 
 test("releaseTicket passes the limits of the node only if it frees a lock", () => {

@@ -3,7 +3,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { LeaseChange } from "../../../../src/actors/core/messages.ts";
-import { millis, requestId } from "../../../../src/actors/core/scalars.ts";
+import { leaseId, millis, requestId } from "../../../../src/actors/core/scalars.ts";
 import { firstLeaderTime } from "../../../../src/actors/rules/leader-time.ts";
 import {
   changed,
@@ -15,6 +15,7 @@ import {
   following,
   held,
   leading,
+  leaseResult,
   type Node,
   node,
   opened,
@@ -74,6 +75,18 @@ test("the first renewal in a term waits for its log entry, and later ones need n
   assert.equal(passTime(replica, 9_000), []);
   assert.equal(receive(replica, renew(1)), [confirm(2)]);
   assert.equal(receive(replica, confirmed(2)), [results(["r1", renewedResult(1, ttl)])]);
+});
+
+test("the first renewal in a term also waits for its log entry if the lock table has permitted it", () => {
+  const replica = thirdLeader();
+  const by = { name: "anna", manages: [], holds: ["a/"], quotas: {} };
+  const permitted = () => {
+    receive(replica, { type: "renew", renewals: [{ requestId: requestId("r1"), lease: leaseId(1), by }] });
+    return receive(replica, leaseResult("r1", 1, "live"));
+  };
+  assert.equal(permitted(), [proposal({ type: "renew", leases: [1] })]);
+  assert.equal(receive(replica, changed(renewedInLog(1, 1))), [results(["r1", renewedResult(1, ttl)])]);
+  assert.equal(permitted(), [results(["r1", renewedResult(1, ttl)])]);
 });
 
 test("a renewal that waits for its log entry is proposed again if raft has dropped it", () => {

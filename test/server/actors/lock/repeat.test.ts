@@ -182,6 +182,20 @@ test("a retry either finds its outcome or is too old to be executed", () => {
   assert.equal(applyWrite(state, openLease("anna"), { as: "r", committedAtArrival: 0 }).result, { type: "forgotten" });
 });
 
+test("a retry that has found the grant of its lease is not granted after its end, even if that is forgotten", () => {
+  for (const [bytesMax, expected] of [
+    [1e6, "grantEnded"],
+    [1, "forgotten"],
+  ] as const) {
+    const state = replicaWithLeases(1, { retention: { bytesMax } });
+    const ask = (id: string) => applyWrite(state, acquireUnder(1, "job", "anna"), { as: id }).result?.type;
+    assert.equal(["first", "second", "second"].map(ask), ["granted", "granted", "granted"]);
+    applyWrite(state, release("job", { token: 1 }));
+    passSeconds(state, 1);
+    assert.equal([ask("second"), state.table.locks.size], [expected, 0]);
+  }
+});
+
 test("after all outcomes have expired the digest covers only the remaining records", () => {
   const state = replica(keepForSeconds(1));
   const digest = state.table.digestOfRetries.first;

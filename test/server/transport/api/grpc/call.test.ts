@@ -61,10 +61,14 @@ async function serve(type: Service["type"], onMessage = (_call: ServerCall): voi
   };
   const context = { settings: settings(), admission, access, audit } as unknown as RequestContext;
   const services = new Map([["/a", service]]);
-  const { port, stop: stopServer } = await openGrpcServer({ ...context, services }, null, pino({ level: "silent" }));
+  const {
+    port,
+    connections,
+    stop: stopServer,
+  } = await openGrpcServer({ ...context, services }, null, pino({ level: "silent" }));
   const session: ClientHttp2Session = await openSession(`127.0.0.1:${port}`);
   stop = () => stopServer(Promise.resolve());
-  return { admission, clock, events, calls, port, session };
+  return { admission, clock, events, calls, port, connections, session };
 }
 
 async function until(condition: () => boolean): Promise<void> {
@@ -298,6 +302,37 @@ test("a client may answer a ping minutes late, because the ping waits behind a l
     mock.timers.tick(10_000);
     await until(() => socket.closed);
   } finally {
+    mock.timers.reset();
+  }
+});
+
+test("a connection ends after 20 s without a preface and after 10 minutes without a call, but not in a call", async () => {
+  mock.timers.enable({ apis: ["setInterval"] });
+  try {
+    const { port, calls, connections, session } = await serve("bidiStream");
+    openStream(session, "/a");
+    connect(port, "127.0.0.1")
+      .on("error", () => undefined)
+      .resume();
+    // This client ignores the request to close.
+    const idle = Object.assign(openRawConnection(port), { allowHalfOpen: true });
+    const received = receivedFrameTypes(idle);
+    await until(() => calls.length > 0 && connections() === 3 && received.includes(frameTypes.settings));
+    const after = async (ms: number) => {
+      mock.timers.tick(ms);
+      for (let trips = 0; trips < 3; trips += 1) await roundTrip(session);
+      return [connections(), received.includes(frameTypes.goaway)];
+    };
+    assert.equal(await after(0), [3, false]);
+    assert.equal(await after(19_900), [3, false]);
+    assert.equal(await after(100), [2, false]);
+    assert.equal(await after(579_900), [2, false]);
+    assert.is((await after(100))[1], true);
+    assert.equal(await after(30_000), [1, true]);
+    idle.destroy();
+  } finally {
+    await stop();
+    stop = async () => undefined;
     mock.timers.reset();
   }
 });

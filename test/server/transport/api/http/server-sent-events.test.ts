@@ -1,9 +1,11 @@
 // Watches over HTTP: Server-Sent Events that a client can resume.
 
-import type { AddressInfo } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, connect } from "node:net";
 import * as assert from "uvu/assert";
 import type { CallId } from "../../../../../src/actors/core/messages.ts";
 import { fencingToken, leaseId, logIndex } from "../../../../../src/actors/core/scalars.ts";
+import { sendMsMax } from "../../../../../src/transport/api/admission/admission.ts";
 import { addNativeRoutes } from "../../../../../src/transport/api/http/router.ts";
 import { newHttpServer } from "../../../../../src/transport/api/http/server.ts";
 import { newMetrics } from "../../../../../src/transport/api/metrics.ts";
@@ -126,6 +128,29 @@ test("an idle stream gets comments as keepalive", async () => {
   assert.match(await until(await response, /\n: \n/), /id: 4\n/);
   context.streams.end(stopping);
   await app.close();
+});
+
+test("the connection is cut if an event stays unsent for too long", async () => {
+  const { context, messages, advance } = openContext();
+  const app = newHttpServer(settings(), context);
+  addNativeRoutes(app, { context, metrics: newMetrics(), keepaliveMs: 600_000 });
+  await app.listen({ host: "127.0.0.1", port: 0 });
+  const accepted = once(app.server, "connection");
+  const socket = connect((app.server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);
+  socket.write("GET /v1/events?prefix= HTTP/1.1\r\nhost: localhost\r\n\r\n");
+  const [own] = await accepted;
+  while (messages.length === 0) await new Promise(setImmediate);
+  const { call } = messages[0] as { call: CallId };
+  context.calls.watched({ type: "watched", call, revision: logIndex(5), events: [lockEvent()] });
+  // A write is confirmed only after this turn of the event loop.
+  const isCut = [0, sendMsMax].map((ms) => {
+    advance(ms);
+    context.admission.abortOverdue();
+    return own.destroyed;
+  });
+  socket.destroy();
+  await app.close();
+  assert.equal(isCut, [false, true]);
 });
 
 test("a node that stops ends the streams with a reason", async () => {
