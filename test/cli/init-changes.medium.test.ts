@@ -31,6 +31,7 @@ async function prepared() {
   const path = (name: string) => join(directory, name);
   const read = (name: string) => readFileSync(path(name), "utf8");
   let printed = "";
+  const notes: string[] = [];
   const run = (action: keyof typeof actions, args: readonly string[], options: Call["options"] = {}) =>
     actions[action]({
       args: [directory, ...args],
@@ -38,6 +39,7 @@ async function prepared() {
       shared: {} as Call["shared"],
       output: {
         ...newOutput({ isJson: false }),
+        note: (text) => void notes.push(text),
         line: (text) => {
           printed = text;
         },
@@ -53,6 +55,7 @@ async function prepared() {
     read,
     run,
     contents,
+    notes,
     printed: () => printed,
     refuses: async (message: RegExp, ...command: Parameters<typeof run>) => {
       const before = contents();
@@ -227,6 +230,46 @@ test("a drill shares no file, id, CA or port with production", async () => {
   ok(restoreIdIn(path("../drill/drill/data")));
   ok(!read("../drill/drill/lockmgr.env").includes(JSON.parse(read("ca/cluster.json")).id));
   ok(!trusts("operator", read("../drill/drill/node.pem")));
+});
+
+test("a command that lacks an argument, or has no node to work with, is refused", async () => {
+  const { run, refuses } = await prepared();
+  await refuses(/--nodes is required/, "init", []);
+  await refuses(/give at least one of --see/, "addPrincipal", ["web"]);
+  await refuses(/no node n3 to replace/, "addNode", ["n3=c.example"], { replace: true });
+  await refuses(/--new-region needs the name/, "addNode", ["n3=c.example"], { newRegion: true });
+  await run("addNode", ["us/n3=c.example"], { newRegion: true });
+  await refuses(/the cluster has the regions default, us/, "addNode", ["n4=d.example"]);
+  for (const name of ["n2", "n3"]) await run("removeNode", [name]);
+  await refuses(/n1 is the only node, so it has no cluster to join/, "addNode", ["n1=a.example"], { replace: true });
+});
+
+test("a damaged or missing file is named, and nothing changes", async () => {
+  const { path, read, refuses, lose } = await prepared();
+  const described = (changes: object) => JSON.stringify({ ...JSON.parse(read("ca/cluster.json")), ...changes });
+  for (const [name, content, message] of [
+    ["ca/cluster.json", described({ nodes: [] }), /cluster.json: must have id, access_hash and a list of nodes/],
+    ["ca/cluster.json", described({ backup_age_max_hours: "1" }), /backup_age_max_hours must be a number/],
+    ["ca/cluster.json", described({ replaced_tokens: "a" }), /replaced_tokens must be a list/],
+    ["ca/ca.key", read("n1/node.key"), /ca.key: is not the key of ca.pem/],
+    ["ca/access.json", '{"principals":{},"principals":{}}', /access.json: line 1: .* repeated/],
+  ] as const) {
+    const original = read(name);
+    writeFileSync(path(name), content);
+    await refuses(message, "addPrincipal", ["web"], { see: [""] });
+    writeFileSync(path(name), original);
+  }
+  writeFileSync(path("n1/ca.pem"), "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+  await refuses(/n1.ca.pem/, "replaceCa", [], { step: "1" });
+  lose("ca/cluster.json");
+  await refuses(/cannot find .*cluster.json; name the directory/, "addPrincipal", ["web"], { see: [""] });
+});
+
+test("a new principal gets a warning for a prefix that matches nothing, and an invalid prefix is refused", async () => {
+  const { run, refuses, notes } = await prepared();
+  await refuses(/principals.web.see/, "addPrincipal", ["web"], { see: ["x".repeat(1_000)] });
+  await run("addPrincipal", ["web"], { see: ["web/*"] });
+  match(notes.join(), /^access.json: .*contains \*/);
 });
 
 test.run();

@@ -66,6 +66,7 @@ test("nodes that cannot form a cluster are rejected", () => {
   for (const [list, message] of [
     ["a=::1", /\[brackets\]/],
     ["a=x y", /a host name or an IP address/],
+    ["a=[fe80::1%eth0]", /has a zone/],
     ["a=0.0.0.0", /not an address/],
     ["a=x:80", /from 2034 to 65534/],
     ["..=x", /invalid name/],
@@ -77,6 +78,7 @@ test("nodes that cannot form a cluster are rejected", () => {
     ["a=x:9090,b=x:9091", /another node on its host has 9091/],
     ["a=x,b=localhost", /a cannot reach b/],
     [Array.from({ length: 30 }, (_, index) => `n${index}=x`).join(), /too many nodes/],
+    [Array.from({ length: 17 }, (_, index) => `r${index}/n${index}=x`).join(), /too many regions: 17/],
   ] as const)
     throws(() => placed(list), message);
 });
@@ -131,6 +133,18 @@ test("the next command undoes or completes the change of one that was killed", a
   );
 });
 
+test("a command that fails after its first change names it, and the next command writes the rest", async () => {
+  const { directory } = await prepared();
+  const preload = join(temporaryDirectory(), "fail.cjs");
+  const rename = 'to.endsWith("n2/node.pem") ? assert.fail("no room") : renameSync(from, to)';
+  const modules = 'const assert = require("assert"), fs = require("fs"), { renameSync } = fs;';
+  writeFileSync(preload, `${modules} fs.renameSync = (from, to) => ${rename};`);
+  const failed = await command(["renew-certificates", directory], { NODE_OPTIONS: `--require=${preload}` });
+  match(failed.stderr, /no room; only these have changed.*n1.node.pem/);
+  equal(failed.code, 74);
+  match((await command(["renew-certificates", directory])).stderr, /an interrupted command is now complete/);
+});
+
 test("a node begins a further region only on request", async () => {
   const { directory, read, refuses } = await prepared("eu/n1=localhost");
   await refuses(["add-node", "ue/n2=localhost"], 64, /no region ue, only eu; .*--new-region/);
@@ -173,6 +187,12 @@ test("a renewal extends an expiring CA, and both of its certificates verify the 
   notEqual(former.validTo, extended.validTo);
   const node = certificate("n1/node.pem");
   for (const authority of [former, extended]) ok(node.checkIssued(authority) && node.verify(authority.publicKey));
+});
+
+test("an expiring CA is not extended while it is replaced", async () => {
+  const { directory, refuses } = await prepared("n1=localhost", inDays(-7_200));
+  await succeeds(["replace-ca", directory, "--step", "1"]);
+  await refuses(["renew-certificates"], 64, /first finish replace-ca/);
 });
 
 test("a machine whose clock is before the start of the CA issues no certificates", async () => {

@@ -42,6 +42,12 @@ for (const script of [
   });
 }
 
+needing("script of util-linux", test)("no backup is read from a terminal", async () => {
+  const { code, stdout } = await shell(`script -qec "'$node' '$program' snapshot status -" /dev/null`);
+  assert.match(stdout, /^lockmgr: a backup is not read from a terminal/);
+  assert.is(code, 64);
+});
+
 needing("script of util-linux", test)("a terminal gets no backup", async () => {
   const { code, stdout } = await shell(`script -qec "'$node' '$program' snapshot save -" /dev/null`);
   assert.match(stdout, /^lockmgr: a backup is not written to a terminal/);

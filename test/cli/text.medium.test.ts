@@ -190,6 +190,24 @@ test("the keys of top sort, filter and quit", () => {
   assert.is(viewAfter({ ...defaultView, isTyping: true }, { name: "c", ctrl: true }), "quit");
 });
 
+test("a refusal says what the user can do, in terms of the command", () => {
+  const shortTtl = "invalid ttl_ms: 1000 (minimum 2000)";
+  for (const [code, message, name, expected] of [
+    ["OVERLOADED", "x", "ls", /^x; try again later$/],
+    ["UNKNOWN_OUTCOME", "x", "release", /^x; see whether it was done: lockmgr check NAME$/],
+    ["REVISION_GONE", "x", "watch", /^x; start again without --after$/],
+    ["UNREACHABLE", "self-signed certificate", "ls", /; check --ca, --cert and --key/],
+    ["INVALID", shortTtl, "acquire", /^--ttl must be at least 2s, not 1s .*LOCK_MIN_TIMEOUT_MS=2000/],
+    [
+      "INVALID",
+      "invalid ttl_ms: 9000 (maximum 5000)",
+      "acquire --detach",
+      /^--detach must be at most 5s.*LEASE_MAX_TTL_MS/,
+    ],
+  ] as const)
+    assert.match(failureOf(new LockError(code, message), name).message, expected);
+});
+
 test("a wait has no limit by default, and a plain number means seconds", () => {
   const waits = [undefined, "0", "10", ".5", "2m"].map((wait) => waitOf({ options: { wait } } as unknown as Call));
   assert.equal(waits, [Number.POSITIVE_INFINITY, 0, 10_000, 500, 120_000]);
@@ -221,6 +239,11 @@ const usage: readonly (readonly [string, RegExp])[] = [
   ["acquire a --ttl 10ms", /--ttl must be at least 1s, not 10ms/],
   ["acquire a --delay 2h", /--delay must be at most 1h, not 2h/],
   ["release a --token 1", /option --lease is required/],
+  ["release", /missing required argument 'name'; see lockmgr release --help/],
+  ["elect -l a b", /elect -l takes no value/],
+  ["log-level loud", /the level must be one of .*debug.*, not "loud"/],
+  ["token --hash", /standard input must contain one token/],
+  ["member list --endpoints 127.0.0.1", /"127.0.0.1" is not host:port/],
   ["ls --limit 0", /--limit must be a whole number of at least 1/],
   ["watch a --prefix b", /either a lock name or --prefix/],
   ["completion tcsh", /unknown shell "tcsh" \(supported: bash, zsh, fish\)/],
