@@ -79,9 +79,9 @@ test("a release records its result over HTTP and gRPC, and a retry gets the same
     assert.equal(await onLock("runs/http", "release", request), { how: "released", result_recorded: true });
   const other = await hold("runs/grpc", "anna");
   const named = { lease_id: other.lease_id, token: other.token, result: { exit_code: 0 } };
-  const refusal = await grpc("LockService/Release", named).catch(({ message }: Error) => message);
-  assert.match(refusal, "a result belongs to the lock that the release names");
-  await grpc("LockService/Release", { ...named, lock: "runs/grpc" });
+  const refusal = await grpc("lockmgr.v1.LockService/Release", named).catch(({ message }: Error) => message);
+  assert.is(refusal, "3 INVALID_ARGUMENT: invalid lock: missing (a result belongs to the lock that the release names)");
+  await grpc("lockmgr.v1.LockService/Release", { ...named, lock: "runs/grpc" });
   await untilApplied();
   const resultsOf = async (query: string) =>
     (await list(`history?prefix=runs/${query}`)).map(({ hold }) => hold.error_type ?? hold.exit_code);

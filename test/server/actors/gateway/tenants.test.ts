@@ -149,13 +149,16 @@ test("a full table allows the release of a ticket, and a full disk allows no tak
 });
 
 test("a detach is refused while other requests still have room", () => {
-  const { state, receive, run } = holding("anna");
+  const { state, log, receive, run } = holding("anna");
   receive({ type: "level", level: 6 });
   receive({ type: "ticketLimit", isReached: true });
   assert.equal([run("anna", detach(1, 1, "x1")), run("bert", openLease)], ["lock-table-full", "leaseOpened"]);
   receive({ type: "ticketLimit", isReached: false });
   assert.is(run("anna", detach(1, 1, "x1")), "granted");
-  assert.is(state.refused["lock-table-full"], 1);
+  const parts = log
+    .slice(-2)
+    .map((each) => each.type === "write" && Number(each.bytesMax) / state.node.lockTableBytesMax);
+  assert.equal(parts, [1, 15 / 16], "the shares of principals follow from this limit");
 });
 
 test("a principal that has used up its share can take a lock over", () => {
