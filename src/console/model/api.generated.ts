@@ -529,6 +529,11 @@ export interface components {
       /** @description All members. */
       readonly members: readonly components["schemas"]["Member"][];
     };
+    /** @description What the leader does with new locks. */
+    readonly Admission: {
+      /** @description Empty if it admits them. Otherwise "disk-full", "lock-table-full" or "log-full", which concern all principals, or "share" if the caller has used up its share of the lock table. Later versions may add limits. */
+      readonly limit: string;
+    };
     /** @description Asks the holders to release a lock. */
     readonly AskYieldRequest: {
       /**
@@ -909,6 +914,13 @@ export interface components {
     readonly Health: {
       /** @description Empty only if every member has reported, and none has a problem. */
       readonly warnings: readonly components["schemas"]["HealthWarning"][];
+      /** @description Whether the leader would admit a new lock of the caller. Absent if that is unknown: no leader has reported lately, or the leader or this node has an earlier version. */
+      readonly admission?: components["schemas"]["Admission"];
+      /**
+       * Format: int64
+       * @description How many more voters may fail, whichever they are, while the others remain a quorum. Voters that this node does not reach count as failed. Absent if it reaches no quorum, or has an earlier version.
+       */
+      readonly tolerated_failures?: number;
     };
     /** @description A problem of some members. */
     readonly HealthWarning: {
@@ -1378,6 +1390,19 @@ export interface components {
      * @enum {string}
      */
     readonly Mode: "unspecified" | "exclusive" | "shared" | "semaphore";
+    /** @description Digests of the files that a node uses, which may differ from those on its disk. They depend on the meaning of a file, and not on its white space. A digest is empty if the node has no such file. */
+    readonly NodeFiles: {
+      /** @description Of ACCESS_FILE. Empty for a caller that may not manage the cluster, because it could confirm a guessed token. */
+      readonly access_digest: string;
+      /** @description Of TLS_CA. */
+      readonly ca_digest: string;
+      /** @description Of the CAs that it trusts for other nodes. */
+      readonly peer_ca_digest: string;
+      /** @description Of TLS_CERT. */
+      readonly certificate_digest: string;
+      /** @description Of the certificate that it shows to other nodes. */
+      readonly peer_certificate_digest: string;
+    };
     /** @description The state of a node. */
     readonly NodeState: {
       /** @description Its id, as in Member. */
@@ -1415,6 +1440,8 @@ export interface components {
        * @description The port on which it serves gRPC.
        */
       readonly grpc_port?: number;
+      /** @description The files that it uses. Absent if the node has an earlier version. */
+      readonly files?: components["schemas"]["NodeFiles"];
     };
     /** @description The current leader. It is repeated after 10 seconds without changes, as a keepalive. */
     readonly ObserveResponse: {

@@ -106,6 +106,25 @@ export interface GetClusterResponse {
 export interface Health {
   /** Empty only if every member has reported, and none has a problem. */
   warnings: HealthWarning[];
+  /**
+   * Whether the leader would admit a new lock of the caller. Absent if that is unknown: no leader has reported lately,
+   * or the leader or this node has an earlier version.
+   */
+  admission?: Admission | undefined;
+  /**
+   * How many more voters may fail, whichever they are, while the others remain a quorum. Voters that this node does not
+   * reach count as failed. Absent if it reaches no quorum, or has an earlier version.
+   */
+  toleratedFailures?: number | undefined;
+}
+
+/** What the leader does with new locks. */
+export interface Admission {
+  /**
+   * Empty if it admits them. Otherwise "disk-full", "lock-table-full" or "log-full", which concern all principals, or
+   * "share" if the caller has used up its share of the lock table. Later versions may add limits.
+   */
+  limit: string;
 }
 
 /** A problem of some members. */
@@ -155,6 +174,25 @@ export interface NodeState {
   dev?: boolean | undefined;
   /** The port on which it serves gRPC. */
   grpcPort?: number | undefined;
+  /** The files that it uses. Absent if the node has an earlier version. */
+  files?: NodeFiles | undefined;
+}
+
+/**
+ * Digests of the files that a node uses, which may differ from those on its disk. They depend on the meaning of a file,
+ * and not on its white space. A digest is empty if the node has no such file.
+ */
+export interface NodeFiles {
+  /** Of ACCESS_FILE. Empty for a caller that may not manage the cluster, because it could confirm a guessed token. */
+  accessDigest: string;
+  /** Of TLS_CA. */
+  caDigest: string;
+  /** Of the CAs that it trusts for other nodes. */
+  peerCaDigest: string;
+  /** Of TLS_CERT. */
+  certificateDigest: string;
+  /** Of the certificate that it shows to other nodes. */
+  peerCertificateDigest: string;
 }
 
 /** The connection to another node. */
@@ -499,13 +537,19 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
 };
 
 function createBaseHealth(): Health {
-  return { warnings: [] };
+  return { warnings: [], admission: undefined, toleratedFailures: undefined };
 }
 
 export const Health: MessageFns<Health> = {
   encode(message: Health, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.warnings) {
       HealthWarning.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.admission !== undefined) {
+      Admission.encode(message.admission, writer.uint32(18).fork()).join();
+    }
+    if (message.toleratedFailures !== undefined) {
+      writer.uint32(24).uint32(message.toleratedFailures);
     }
     return writer;
   },
@@ -529,6 +573,68 @@ export const Health: MessageFns<Health> = {
             }
 
             message.warnings.push(HealthWarning.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.admission = Admission.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.toleratedFailures = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAdmission(): Admission {
+  return { limit: "" };
+}
+
+export const Admission: MessageFns<Admission> = {
+  encode(message: Admission, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.limit !== "") {
+      writer.uint32(10).string(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Admission {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAdmission();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.limit = reader.string();
             continue;
           }
         }
@@ -703,6 +809,7 @@ function createBaseNodeState(): NodeState {
     diskLow: false,
     dev: undefined,
     grpcPort: undefined,
+    files: undefined,
   };
 }
 
@@ -746,6 +853,9 @@ export const NodeState: MessageFns<NodeState> = {
     }
     if (message.grpcPort !== undefined) {
       writer.uint32(80).uint32(message.grpcPort);
+    }
+    if (message.files !== undefined) {
+      NodeFiles.encode(message.files, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -841,6 +951,104 @@ export const NodeState: MessageFns<NodeState> = {
             }
 
             message.grpcPort = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.files = NodeFiles.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeFiles(): NodeFiles {
+  return { accessDigest: "", caDigest: "", peerCaDigest: "", certificateDigest: "", peerCertificateDigest: "" };
+}
+
+export const NodeFiles: MessageFns<NodeFiles> = {
+  encode(message: NodeFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.accessDigest !== "") {
+      writer.uint32(10).string(message.accessDigest);
+    }
+    if (message.caDigest !== "") {
+      writer.uint32(18).string(message.caDigest);
+    }
+    if (message.peerCaDigest !== "") {
+      writer.uint32(26).string(message.peerCaDigest);
+    }
+    if (message.certificateDigest !== "") {
+      writer.uint32(34).string(message.certificateDigest);
+    }
+    if (message.peerCertificateDigest !== "") {
+      writer.uint32(42).string(message.peerCertificateDigest);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeFiles {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeFiles();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.accessDigest = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.caDigest = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.peerCaDigest = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.certificateDigest = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.peerCertificateDigest = reader.string();
             continue;
           }
         }
