@@ -186,7 +186,7 @@ test("a change of the CA trusts both until step 3, also in folders that are adde
   await run("replaceCa", [], { step: "3" });
   for (const folder of folders) deepEqual(trust(folder), [false, true, true]);
   ok(trusts("n1", added));
-  deepEqual(readdirSync(path("ca")).sort(), ["access.json", "ca.key", "ca.pem", "clients", "cluster.json"]);
+  deepEqual(readdirSync(path("ca")).sort(), ["access.json", "ca.key", "ca.pem", "clients", "cluster.json", "issued"]);
 });
 
 test("a restore keeps the CA and the tokens, and only the nodes of one restore share its id", async () => {

@@ -33,9 +33,12 @@ export function peerSettings({ nodes }: Cluster, node: Node): NodeSettings {
   };
 }
 
+/** The last certificate of a node, for when its folder is elsewhere. Commands of 0.4.0 did not write it. */
+export const issuedFile = ({ name }: Pick<Node, "name">): string => `ca/issued/${name}.pem`;
+
 export async function certificateFiles({ authority }: Cluster, node: Node, expiry: Date): Promise<Files> {
   const { certificate, key } = await issue(authority, node, expiry);
-  return { [`${node.name}/node.key`]: key, [`${node.name}/node.pem`]: certificate };
+  return { [`${node.name}/node.key`]: key, [`${node.name}/node.pem`]: certificate, [issuedFile(node)]: certificate };
 }
 
 interface NodeOptions {

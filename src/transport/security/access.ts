@@ -42,6 +42,8 @@ export interface Access {
     readonly accessReloadFailed?: number;
     readonly keysReloadFailed?: number;
     readonly accessDigest?: string;
+    /** The principals with a dropped token that is back and not confirmed, separated by spaces. */
+    readonly returnedPrincipals?: string;
   };
   /** Reads the access file now. */
   readonly check: () => void;

@@ -1,7 +1,7 @@
 // The certificate of this node, its key, and the authorities that it trusts. They can be replaced while the node runs.
 // Open connections continue, except those of clients and nodes whose own certificates are no longer trusted.
 
-import { constants, createHash, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
+import { constants, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
 import type { Logger } from "pino";
@@ -11,6 +11,7 @@ import { remoteHostOf } from "../../system/hosts.ts";
 import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
 import { textFrom } from "../../system/text-files.ts";
 import { checkMs, readCurrentFiles, SettingError } from "./current-files.ts";
+import { chainDigestOf, trustDigestOf } from "./digests.ts";
 import { type Chain, certificatesOf, chainExpiresAt, hostsOf, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
@@ -31,6 +32,9 @@ export interface Certificates {
     readonly tlsExpiresSeconds: number;
     readonly tlsReloadFailed: number;
     readonly tlsTrustDigest: string;
+    /** The same, but empty without a file of CAs. */
+    readonly tlsCaDigest: string;
+    readonly tlsCertificateDigest: string;
   };
   /** Reads the files, and ends connections, as it happens regularly. */
   readonly check: () => void;
@@ -64,6 +68,7 @@ interface Content {
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
   readonly trustDigest: string;
+  readonly certificateDigest: string;
   readonly expiresAt: number;
   readonly warnings: readonly string[];
 }
@@ -140,6 +145,8 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
       tlsExpiresSeconds: Math.floor((current.value().expiresAt - Date.now()) / 1_000),
       tlsReloadFailed: Number(current.hasFailed()),
       tlsTrustDigest: current.value().trustDigest,
+      tlsCaDigest: files.ca === null ? "" : current.value().trustDigest,
+      tlsCertificateDigest: current.value().certificateDigest,
     }),
     check: () => {
       current.check();
@@ -183,15 +190,8 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
     ...skipped.map((reason) => `${names.cert}: ${reason}`),
     ...(trusted?.skipped ?? []).map((reason) => `${names.ca}: ${reason}`),
   ];
-  return { own, options, authorities, trustDigest: digestOf(authorities ?? []), expiresAt, warnings };
-}
-
-/** Equal for the same keys in any order, so also for a CA whose certificate was renewed. */
-function digestOf(authorities: Chain): string {
-  const keys = new Set(authorities.map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" })));
-  return createHash("sha256")
-    .update([...keys].sort().join())
-    .digest("base64");
+  const digests = { trustDigest: trustDigestOf(authorities ?? []), certificateDigest: chainDigestOf(chain) };
+  return { own, options, authorities, ...digests, expiresAt, warnings };
 }
 
 function unexpired(content: Content, { cert }: TlsFiles): Content {
