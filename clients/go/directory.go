@@ -277,6 +277,12 @@ func (d *directory) choose(chosen *target) {
 	}
 }
 
+func (d *directory) rejectsCredentials() bool {
+	return slices.ContainsFunc(d.targets(), func(t *target) bool {
+		return t.problem != nil && t.problem.Code == ErrUnauthenticated
+	})
+}
+
 // outage describes why the connection is down or late.
 func (d *directory) outage(latest *Error) state {
 	s := state{outage: latest, isRefused: true}

@@ -134,7 +134,15 @@ func (g *grant) check() {
 	g.checkHold()
 }
 
-func (g *grant) lose(reason Reason) { g.fail(lostError(g.request.names, reason)) }
+func (g *grant) lose(reason Reason) { g.fail(g.lostError(reason)) }
+
+func (g *grant) lostError(reason Reason) *Error {
+	loss := lostError(g.request.names, reason)
+	if reason == Unreachable && g.lease.isRejected.Load() {
+		loss.Message += ": the service rejected the credentials of this client"
+	}
+	return loss
+}
 
 // fail must not be called under the mutex of the lease, because cancelling calls Done of an outer lock.
 func (g *grant) fail(loss *Error) {
@@ -178,7 +186,7 @@ func (g *grant) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Err
 	case reason != "":
 		return lostError(g.request.names, reason)
 	case ofLease == Revoked, isPending && (ofLease == Expired || ofLease == Unreachable):
-		return lostError(g.request.names, ofLease)
+		return g.lostError(ofLease)
 	}
 	return nil
 }

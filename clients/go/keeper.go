@@ -102,6 +102,7 @@ func (k *keeper) publish(next state) {
 			if l.expected = Expired; next.outage != nil {
 				l.expected = Unreachable
 			}
+			l.isRejected.Store(next.outage != nil && k.directory.rejectsCredentials())
 		})
 	}
 	next.lease, next.replaced = k.lease, make(chan struct{})

@@ -36,6 +36,7 @@ type lease struct {
 	revision    atomic.Uint64 // The next session resumes the events after this one.
 	mustCompare chan struct{} // Has an item while a comparison with the service is due.
 	isUnsettled atomic.Bool   // The next renewal repeats the comparison.
+	isRejected  atomic.Bool   // A node rejects the credentials (L9). Final when the lease is lost.
 
 	mu       sync.Mutex
 	deadline time.Time

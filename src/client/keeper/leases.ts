@@ -35,6 +35,7 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt, idle }: Opening, 
     deadline,
     renewedAt: startedAt,
     expectedLoss: "expired",
+    isRejected: false,
     renewal: null,
     revision: 0n,
     repeatedUntil: 0n,
@@ -101,8 +102,18 @@ function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint):
   }
   lease.deadline = Math.max(lease.deadline, sentAt + Number(usableMs));
   if (lease.renewal === null) lease.expectedLoss = "expired";
+  lease.isRejected = false;
   publish(keeper, lease);
   setTimers(keeper, lease);
+}
+
+/** L9. The end of a lease ends the attempts too, and their failures must not change its cause. */
+export function setRejected(keeper: Keeper, isRejected: boolean): void {
+  for (const lease of keeper.leases.values()) {
+    if (lease.isRejected === isRejected || lease.deadline <= keeper.now) continue;
+    lease.isRejected = isRejected;
+    publish(keeper, lease);
+  }
 }
 
 function publish(keeper: Keeper, lease: Lease): void {
@@ -110,9 +121,9 @@ function publish(keeper: Keeper, lease: Lease): void {
 }
 
 export function viewOf(keeper: Keeper, lease: Lease): LeaseView {
-  const { key, id, deadline, expectedLoss } = lease;
+  const { key, id, deadline, expectedLoss, isRejected } = lease;
   const atRiskMs = scaled(keeper, lease.ttlMs, keeper.config.atRiskMs);
-  return { key, id: Number(id), deadline, expectedLoss, atRiskMs, level: keeper.level };
+  return { key, id: Number(id), deadline, expectedLoss, atRiskMs, level: keeper.level, ...(isRejected && { isRejected }) };
 }
 
 /** Whether the lease holds a lock, or may get one. */

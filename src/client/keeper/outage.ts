@@ -2,6 +2,7 @@
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { failureFrom, hasNoRoute, isRefusal, isTransient, status, stillResolving, unavailable } from "./errors.ts";
+import { setRejected } from "./leases.ts";
 import { type Attempt, type Keeper, notify, type Route, setTimer } from "./state.ts";
 import { patienceMs } from "./timing.ts";
 
@@ -24,6 +25,8 @@ export function reportFailure(
   const error = cause.reason === "" && isTransient(cause) ? unreachable(keeper, route, cause) : cause;
   const failure = { stream, route: isAttempt ? route : null, error };
   outage.failures = [...outage.failures.filter((each) => each.route !== route), failure].slice(-routes.length);
+  const isRejected = outage.failures.some((each) => each.error.code === status.unauthenticated);
+  setRejected(keeper, isRejected);
   notifyDisconnected(keeper);
 }
 

@@ -280,6 +280,8 @@ export interface Lease {
   renewedAt: number;
   /** The reason of the loss if the deadline passes now. */
   expectedLoss: LossReason;
+  /** Whether a node rejects the credentials, so that this loss would name them (L9). */
+  isRejected: boolean;
   renewal: Call | null;
   /** All events up to this revision have arrived. 0: events may have been missed. */
   revision: bigint;

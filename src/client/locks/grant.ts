@@ -153,7 +153,8 @@ export class Grant implements HeldLock {
     // Closing has its own warning.
     const isLate = this.#isUnawaited && reason !== "closed";
     if (!isHeld(this.state) && !isLate) return;
-    const error = lostError(this.#name, reason, why);
+    const isRejected = reason === "unreachable" && this.#lease.view.isRejected;
+    const error = lostError(this.#name, reason, isRejected ? rejected : why);
     if (isLate) this.#parts.warn(`${error.message}; withLock has already returned`);
     this.#signalLoss(reason, error);
   }
@@ -185,10 +186,13 @@ const lossTexts: Readonly<Record<LossReason, string>> = {
   unreachable: "its lease could not be renewed, because the service did not respond",
 };
 
-/** For the losses with the reason `forced` that the client has found itself. */
+const rejected = "the service rejected the credentials of this client";
+
+/** For the causes that the client has found itself. */
 const ownTexts: ReadonlyMap<string, string> = new Map([
   [grantGone, `${grantGone}; it was force-released, or lost with data`],
   [unverifiable, unverifiable],
+  [rejected, `its lease could not be renewed, because ${rejected}`],
 ]);
 
 export function lostError(name: string, reason: LossReason, why = ""): LockError {

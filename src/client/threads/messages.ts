@@ -189,6 +189,8 @@ export interface LeaseView {
   readonly atRiskMs: number;
   /** The reason of the loss if the deadline passes. */
   readonly expectedLoss: LossReason;
+  /** A node rejects the credentials (L9). */
+  readonly isRejected?: true;
   /** The level of the cluster's formats. 0: no node has named it. */
   readonly level: number;
 }

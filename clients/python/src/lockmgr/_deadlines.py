@@ -10,9 +10,16 @@ from typing import Literal, get_args
 from ._errors import LossReason
 
 SLOTS = 1 << 16
-Cause = LossReason | Literal["hold_at_most"]
-"""The program sees the end of the longest hold as the reason `expired`, with a message of its own."""
-_REASONS: tuple[Cause, ...] = (*get_args(LossReason), "hold_at_most")
+Cause = LossReason | Literal["hold_at_most", "rejected"]
+"""The program sees the end of the longest hold as the reason `expired`, and rejected credentials (L9) as
+`unreachable`, each with a message of its own."""
+_REASONS: tuple[Cause, ...] = (*get_args(LossReason), "hold_at_most", "rejected")
+
+
+def reason_of(cause: Cause) -> LossReason:
+    if cause == "hold_at_most":
+        return "expired"
+    return "unreachable" if cause == "rejected" else cause
 
 
 class Deadlines:

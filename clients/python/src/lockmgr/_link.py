@@ -23,7 +23,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple, NoReturn, Self, TypeVar
 
 from ._clock import now
-from ._deadlines import Cause
+from ._deadlines import Cause, reason_of
 from ._errors import Ending, LockError
 from ._exit import Exit
 from ._green import Hub, current_hub, is_patched, start_native_thread
@@ -73,6 +73,8 @@ class Call:
         """The first entry counts. Unlike a mutex, appending is safe in signal handlers and after a fork."""
         self.is_overdue = False
         """Whether the grant was lost to its longest hold."""
+        self.is_rejected = False
+        """Whether it was lost while a node rejected the credentials (L9)."""
         self.entries: set[Entry] = set()
         """The uses of the grant that have not ended."""
         self.work_result: WorkResult = None
@@ -118,8 +120,8 @@ class Call:
 
     def lose(self, cause: Cause) -> None:
         if not self.endings:
-            self.is_overdue = cause == "hold_at_most"
-            self.endings.append("expired" if cause == "hold_at_most" else cause)
+            self.is_overdue, self.is_rejected = cause == "hold_at_most", cause == "rejected"
+            self.endings.append(reason_of(cause))
 
     def receive(self, message: dict[str, Any]) -> None:
         if cause := message.get("cause"):  # After the longest hold, the keeper gives the slot to another grant.

@@ -25,6 +25,7 @@ _EXPLANATIONS: dict[LossReason, str] = {
     ),
     "closed": "the client was closed, its keeper process ended, or this process was forked from the holder",
 }
+_REJECTED = "its lease could not be renewed, because the service rejected the credentials of this client"
 
 
 class BaseLock:
@@ -84,8 +85,9 @@ class BaseLock:
         if self.remaining:
             return
         if reason := self.loss_reason:
+            explanation = _REJECTED if self._call.is_rejected else _EXPLANATIONS[reason]
             overdue = f"hold_at_most ({self._call.granted.message['hold_at_most']:g}s) is over"
-            message = f"{self.name!r} was lost: {overdue if self._call.is_overdue else _EXPLANATIONS[reason]}"
+            message = f"{self.name!r} was lost: {overdue if self._call.is_overdue else explanation}"
             raise LockError("LOST", message, {"lock": self.name, "reason": reason})
         raise LockError("NOT_HELD", f"{self.name!r} has already been released", {"lock": self.name})
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .._clock import now
-from .._deadlines import Cause, Deadlines
+from .._deadlines import Cause, Deadlines, reason_of
 from .._errors import LockError, LossReason
 from ..v1 import lock_pb2 as wire
 from ..v1 import types_pb2 as types
@@ -75,8 +75,8 @@ class Lease:
         self.renewed_at = self.response_time = 0.0
         """When the last confirmed renewal was sent, and how long it took."""
         self._deadlines = deadlines
-        self._expected_loss: LossReason = "expired"
-        self._early_losses: dict[int, LossReason] = {}
+        self._expected_loss: Cause = "expired"
+        self._early_losses: dict[int, Cause] = {}
         self._early_yields: dict[int, dict[str, tuple[str, int]]] = {}
         self._watch_deadline()
 
@@ -120,8 +120,8 @@ class Lease:
         self._early_losses.clear()
         self._early_yields.clear()
 
-    def set_unreachable(self) -> None:
-        self._update(self.deadline, "unreachable")
+    def set_unreachable(self, *, is_rejected: bool = False) -> None:
+        self._update(self.deadline, "rejected" if is_rejected else "unreachable")
 
     def set_ended(self) -> None:
         """The service no longer has the lease. Before its deadline, it cannot have expired."""
@@ -142,18 +142,18 @@ class Lease:
         if len(self.ended) > _ENDED_MAX:
             self.ended.popitem(last=False)
 
-    def lose(self, reason: LossReason) -> None:
+    def lose(self, cause: Cause) -> None:
         if not self.lost.done():
-            self.lost.set_result(reason)
+            self.lost.set_result(reason_of(cause))
             for token in self.grants:
-                self.lose_grant(token, reason)
+                self.lose_grant(token, cause)
 
     def _on_released(self, token: int) -> None:
         """A release is a loss, unless the program has asked for it."""
         if not (token in self.grants and self.grants[token].is_ended):
             self.lose_grant(token, "forced")
 
-    def lose_grant(self, token: int, reason: LossReason) -> None:
+    def lose_grant(self, token: int, reason: Cause) -> None:
         grant = self.grants.get(token)
         if grant is None and self.claims:  # The event may have overtaken the response with the grant (G2).
             self._early_losses[token] = reason
@@ -163,7 +163,7 @@ class Lease:
             is_overdue = grant.hold_limit <= min(now(), self.deadline)
             grant.cause = "hold_at_most" if is_overdue else reason
             self._deadlines.write(grant.slot, 0, grant.cause)
-            grant.lost.set_result("expired" if is_overdue else reason)
+            grant.lost.set_result(reason_of(grant.cause))
 
     def ask_to_yield(self, token: int, name: str, reason: str, grace_ms: int) -> None:
         if grant := self.grants.get(token):
@@ -174,7 +174,7 @@ class Lease:
             if len(self._early_yields) > _EARLY_EVENTS_MAX:
                 del self._early_yields[next(iter(self._early_yields))]
 
-    def _update(self, deadline: float, expected_loss: LossReason) -> None:
+    def _update(self, deadline: float, expected_loss: Cause) -> None:
         if self.is_alive():
             self.deadline, self._expected_loss = deadline, expected_loss
             for grant in self.grants.values():

@@ -57,7 +57,7 @@ class Outage:
         self._errors = {key: each for key, each in self._errors.items() if key in current or key == route}
         self._tried_at = {key: self._tried_at[key] for key in self._errors}
         if lease:
-            lease.set_unreachable()
+            lease.set_unreachable(is_rejected=any(each.code == "UNAUTHENTICATED" for each in self._errors.values()))
         since = min(self._tried_at.values())
         if since > self._refusal_seen and all(map(self._has_refused, {each.endpoint for each in current})):
             self.refused_at, self._refusal_seen = since, now()

@@ -410,7 +410,7 @@ class Requests:
             if grant.cause == "hold_at_most":
                 logger.warning("%r was lost (expired): hold_at_most (%gs) is over", names[0], request.hold_at_most)
             else:
-                logger.warning("%r was lost (%s)", names[0], grant.cause)
+                logger.warning("%r was lost (%s)", names[0], grant.lost.result())
 
         grant.lost.add_done_callback(report_loss)
         try:

@@ -65,8 +65,8 @@ export const pythonBugs: readonly Bug[] = [
   {
     name: "rejected credentials log no warning at once",
     file: `${keeper}/outage.py`,
-    search: '"UNAUTHENTICATED"',
-    replace: '""',
+    search: 'error.code == "UNAUTHENTICATED"',
+    replace: "False",
     rule: "C12 rejected",
   },
   {

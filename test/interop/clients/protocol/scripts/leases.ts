@@ -1,4 +1,4 @@
-// The rules of the lease: L1 to L8.
+// The rules of the lease: L1 to L9.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
@@ -14,6 +14,7 @@ import {
   leaseUnknown,
   noLeader,
   Table,
+  unauthenticated,
   usableMs,
   waitEnded,
 } from "../../../../support/scripted-node/table.ts";
@@ -87,6 +88,17 @@ const signsOfTheEnd: Readonly<Record<string, (context: Context) => Promise<void>
     node.resume("acquire");
   },
 };
+
+/** Ends the session of a holder, lets `search` answer its attempts, and returns the message of the loss. */
+async function lossAfter({ node, hold, session }: Context, search: () => Promise<void>): Promise<string> {
+  const [lock, stream] = [await hold("a"), await session()];
+  node.withhold("hello");
+  stream.end();
+  await search();
+  const loss = lock.lost({ withMessage: true });
+  await expect(loss, { reason: "unreachable" });
+  return String((await loss).message);
+}
 
 export const leaseScripts: readonly Script[] = [
   {
@@ -319,4 +331,41 @@ export const leaseScripts: readonly Script[] = [
       },
     }),
   ),
+  {
+    rule: "L9 a loss names rejected credentials, also if another node has no leader",
+    routes: 2,
+    connect: { ttlMs },
+    run: async (context) => {
+      const rejecting = (await context.session()).node;
+      const message = await lossAfter(context, async () =>
+        context.node.on("hello", ({ stream, respond }) =>
+          respond(stream.node === rejecting ? unauthenticated : noLeader),
+        ),
+      );
+      assert.match(message, /the service rejected the credentials/);
+    },
+  },
+  {
+    rule: "L9 a loss in an outage does not name credentials that the same node has rejected before",
+    connect: { ttlMs },
+    run: async (context) => {
+      const message = await lossAfter(context, async () => {
+        (await context.node.next("hello")).respond(unauthenticated);
+        context.node.on("hello", ({ respond }) => respond(noLeader));
+      });
+      assert.match(message, /\(unreachable\)$|the service did not respond$/);
+    },
+  },
+  {
+    rule: "L9 a loss in silence does not name credentials that were rejected before the last session",
+    connect: { ttlMs },
+    run: async (context) => {
+      const message = await lossAfter(context, async () => {
+        (await context.node.next("hello")).respond(unauthenticated);
+        context.node.withhold("renew");
+        (await context.node.next("hello")).respond();
+      });
+      assert.match(message, /\(unreachable\)$|the service did not respond$/);
+    },
+  },
 ];

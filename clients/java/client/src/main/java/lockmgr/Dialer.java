@@ -406,6 +406,12 @@ final class Dialer implements Runnable {
         new Outage(error, unresolved.isEmpty() && refusals > 0 && refusals == targets.size());
     var source = search;
     boolean isEverywhere = !ends.isEmpty() && ends.size() == targets.size();
-    keeper.loop.post(() -> keeper.outages.onOutage(source, outage, isEverywhere));
+    boolean isRejected =
+        ends.values().stream().anyMatch(end -> end.error().code() == Code.UNAUTHENTICATED);
+    keeper.loop.post(
+        () -> {
+          keeper.outages.setRejected(source, isRejected);
+          keeper.outages.onOutage(source, outage, isEverywhere);
+        });
   }
 }

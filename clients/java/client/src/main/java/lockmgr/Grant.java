@@ -156,6 +156,8 @@ final class Grant {
       detail = "the service no longer has it";
     } else if (loss == Loss.UNVERIFIABLE) {
       detail = "it can no longer be verified, because the right to it was withdrawn";
+    } else if (reason == LossReason.UNREACHABLE && lease.isRejected) {
+      detail = "the service rejected the credentials of this client";
     }
     return Errors.lost(request, reason, detail);
   }

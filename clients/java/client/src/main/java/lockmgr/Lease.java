@@ -44,6 +44,9 @@ final class Lease {
 
   private LossReason loss;
 
+  /** Whether a node rejects the credentials (L9). It is final when the lease is lost. */
+  volatile boolean isRejected;
+
   /** By token: the grants that the program has not released, lost or not. */
   final Map<Long, Grant> grants = new HashMap<>();
 
@@ -116,6 +119,7 @@ final class Lease {
       synchronized (this) {
         deadline = Math.max(deadline, newDeadline);
         expected = LossReason.EXPIRED;
+        isRejected = false;
       }
     }
     return isValid();

@@ -115,6 +115,13 @@ final class Outages {
     }
   }
 
+  /** Notes whether the last attempt on some route has failed for its credentials (L9). */
+  void setRejected(Search source, boolean isRejected) {
+    if (source == search && keeper.leases.isLive()) {
+      keeper.leases.latest.isRejected = isRejected;
+    }
+  }
+
   /** An outage is everywhere when each route has failed, or has used up the patience. */
   void onOutage(Search source, Outage latest, boolean isEverywhere) {
     if (source != search) {
