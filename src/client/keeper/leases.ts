@@ -2,22 +2,12 @@
 // deadline counts from before the request was sent, so it passes before the service can end the lease.
 
 import type { ListLeasesResponse, OpenLeaseResponse, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { LeaseView } from "../threads/messages.ts";
 import { dropCall, removeCall, setCallTimeout, startCall } from "./calls.ts";
 import { unavailable } from "./errors.ts";
+import { publish } from "./lease-views.ts";
 import { closeAttempts } from "./search.ts";
 import { beginProbe, onProbeConfirmed, onProbeOverdue, scheduleProbe } from "./session.ts";
-import {
-  cancelTimer,
-  type Greeting,
-  type Keeper,
-  type Lease,
-  newRequestId,
-  notify,
-  type Opening,
-  setTimer,
-} from "./state.ts";
-import { scaled } from "./timing.ts";
+import { cancelTimer, type Greeting, type Keeper, type Lease, newRequestId, type Opening, setTimer } from "./state.ts";
 import { TransientMap } from "./transient-map.ts";
 
 export const sessionLease = ({ leases, config }: Keeper): Lease | undefined => leases.get(config.ttlMs);
@@ -105,25 +95,6 @@ function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint):
   lease.isRejected = false;
   publish(keeper, lease);
   setTimers(keeper, lease);
-}
-
-/** L9. The end of a lease ends the attempts too, and their failures must not change its cause. */
-export function setRejected(keeper: Keeper, isRejected: boolean): void {
-  for (const lease of keeper.leases.values()) {
-    if (lease.isRejected === isRejected || lease.deadline <= keeper.now) continue;
-    lease.isRejected = isRejected;
-    publish(keeper, lease);
-  }
-}
-
-function publish(keeper: Keeper, lease: Lease): void {
-  if (lease.locks.size > 0) notify(keeper, { type: "leaseChanged", lease: viewOf(keeper, lease) });
-}
-
-export function viewOf(keeper: Keeper, lease: Lease): LeaseView {
-  const { key, id, deadline, expectedLoss, isRejected } = lease;
-  const atRiskMs = scaled(keeper, lease.ttlMs, keeper.config.atRiskMs);
-  return { key, id: Number(id), deadline, expectedLoss, atRiskMs, level: keeper.level, ...(isRejected && { isRejected }) };
 }
 
 /** Whether the lease holds a lock, or may get one. */

@@ -13,7 +13,8 @@ import {
   unverifiable,
 } from "../threads/messages.ts";
 import { dropCall, startCall } from "./calls.ts";
-import { revokeLease, viewOf } from "./leases.ts";
+import { viewOf } from "./lease-views.ts";
+import { revokeLease } from "./leases.ts";
 import {
   type Call,
   cancelTimer,

@@ -2,7 +2,7 @@
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { failureFrom, hasNoRoute, isRefusal, isTransient, status, stillResolving, unavailable } from "./errors.ts";
-import { setRejected } from "./leases.ts";
+import { setRejected } from "./lease-views.ts";
 import { type Attempt, type Keeper, notify, type Route, setTimer } from "./state.ts";
 import { patienceMs } from "./timing.ts";
 
