@@ -108,7 +108,7 @@ async function allCertificates(cluster: Cluster, expiry: Date): Promise<Files> {
 }
 
 /** The `ca.pem` of all nodes and clients. Each keeps the CAs that were added to it, such as one for clients. */
-function trustFiles(directory: string, cluster: Cluster, trusted: string): Files {
+export function trustFiles(directory: string, cluster: Cluster, trusted: string): Files {
   const own = [cluster.authority, cluster.caChange ?? []].flat().map((each) => new X509Certificate(each.certificate));
   const isAdded = ({ subject, publicKey }: X509Certificate): boolean =>
     !subject.startsWith(authorityName(cluster.id)) && !own.some((each) => each.publicKey.equals(publicKey));
