@@ -3,7 +3,7 @@
 import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { wallTime } from "../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../src/actors/formats/records.ts";
@@ -18,7 +18,7 @@ import { newBackupEncoder } from "../../src/storage/backup/format.ts";
 import { restoreIdIn } from "../../src/storage/data-directory.ts";
 import { pack } from "../../src/storage/snapshot/compression-job.ts";
 import { certificatesIn } from "../../src/system/pem.ts";
-import { parseAccessFile } from "../../src/transport/security/access-file.ts";
+import { isConfirmation, parseAccessFile } from "../../src/transport/security/access-file.ts";
 import { trustedUntil } from "../../src/transport/security/trust.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { suite } from "../support/suite.ts";
@@ -244,6 +244,67 @@ test("a command that lacks an argument, or has no node to work with, is refused"
   await refuses(/n1 is the only node, so it has no cluster to join/, "addNode", ["n1=a.example"], { replace: true });
 });
 
+/** `ca` is from before the removal of ci. */
+async function withOldCa(...principals: string[]) {
+  const cluster = await prepared();
+  const { path, run, lose } = cluster;
+  for (const name of principals) await run("addPrincipal", [name], { hold: [`${name}/`] });
+  cpSync(path("ca"), path("../old"), { recursive: true });
+  await run("removePrincipal", ["ci"]);
+  lose("ca");
+  renameSync(path("../old"), path("ca"));
+  return cluster;
+}
+
+test("an old ca is refused with the principals whose tokens would return, and its advice keeps them revoked", async () => {
+  const { path, read, run, refuses, ownerOf, printed } = await withOldCa("ci", "billing");
+  const advice = /^(?!.*over it).*old copy: it has tokens of ci that .* by copying it to \S*ca.access.json/;
+  await refuses(advice, "addPrincipal", ["web"], { see: [""] });
+  await refuses(advice, "addNode", ["n3=c.example"]);
+  cpSync(path("n1/access.json"), path("ca/access.json"));
+  await run("addPrincipal", ["web"], { see: [""] });
+  deepEqual([ownerOf(read("ci/token")), printed().includes("WARNING")], [undefined, false]);
+});
+
+test("an old ca is named also if the removal has led back to a file that it knows", async () => {
+  for (const [action, name, isWarned] of [
+    ["addPrincipal", "web", true],
+    ["addNode", "n3=c.example", true],
+    ["removePrincipal", "ci", false],
+    ["confirmTokens", "ci", false],
+  ] as const) {
+    const { run, printed } = await withOldCa("ci");
+    await run(action, [name], { see: [""] });
+    equal(/^WARNING: .* tokens of ci that/.test(printed()), isWarned, action);
+  }
+});
+
+test("a token that is added to ca by hand, and the steps of replace-token, are no sign of an old ca", async () => {
+  const { path, read, run, printed } = await prepared();
+  const { principals } = JSON.parse(read("ca/access.json"));
+  writeFileSync(
+    path("ca/access.json"),
+    JSON.stringify({ principals: { ...principals, a: { tokens: [hashOf("a")] } } }),
+  );
+  for (const finish of [false, true]) {
+    await run("replaceToken", ["operator"], { finish });
+    match(printed(), /^Copy these files/);
+  }
+});
+
+test("confirm-tokens adds a new confirmation each time, which goes with the tokens that it confirms", async () => {
+  const { read, run, refuses, ownerOf, printed } = await prepared();
+  const confirmations = () => [...parseAccessFile(read("n1/access.json")).tokens.keys()].filter(isConfirmation).length;
+  await refuses(/nodes has no token to confirm/, "confirmTokens", ["nodes"]);
+  await run("confirmTokens", ["operator"]);
+  await run("confirmTokens", ["operator"]);
+  deepEqual([confirmations(), ownerOf(read("operator/token"))], [2, "operator"]);
+  await run("replaceToken", ["operator"]);
+  match(printed(), /The former token works/);
+  await run("replaceToken", ["operator"], { finish: true });
+  equal(confirmations(), 0);
+});
+
 test("a damaged or missing file is named, and nothing changes", async () => {
   const { path, read, refuses, lose } = await prepared();
   const described = (changes: object) => JSON.stringify({ ...JSON.parse(read("ca/cluster.json")), ...changes });
@@ -251,6 +312,12 @@ test("a damaged or missing file is named, and nothing changes", async () => {
     ["ca/cluster.json", described({ nodes: [] }), /cluster.json: must have id, access_hash and a list of nodes/],
     ["ca/cluster.json", described({ backup_age_max_hours: "1" }), /backup_age_max_hours must be a number/],
     ["ca/cluster.json", described({ replaced_tokens: "a" }), /replaced_tokens must be a list/],
+    ["ca/cluster.json", described({ backup_age_max_hour: 1 }), /unknown key backup_age_max_hour \(the keys are: id, /],
+    ["ca/cluster.json", described({ backup_age_max_hours: 0.5 }), /backup_age_max_hours: .*0.5.* a whole number/],
+    ["ca/cluster.json", described({ backup_age_max_hours: 9_000 }), /backup_age_max_hours: .*9000.* from 0 to 8760/],
+    ["ca/cluster.json", described({ replaced_tokens: [7] }), /replaced_tokens: 7 is not sha256:/],
+    ["ca/cluster.json", "null", /must have id/],
+    ["n1/access.json", "{", /n1.access.json has been edited, and is invalid; correct it, or delete it$/],
     ["ca/ca.key", read("n1/node.key"), /ca.key: is not the key of ca.pem/],
     ["ca/access.json", '{"principals":{},"principals":{}}', /access.json: line 1: .* repeated/],
   ] as const) {

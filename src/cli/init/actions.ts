@@ -3,4 +3,4 @@
 export { renewCertificates, replaceCa } from "./commands/keys.ts";
 export { addNode, removeNode } from "./commands/members.ts";
 export { init, restoreCluster } from "./commands/new-cluster.ts";
-export { addPrincipal, removePrincipal, replaceToken } from "./commands/principals.ts";
+export { addPrincipal, confirmTokens, removePrincipal, replaceToken } from "./commands/principals.ts";

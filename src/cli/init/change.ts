@@ -7,7 +7,7 @@ import { withFiles } from "../commands/snapshot.ts";
 import { usageError } from "../exit.ts";
 import { escaped } from "../output.ts";
 import { authorityDays, type Credentials, dayMs, expiryOf } from "./certificates.ts";
-import type { Cluster } from "./cluster.ts";
+import { type Cluster, type Returning, returnWarning } from "./cluster.ts";
 import { exclusively, type Files, recover, writeFiles } from "./files.ts";
 import { type Node, portsOf } from "./nodes.ts";
 
@@ -64,6 +64,16 @@ export function startCommand(directory: string, { name, host, port }: Node): str
   const place = `on ${host}: gRPC ${port}, HTTP ${HTTP_PORT}, between nodes ${REGION_PORT}`;
   return `  lockmgr serve --dir ${shellPath(directory, name)}   # ${place}`;
 }
+
+/** What comes before all instructions that hand out an access file. */
+export const returnInstructions = (directory: string, returning: readonly Returning[]): string[] =>
+  returning.length === 0
+    ? []
+    : [
+        `WARNING: ${returnWarning(directory, returning)}`,
+        "The access.json that this command has written has them. Revoke them again with remove-principal or replace-token.",
+        "Follow the steps below ONLY if these tokens are meant to work.",
+      ];
 
 export const copyInstructions = (directory: string, { nodes }: Cluster, names: readonly string[]): string[] => [
   "Copy these files into the folder of each node that runs elsewhere. Nodes read them within ten seconds:",

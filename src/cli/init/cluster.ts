@@ -4,8 +4,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { table } from "../../config/table.ts";
 import { readText } from "../../system/text-files.ts";
-import { parseAccessFile } from "../../transport/security/access-file.ts";
+import { isConfirmation, parseAccessFile } from "../../transport/security/access-file.ts";
 import { hashOf } from "../commands/token.ts";
 import { usageError } from "../exit.ts";
 import type { Credentials } from "./certificates.ts";
@@ -34,6 +35,14 @@ export interface Access {
   readonly principals: readonly string[];
   /** The hashes of all valid tokens. */
   readonly tokens: ReadonlySet<string>;
+  /** The tokens that a node's copy lacks, with their principals. They were revoked if `ca` is older than that copy. */
+  readonly returning: readonly Returning[];
+}
+
+export interface Returning {
+  readonly hash: string;
+  readonly principal: string;
+  readonly copy: string;
 }
 
 const accessHashesMax = 100;
@@ -74,23 +83,34 @@ function read<Value>(directory: string, name: string, parse: (text: string) => V
   }
 }
 
+const keys = ["id", "nodes", "backup_age_max_hours", "access_hash", "other_access_hashes", "replaced_tokens"];
+
+function checkedHash(field: string, hash: unknown): string {
+  if (typeof hash === "string" && /^sha256:[0-9a-f]{64}$/.test(hash)) return hash;
+  throw new Error(`${field}: ${JSON.stringify(hash)} is not sha256: and 64 hexadecimal digits in lower case`);
+}
+
 function parseDescription(text: string): Omit<Cluster, "authority" | "caChange"> {
-  const fields: Record<string, unknown> = JSON.parse(text);
+  const fields: Record<string, unknown> = JSON.parse(text) ?? {};
+  const unknown = Object.keys(fields).filter((key) => !keys.includes(key));
+  if (unknown.length > 0) throw new Error(`unknown key ${unknown.join(", ")} (the keys are: ${keys.join(", ")})`);
   const { id, nodes, access_hash: accessHash, backup_age_max_hours: backupAgeMaxHours = 0 } = fields;
   if (typeof id !== "string" || typeof accessHash !== "string" || !Array.isArray(nodes) || nodes.length === 0)
     throw new Error("must have id, access_hash and a list of nodes");
   checkName(id);
   if (typeof backupAgeMaxHours !== "number") throw new Error("backup_age_max_hours must be a number");
+  const age = table.BACKUP_AGE_MAX_HOURS.kind.parse(String(backupAgeMaxHours), 0);
+  if ("problem" in age) throw new Error(`backup_age_max_hours: ${age.problem}`);
   const hashes = (field: string): string[] => {
     const list = fields[field] ?? [];
     if (!Array.isArray(list)) throw new Error(`${field} must be a list`);
-    return list.map(String);
+    return list.map((hash) => checkedHash(field, hash));
   };
   return {
     id,
     nodes: placeNodes(nodes.map(String).map(parseNode), []),
     backupAgeMaxHours,
-    accessHash,
+    accessHash: checkedHash("access_hash", accessHash),
     otherAccessHashes: hashes("other_access_hashes"),
     replacedTokens: hashes("replaced_tokens"),
   };
@@ -119,19 +139,47 @@ export const readCluster = (directory: string): Cluster => ({
   caChange: readCaChange(directory),
 });
 
-/** Refuses if a node's copy has edits that the original lacks, because they would be lost. */
-export function readAccess(directory: string, { nodes, accessHash, otherAccessHashes }: Cluster): Access {
-  const access = read(directory, "access.json", (text) => {
-    const { faults, principals, tokens } = parseAccessFile(text);
-    if (faults.length > 0) throw new Error(faults.join("; "));
-    return { text, principals: principals.map(({ name }) => name), tokens: new Set(tokens.keys()) };
-  });
-  for (const { name } of nodes) {
-    const copy = join(directory, name, "access.json");
-    if (existsSync(copy) && ![accessHash, ...otherAccessHashes, hashOf(access.text)].includes(hashOf(readText(copy))))
-      throw usageError(
-        `${copy} has been edited; make the changes in ${join(directory, "ca", "access.json")}, and copy that file over it`,
-      );
+const listed = (names: readonly string[]): string => [...new Set(names)].join(", ");
+
+export const returnWarning = (directory: string, returning: readonly Returning[]): string =>
+  `${join(directory, "ca")} may be an old copy: it has tokens of ${listed(returning.map(({ principal }) => principal))} that are not in ${listed(returning.map(({ copy }) => copy))}. If they were revoked, they would return.`;
+
+/** Null if the file is invalid. */
+function tokensIn(text: string): ReadonlyMap<string, unknown> | null {
+  try {
+    return parseAccessFile(text).tokens;
+  } catch {
+    return null;
   }
-  return access;
+}
+
+/** Refuses if a node's copy has changes that the original does not know, because they would be lost. */
+export function readAccess(directory: string, { nodes, accessHash, otherAccessHashes }: Cluster): Access {
+  const { text, principals, tokens } = read(directory, "access.json", (text) => {
+    const rules = parseAccessFile(text);
+    if (rules.faults.length > 0) throw new Error(rules.faults.join("; "));
+    return { text, ...rules };
+  });
+  const original = join(directory, "ca", "access.json");
+  const known = [accessHash, ...otherAccessHashes, hashOf(text)];
+  const isEditedByHand = !known.slice(0, -1).includes(hashOf(text));
+  const returning = nodes.flatMap(({ name }): Returning[] => {
+    const copy = join(directory, name, "access.json");
+    if (!existsSync(copy)) return [];
+    const copied = readText(copy);
+    if (copied === text || (isEditedByHand && hashOf(copied) === accessHash)) return [];
+    const there = tokensIn(copied);
+    const lacking = [...tokens]
+      .filter(([hash]) => !isConfirmation(hash) && !there?.has(hash))
+      .map(([hash, { name: principal }]) => ({ hash, principal, copy }));
+    // A removal can lead back to an earlier file, so a known copy can be newer as well as older.
+    if (known.includes(hashOf(copied))) return lacking;
+    if (there === null) throw usageError(`${copy} has been edited, and is invalid; correct it, or delete it`);
+    throw usageError(
+      lacking.length === 0
+        ? `${copy} has been edited, or is newer than ${original}; use the newest copy of ca, or make the changes in ${original}, and copy that file over it`
+        : `${returnWarning(directory, lacking)} Use the newest copy of ca, or keep the node's file by copying it to ${original}. Only if these tokens are meant to work, delete ${copy}`,
+    );
+  });
+  return { text, principals: principals.map(({ name }) => name), tokens: new Set(tokens.keys()), returning };
 }

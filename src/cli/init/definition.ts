@@ -55,4 +55,7 @@ export function addInitCommands(program: Command): void {
   add("remove-principal", "removePrincipal")
     .description("revoke the tokens and rights of a principal of a cluster of init")
     .argument("<name>", "the name of the principal");
+  add("confirm-tokens", "confirmTokens")
+    .description("confirm that the tokens of a principal of a cluster of init are meant to work after a rollback")
+    .argument("<name>", "the name of the principal");
 }

@@ -118,6 +118,13 @@ const schema = {
   additionalProperties: false,
 } as const satisfies object;
 
+/**
+ * How an entry of `tokens` begins that confirms the principal's other tokens after a rollback. No token with such a hash
+ * can be found, and nodes of 0.4.0, which reject unknown fields, accept it.
+ */
+export const confirmationPrefix = `sha256:${"0".repeat(32)}`;
+export const isConfirmation = (hash: string): boolean => hash.startsWith(confirmationPrefix);
+
 /** The name of clients without credentials. */
 const anonymous = "anonymous";
 

@@ -4,16 +4,16 @@
 import { addressText } from "../../../config/kinds.ts";
 import { type Action, argument, type Call } from "../../command.ts";
 import { usageError } from "../../exit.ts";
-import { changing, expiryUnder, shellPath, startCommand } from "../change.ts";
+import { changing, expiryUnder, returnInstructions, shellPath, startCommand } from "../change.ts";
 import { type Cluster, descriptionFile, readAccess, readCluster, withAccess } from "../cluster.ts";
-import { checkNewFolders, endpointOf, nodeFolder, nodeUpdates } from "../folders.ts";
+import { checkNewFolders, endpointOf, issuedFile, nodeFolder, nodeUpdates } from "../folders.ts";
 import { checkName, type Node, parseNode, placeNodes } from "../nodes.ts";
 import { endpointsChange } from "../profiles.ts";
 
 export const addNode: Action = changing(async (call, directory) => {
   const given = parseNode(argument(call, 1, "the node"));
   const cluster = readCluster(directory);
-  const { text: access, principals } = readAccess(directory, cluster);
+  const { text: access, principals, returning } = readAccess(directory, cluster);
   const former = cluster.nodes.find(({ name }) => name === given.name);
   if (former !== undefined && !call.options.replace)
     throw usageError(`the node ${given.name} exists already; if its folder is lost, add --replace`);
@@ -39,6 +39,7 @@ export const addNode: Action = changing(async (call, directory) => {
       ...descriptionFile(withAccess({ ...cluster, nodes }, access)),
     },
     instructions: [
+      ...returnInstructions(directory, returning),
       "Move the folder of the node to its host, and start it there. The other nodes need no change:",
       startCommand(directory, node),
       ...clients.instructions,
@@ -54,8 +55,13 @@ export const removeNode: Action = changing(async (call, directory) => {
     throw usageError(`there is no node ${name}, only ${nodes.map((node) => node.name).join(", ")}`);
   if (nodes.length === 0) throw usageError(`${name} is the only node, so it cannot be removed`);
   const clients = endpointsChange(directory, cluster.nodes, nodes);
+  const removed = cluster.nodes.filter((node) => !nodes.includes(node));
   return {
-    files: { ...clients.files, ...descriptionFile({ ...cluster, nodes }) },
+    files: {
+      ...clients.files,
+      ...Object.fromEntries(removed.map((node) => [issuedFile(node), null])),
+      ...descriptionFile({ ...cluster, nodes }),
+    },
     instructions: [
       ...clients.instructions,
       `If lockmgr member list still shows ${name}, remove it with lockmgr member remove. Then stop it.`,

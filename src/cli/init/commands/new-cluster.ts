@@ -9,7 +9,16 @@ import { sourceOf } from "../../commands/snapshot-files.ts";
 import { hashOf, newToken } from "../../commands/token.ts";
 import { usageError } from "../../exit.ts";
 import { newAuthority, nodeUri } from "../certificates.ts";
-import { changing, dateOf, directoryOf, expiryIn, expiryUnder, shellPath, startCommand } from "../change.ts";
+import {
+  changing,
+  dateOf,
+  directoryOf,
+  expiryIn,
+  expiryUnder,
+  returnInstructions,
+  shellPath,
+  startCommand,
+} from "../change.ts";
 import {
   type Cluster,
   descriptionFile,
@@ -52,7 +61,7 @@ export const restoreCluster: Action = (call) => (call.options.drill === undefine
 
 const restore: Action = changing(async (call, directory) => {
   const former = readCluster(directory);
-  const { text: access, principals } = readAccess(directory, former);
+  const { text: access, principals, returning } = readAccess(directory, former);
   const nodes = nodesIn(call, principals) ?? former.nodes;
   const names = nodes.map(({ name }) => name);
   checkNewFolders(directory, names, nodeUpdates);
@@ -69,6 +78,7 @@ const restore: Action = changing(async (call, directory) => {
       ...descriptionFile(cluster),
     },
     instructions: [
+      ...returnInstructions(directory, returning),
       contents,
       `First make sure that NO old node runs or can come back: ${former.nodes.map(nodeText).join(", ")}`,
       "Wait for the longest ttl of your clients. Otherwise a lock can have two holders.",

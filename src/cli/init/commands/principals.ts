@@ -1,15 +1,22 @@
-// `add-principal`, `replace-token` and `remove-principal`: they edit the access file, and keep the rest of it.
+// `add-principal`, `replace-token`, `remove-principal` and `confirm-tokens`: they edit the access file, and keep the
+// rest of it.
 // biome-ignore-all lint/style/noRestrictedImports: the files of a node must follow the node's own definitions
 
+import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../../system/text-files.ts";
-import { parseAccessFile, rights } from "../../../transport/security/access-file.ts";
+import {
+  confirmationPrefix,
+  isConfirmation,
+  parseAccessFile,
+  rights,
+} from "../../../transport/security/access-file.ts";
 import { type Action, argument, type Call } from "../../command.ts";
 import { hashOf, newToken } from "../../commands/token.ts";
 import { usageError } from "../../exit.ts";
 import { nodeUri } from "../certificates.ts";
-import { type Change, changing, copyInstructions, shellPath } from "../change.ts";
+import { type Change, changing, copyInstructions, returnInstructions, shellPath } from "../change.ts";
 import {
   type Access,
   type Cluster,
@@ -40,6 +47,8 @@ interface Edit extends Change {
   /** Undefined removes the principal. */
   readonly entry: object | undefined;
   readonly replacedTokens?: readonly string[];
+  /** Whether the tokens of the principal are meant to work, even if they were revoked. */
+  readonly isConfirmed?: true;
 }
 
 const editing = (plan: (subject: Subject) => Edit): Action =>
@@ -54,6 +63,9 @@ const editing = (plan: (subject: Subject) => Edit): Action =>
     for (const warning of warnings) call.output.note(`access.json: ${warning}`);
     const replaced = new Set([...cluster.replacedTokens, ...(edit.replacedTokens ?? [])]);
     const replacedTokens = [...replaced].filter((hash) => tokens.has(hash));
+    const returning = access.returning.filter(
+      ({ hash, principal }) => tokens.has(hash) && !(edit.isConfirmed && principal === name),
+    );
     return {
       files: {
         ...edit.files,
@@ -62,6 +74,7 @@ const editing = (plan: (subject: Subject) => Edit): Action =>
         ...descriptionFile(withAccess({ ...cluster, replacedTokens }, text)),
       },
       instructions: [
+        ...returnInstructions(directory, returning),
         ...copyInstructions(directory, cluster, ["access.json"]),
         `They are copies of ${shellPath(directory, "ca", "access.json")}, and lack any edits that were made only on a node.`,
         ...edit.instructions,
@@ -108,6 +121,17 @@ export const removePrincipal: Action = editing((subject) => {
   return { entry: undefined, files: {}, instructions: checkInstructions(subject, name, others) };
 });
 
+export const confirmTokens: Action = editing((subject) => {
+  const entry = entryOf(subject);
+  if (!entry.tokens?.length) throw usageError(`${subject.name} has no token to confirm`);
+  return {
+    entry: { ...entry, tokens: [...entry.tokens, confirmationPrefix + randomBytes(16).toString("hex")] },
+    isConfirmed: true,
+    files: {},
+    instructions: [`Nodes with this file stop warning that a token of ${subject.name} has returned.`],
+  };
+});
+
 /** The principals with all rights and a way to use them, apart from the nodes. */
 function managersOf({ access }: Subject): string[] {
   const { tokens, certificates, subjects, anonymous } = parseAccessFile(access.text);
@@ -130,6 +154,7 @@ function addToken(subject: Subject, entry: Entry, hashes: readonly string[]): Ed
   const isHere = hashes.includes(tokenHashIn(subject));
   if (!isHere) checkFolder(subject);
   const token = newToken();
+  const { length } = hashes.filter((hash) => !isConfirmation(hash));
   return {
     entry: { ...entry, tokens: [...hashes, hashOf(token)] },
     replacedTokens: hashes,
@@ -141,7 +166,7 @@ function addToken(subject: Subject, entry: Entry, hashes: readonly string[]): Ed
           ]
         : []),
       `Then copy ${shellPath(directory, name, "token")} into the folder of each client of ${name}.`,
-      `The former ${hashes.length === 1 ? "token works" : `${hashes.length} tokens work`} too, until you run:`,
+      `The former ${length === 1 ? "token works" : `${length} tokens work`} too, until you run:`,
       `  lockmgr replace-token ${shellPath(directory)} ${name} --finish`,
     ],
   };
