@@ -108,14 +108,17 @@ export function readSettings(
     );
   // A check does not look into the data directory.
   const process = given.has("check") ? { ...own, restoreIdIn: () => null } : own;
+  const base = settingsOf(values, addresses, process, given.has("dev"));
+  const ownHosts = ownHostsOf(draft.values, base);
   const settings = freeze({
-    ...settingsOf(values, addresses, process, given.has("dev")),
+    ...base,
+    ...(base.peerTls !== null && { ownHosts }),
     otlpProtocol,
     ...(writesCreatedFile && { writesCreatedFile, neverFounds: true }),
     ...(isTemporary && { isTemporary }),
     ...(warnings.length > 0 && { warnings }),
   });
-  return given.has("check") ? { check: { settings, ownHosts: ownHostsOf(draft.values, settings) } } : { settings };
+  return given.has("check") ? { check: { settings, ownHosts } } : { settings };
 }
 
 /** A file that cannot be looked up must not count as missing, because the node might create a second cluster. */
@@ -161,7 +164,10 @@ function needingOthers({ values, wrong }: Draft): readonly Variable[] {
   return variables.filter((variable) => !wrong.has(variable) && needs[variable]?.());
 }
 
-function ownHostsOf({ RAFT_PEERS, NODE_ID }: Values, { config: { node } }: Settings): readonly string[] {
+function ownHostsOf(
+  { RAFT_PEERS, NODE_ID }: Values,
+  { config: { node } }: Pick<Settings, "config">,
+): readonly string[] {
   const listed = RAFT_PEERS.filter(({ nodeName }) => nodeName === NODE_ID).map(({ host }) => host);
   return [...new Set([...listed, ...(node.address === null ? [] : [addressIn(node.address).host])])];
 }

@@ -45,6 +45,8 @@ export interface Settings {
   readonly tls: TlsFiles | null;
   /** For traffic between nodes. */
   readonly peerTls: TlsFiles | null;
+  /** Present with `peerTls`: the hosts at which other nodes reach this one, as far as the settings name them. */
+  readonly ownHosts?: readonly string[];
   /** Present if a node with `peerTls` also talks to nodes without TLS. */
   readonly isPeerTlsOptional?: true;
   /** The file that defines the rights of clients. Null: every client may do everything. */

@@ -11,6 +11,7 @@ import { writeLastBackup } from "../last-backup.ts";
 import { openAccess } from "../security/access.ts";
 import { auditLog, newAudit } from "../security/audit.ts";
 import { clientSettingNames, openCertificates } from "../security/certificates.ts";
+import { watchDroppedTokens } from "../security/dropped-tokens.ts";
 import { newGrantAudit } from "../security/grant-audit.ts";
 import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
@@ -82,6 +83,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const regions = newRegions(settings.config.cluster, log, now);
   const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);
+  const droppedTokens =
+    isFirst && settings.accessFile !== null
+      ? watchDroppedTokens(access, { dataDir: settings.dataDir, log, opened: actor.nodeStarted() })
+      : null;
   const grantAudit = isFirst ? newGrantAudit(auditLog(log)) : null;
   const streams = new OpenStreams();
   const context: RequestContext = {
@@ -123,7 +128,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     // A node is not ready while some of its threads still start.
     catchUp: () => void actor.nodeStarted().then(() => actor.post("gateway", { type: "catchUp", call: instance })),
   });
-  const certificates = settings.tls === null ? null : openCertificates(settings.tls, clientSettingNames, log);
+  const certificates = settings.tls === null ? null : openCertificates(settings.tls, clientSettingNames, log, settings);
   const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
     const app = newHttpServer(settings, context, certificates);
     addLeasedRoutes(app, context, metrics);
@@ -202,6 +207,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...access.inspect(),
+      ...droppedTokens?.inspect(),
       ...context.audit.inspect(),
       ...metrics.inspect(),
       ...monitoring?.inspect(),
@@ -218,7 +224,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       deadline.clear();
       calls.abandon();
       grantAudit?.flush();
-      await observer.stop();
+      await Promise.all([observer.stop(), droppedTokens?.written()]);
     },
   };
   return ioActor;

@@ -132,7 +132,7 @@ export async function startPeers(
     onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
   });
   const { peerTls, isPeerTlsOptional: isTlsOptional = false } = settings;
-  const certificates = peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log);
+  const certificates = peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log, settings);
   const isOfNode = (chain: Chain): boolean =>
     certificates === null || isNodeCertificate(chain, ownChain(certificates), settings);
   const hosts = certificates === null ? null : newHostCheck(settings, membership, isOfNode);

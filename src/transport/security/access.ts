@@ -37,13 +37,13 @@ export interface Access {
   readonly onChange: (listener: () => void) => void;
   /** All principals of the current access file. */
   readonly principals: () => readonly Identity[];
+  /** The same by the hashes of their tokens. */
+  readonly tokens: () => AccessRules["tokens"];
   /** For the metrics: 1 while the access file is invalid, or while the keys of the issuer cannot be fetched. */
   readonly inspect: () => {
     readonly accessReloadFailed?: number;
     readonly keysReloadFailed?: number;
     readonly accessDigest?: string;
-    /** The principals with a dropped token that is back and not confirmed, separated by spaces. */
-    readonly returnedPrincipals?: string;
   };
   /** Reads the access file now. */
   readonly check: () => void;
@@ -111,6 +111,7 @@ export function openAccess(
       isCurrent: () => true,
       onChange: () => undefined,
       principals: () => [],
+      tokens: () => new Map(),
       inspect: () => ({}),
       check: () => undefined,
       stop: () => undefined,
@@ -164,6 +165,7 @@ export function openAccess(
       JSON.stringify(identify(socket, authorization).identity) === JSON.stringify(identity),
     onChange: (listener) => void listeners.push(listener),
     principals: () => files.value().principals,
+    tokens: () => files.value().tokens,
     inspect: () => ({
       accessDigest: current.digest,
       accessReloadFailed: Number(files.hasFailed()),

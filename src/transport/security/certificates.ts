@@ -9,9 +9,10 @@ import type { Settings, TlsFiles } from "../../config/settings.ts";
 import { limitLines } from "../../host/logger.ts";
 import { remoteHostOf } from "../../system/hosts.ts";
 import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
-import { textFrom } from "../../system/text-files.ts";
-import { checkMs, readCurrentFiles, SettingError } from "./current-files.ts";
+import { readText, textFrom } from "../../system/text-files.ts";
+import { checkMs, type Review, readCurrentFiles, SettingError } from "./current-files.ts";
 import { chainDigestOf, trustDigestOf } from "./digests.ts";
+import { type Candidate, type Faults, faultsWhileRunning, timeFault } from "./fitness.ts";
 import { type Chain, certificatesOf, chainExpiresAt, hostsOf, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
@@ -27,7 +28,7 @@ export interface Certificates {
   readonly hasName: (name: string) => boolean;
   /** The certificates in the files that are not used, each with its setting. */
   readonly warnings: () => readonly string[];
-  /** The seconds are negative after the expiry. `tlsReloadFailed` is 1 while the files are invalid. */
+  /** The seconds are negative after the expiry. `tlsReloadFailed` is 1 while the files are invalid or unfit. */
   readonly inspect: () => {
     readonly tlsExpiresSeconds: number;
     readonly tlsReloadFailed: number;
@@ -37,7 +38,7 @@ export interface Certificates {
     readonly tlsCertificateDigest: string;
   };
   /** Reads the files, and ends connections, as it happens regularly. */
-  readonly check: () => void;
+  readonly check: () => Promise<void>;
 }
 
 /** `reason` is a short text of OpenSSL. */
@@ -62,21 +63,23 @@ export function peerSettingNames({ tls, peerTls }: Pick<Settings, "tls" | "peerT
 export const readTlsFiles = (files: TlsFiles): SecureContextOptions =>
   parse(files, clientSettingNames, (path) => readFileSync(path)).options;
 
-interface Content {
-  readonly own: X509Certificate;
-  readonly options: SecureContextOptions;
+interface Content extends Candidate {
+  readonly chain: Chain;
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
   readonly trustDigest: string;
   readonly certificateDigest: string;
-  readonly expiresAt: number;
   readonly warnings: readonly string[];
 }
 
-/** Throws a `StartError` with the name of the setting if the files are invalid. */
-export function openCertificates(files: TlsFiles, names: SettingNames, log: Logger): Certificates {
+/**
+ * Throws a `StartError` with the name of the setting if the files are invalid. With `node`, changed files must also be
+ * fit for a node with these settings.
+ */
+export function openCertificates(files: TlsFiles, names: SettingNames, log: Logger, node?: Settings): Certificates {
   const current = readCurrentFiles({
     parse: (read) => unexpired(parse(files, names, read), files),
+    review: node && newReview(files, node),
     setting: names.cert,
     log,
   });
@@ -149,10 +152,62 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
       tlsCertificateDigest: current.value().certificateDigest,
     }),
     check: () => {
-      current.check();
+      const checked = current.check();
       endUntrusted();
+      return checked;
     },
   };
+}
+
+/**
+ * Keeps the former certificate if the new one fails a test that the former passes. The authorities are always taken, so
+ * that a CA can be distrusted whatever has signed the node's own certificate.
+ */
+function newReview(files: TlsFiles, node: Settings): (offered: Content, used: Content) => Promise<Review<Content>> {
+  const { peerTls } = node;
+  /** The last files without a problem. A node that serves although they fail a test is not held to that test. */
+  let accepted: Content | undefined;
+
+  async function faultsOf(content: Content): Promise<Faults> {
+    const time = timeFault(content, files);
+    if (peerTls?.cert !== files.cert) return { time };
+    const ca = peerTls.ca === files.ca ? content.options.ca : readAuthorities(peerTls.ca);
+    return { time, ...(await faultsWhileRunning({ own: content.own, options: { ...content.options, ca } }, node)) };
+  }
+
+  return async (offered, used) => {
+    accepted ??= used;
+    const faults = await faultsOf(offered);
+    const faultBeyond = async (other: Content): Promise<string | undefined> => {
+      const failed = (["time", "host", "trust"] as const).filter((test) => faults[test]);
+      const known = failed.length === 0 ? {} : await faultsOf(other);
+      return failed.flatMap((test) => (known[test] ? [] : (faults[test] ?? [])))[0];
+    };
+    const kept = used.options.ca === offered.options.ca ? used : withCertificateOf(used, offered);
+    const worse = Date.parse(used.own.validTo) > Date.now() ? await faultBeyond(kept) : undefined;
+    if (worse !== undefined) return { value: kept, problem: `${worse}; the former certificate stays in use` };
+    const fault = await faultBeyond(accepted);
+    if (fault === undefined) accepted = offered;
+    return { value: offered, problem: fault === undefined ? null : `${fault}; the files are in use nevertheless` };
+  };
+}
+
+const readAuthorities = (path: string | null): string | undefined =>
+  path === null ? undefined : certificatesIn(readText(path), path).pem;
+
+const withCertificateOf = ({ own, chain, certificateDigest, options }: Content, other: Content): Content => ({
+  ...other,
+  own,
+  chain,
+  certificateDigest,
+  options: { ...options, ca: other.options.ca },
+  expiresAt: expiryOf(chain, other.authorities),
+});
+
+function expiryOf(chain: Chain, authorities: Chain | null): number {
+  // The authorities may sign only the certificates of others. When the last one has expired, none of these is trusted.
+  const lastAuthority = Math.max(...(authorities ?? chain).map(({ validTo }) => Date.parse(validTo)));
+  return Math.min(chainExpiresAt([...chain, ...(authorities ?? [])]), lastAuthority);
 }
 
 /** The options contain only what has been parsed here. */
@@ -183,15 +238,12 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
     secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
   };
   createSecureContext(options);
-  // The authorities may sign only the certificates of others. When the last one has expired, none of these is trusted.
-  const lastAuthority = Math.max(...(authorities ?? chain).map(({ validTo }) => Date.parse(validTo)));
-  const expiresAt = Math.min(chainExpiresAt([...chain, ...(authorities ?? [])]), lastAuthority);
   const warnings = [
     ...skipped.map((reason) => `${names.cert}: ${reason}`),
     ...(trusted?.skipped ?? []).map((reason) => `${names.ca}: ${reason}`),
   ];
   const digests = { trustDigest: trustDigestOf(authorities ?? []), certificateDigest: chainDigestOf(chain) };
-  return { own, options, authorities, ...digests, expiresAt, warnings };
+  return { own, chain, options, authorities, ...digests, expiresAt: expiryOf(chain, authorities), warnings };
 }
 
 function unexpired(content: Content, { cert }: TlsFiles): Content {

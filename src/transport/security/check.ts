@@ -2,8 +2,6 @@
 // It opens no port, and does not touch the data directory.
 
 import { X509Certificate } from "node:crypto";
-import { Duplex, PassThrough } from "node:stream";
-import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { pino } from "pino";
 import { accessWarnings, protectionOf } from "../../config/addresses.ts";
 import type { SettingsToCheck } from "../../config/parse.ts";
@@ -12,9 +10,9 @@ import { StartError } from "../../host/io-actor.ts";
 import { readToken } from "../../system/text-files.ts";
 import { keySourceOf, readAccessFile } from "./access.ts";
 import { clientSettingNames, openCertificates, peerSettingNames, type SettingNames } from "./certificates.ts";
+import { type Candidate, expectsNodes, faultsForNodes, hostsText, timeFault } from "./fitness.ts";
 import { defaultFetchTimes, fetchKeySet, type KeySource } from "./issuer-keys.ts";
 import { countUsable, type JwtKeys, noKeyWarning, parseKeys } from "./jwt.ts";
-import { type Chain, hostsOf, isValidFor } from "./trust.ts";
 
 export interface Report {
   /** What is on, and the warnings. */
@@ -46,18 +44,14 @@ export async function checkNode(
 
   const peerNames = peerSettingNames(settings);
   const peerSetting = peerNames.cert;
-  // A single node may have a certificate that only its clients trust.
-  const expectsNodes = settings.peers.length > 0 || settings.neverFounds || peerSetting !== "TLS_CERT";
   async function checkForNodes(files: TlsFiles): Promise<string> {
-    const { chain, options, summary: ofFiles } = readCertificate(files, peerNames, warnings);
-    const summary = ownHosts.length === 0 ? `${ofFiles}; host not compared` : ofFiles;
-    if (ownHosts.length === 0 && expectsNodes) warnings.push(`${peerSetting}: ${hostNotCompared}`);
-    const problem = hostProblem(chain, ownHosts) ?? (await trustProblem(options, files));
-    if (problem === null) return summary;
-    const text = `other nodes would reject the certificate in ${files.cert}: ${problem}`;
-    if (expectsNodes) throw new Error(text);
-    warnings.push(`${peerSetting}: ${text}`);
-    return summary;
+    const certificate = readCertificate(files, peerNames, warnings);
+    if (ownHosts.length === 0 && expectsNodes(settings)) warnings.push(`${peerSetting}: ${hostNotCompared}`);
+    const { host, trust } = await faultsForNodes(certificate, files, ownHosts);
+    const fault = host ?? trust;
+    if (fault && expectsNodes(settings)) throw new Error(fault);
+    if (fault) warnings.push(`${peerSetting}: ${fault}`);
+    return ownHosts.length === 0 ? `${certificate.summary}; host not compared` : certificate.summary;
   }
 
   async function checkRights(path: string): Promise<string> {
@@ -94,9 +88,7 @@ export async function checkNode(
   };
 }
 
-interface OwnCertificate {
-  readonly chain: Chain;
-  readonly options: SecureContextOptions;
+interface OwnCertificate extends Candidate {
   readonly summary: string;
 }
 
@@ -105,43 +97,11 @@ function readCertificate(files: TlsFiles, names: SettingNames, warnings: string[
   const certificates = openCertificates(files, names, silent);
   warnings.push(...certificates.warnings().filter((warning) => !warnings.includes(warning)));
   const options = certificates.options();
-  const own = new X509Certificate(options.cert as string);
-  const until = new Date(certificates.expiresAt()).toISOString();
-  if (Date.parse(own.validFrom) > Date.now())
-    throw new Error(`the certificate in ${files.cert} is not valid before ${own.validFrom}`);
-  if (certificates.expiresAt() <= Date.now())
-    throw new Error(`an authority in ${[files.cert, files.ca ?? []].flat().join(" or ")} has expired on ${until}`);
-  return { chain: [own], options, summary: `; for ${hostsText([own])}; valid until ${until}` };
-}
-
-const hostsText = (chain: Chain): string => hostsOf(chain).join(", ") || "no host";
-
-function hostProblem(chain: Chain, ownHosts: readonly string[]): string | null {
-  const missing = ownHosts.find((host) => !isValidFor(chain, host));
-  if (missing !== undefined) return `it must be valid for ${missing}, but it is for ${hostsText(chain)}`;
-  return hostsOf(chain).length === 0 ? "it names no host as a DNS name or an IP address" : null;
-}
-
-/** Lets the node shake hands with itself in memory, so that OpenSSL verifies the certificate in both of its roles. */
-function trustProblem(options: SecureContextOptions, { ca }: TlsFiles): Promise<string | null> {
-  const [there, back] = [new PassThrough(), new PassThrough()];
-  const lenient = { ...options, rejectUnauthorized: false };
-  const verdict = (socket: TLSSocket, role: string): string | null =>
-    socket.authorized
-      ? null
-      : `as a ${role}, it is not trusted by ${ca ?? "the authorities of Node.js"} (${socket.authorizationError})`;
-  const asClient = new Promise<string | null>((resolve) => {
-    createServer({ ...lenient, requestCert: true }, (socket) => resolve(verdict(socket, "client")))
-      .on("tlsClientError", ({ message }) => resolve(message))
-      .emit("connection", Duplex.from({ readable: there, writable: back }));
-  });
-  const asServer = new Promise<string | null>((resolve) => {
-    const socket = Duplex.from({ readable: back, writable: there });
-    const client: TLSSocket = connect({ ...lenient, socket, checkServerIdentity: () => undefined }, () =>
-      resolve(verdict(client, "server")),
-    ).on("error", ({ message }) => resolve(message));
-  });
-  return asServer.then((problem) => problem ?? asClient);
+  const candidate = { own: new X509Certificate(options.cert as string), options, expiresAt: certificates.expiresAt() };
+  const fault = timeFault(candidate, files);
+  if (fault !== null) throw new Error(fault);
+  const until = new Date(candidate.expiresAt).toISOString();
+  return { ...candidate, summary: `; for ${hostsText(candidate.own)}; valid until ${until}` };
 }
 
 const fetchKeys = (source: KeySource, timeoutMs: number): Promise<JwtKeys> =>

@@ -250,6 +250,7 @@ test("every variable has a flag for the same setting", () => {
     peerTls: { cert: "/peer-cert", key: "/peer-key", ca: "/peer-ca" },
     isPeerTlsOptional: true,
     backupAgeMaxHours: 26,
+    ownHosts: ["this.example"],
     accessFile: "/access",
     audit: "writes",
     joinTokenFile: "/token",

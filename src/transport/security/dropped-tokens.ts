@@ -1,0 +1,107 @@
+// Remembers the tokens that have left the access file, and reports those that come back, as with an old copy of the
+// file. It refuses nothing, because a rollback can be meant. A file in DATA_DIR keeps this across restarts.
+
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Logger } from "pino";
+import { flushDirectoryAsync } from "../../storage/flush.ts";
+import type { Access } from "./access.ts";
+import { isConfirmation } from "./access-file.ts";
+
+export const droppedMax = 10_000;
+
+/** Digests of the entries in the lists `tokens`. */
+interface Memory {
+  /** Those of the last access file. */
+  readonly present: readonly string[];
+  /** Oldest first. One that is also present has returned. */
+  readonly dropped: readonly string[];
+}
+
+export interface DroppedTokens {
+  /** The principals with a token that has returned and is not confirmed, separated by spaces. */
+  readonly inspect: () => { readonly returnedPrincipals: string };
+  /** Resolves when the file is up to date. */
+  readonly written: () => Promise<void>;
+}
+
+interface Options {
+  readonly dataDir: string;
+  readonly log: Pick<Logger, "warn">;
+  /** Resolves when the directory belongs to this node. Before that, a file in it would count as foreign. */
+  readonly opened: Promise<void>;
+}
+
+const digestOf = (hash: string): string => createHash("sha256").update(hash).digest("base64url").slice(0, 22);
+
+export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Options): DroppedTokens {
+  const path = join(dataDir, "dropped-tokens.json");
+  let memory = read(path, log);
+  let principals: readonly string[] = [];
+  let recorded = JSON.stringify(memory);
+  let written = Promise.resolve();
+
+  async function write(): Promise<void> {
+    const text = JSON.stringify(memory);
+    if (text === recorded) return;
+    try {
+      await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
+      await rename(`${path}.new`, path);
+      await flushDirectoryAsync(dataDir);
+      recorded = text;
+    } catch (error) {
+      log.warn({ reason: (error as Error).message }, "cannot record dropped tokens; a restart forgets the latest ones");
+    }
+  }
+
+  function update(): void {
+    const entries = [...access.tokens()].map(([hash, { name }]) => ({ hash, name, digest: digestOf(hash) }));
+    const [wasPresent, wasDropped] = [new Set(memory.present), new Set(memory.dropped)];
+    // A confirmation counts once, or an old file would confirm itself.
+    const confirmed = entries
+      .filter(({ hash, digest }) => isConfirmation(hash) && !wasPresent.has(digest) && !wasDropped.has(digest))
+      .map(({ name }) => name);
+    const returned = entries.filter(
+      ({ hash, name, digest }) => wasDropped.has(digest) && !isConfirmation(hash) && !confirmed.includes(name),
+    );
+    const present = new Set(entries.map(({ digest }) => digest));
+    const absent = [...new Set([...wasDropped, ...wasPresent])].filter((digest) => !present.has(digest));
+    memory = {
+      present: [...present],
+      dropped: [...absent.slice(-droppedMax), ...returned.map(({ digest }) => digest)],
+    };
+    const names = [...new Set(returned.map(({ name }) => name))].sort();
+    const isNews = returned.some(({ name, digest }) => !principals.includes(name) || !wasPresent.has(digest));
+    if (isNews) log.warn({ principals: names }, "tokens that were dropped from the access file are valid again");
+    principals = names;
+  }
+
+  function record(): void {
+    written = written.then(write);
+  }
+
+  update();
+  access.onChange(update);
+  void opened.then(
+    () => {
+      record();
+      access.onChange(record);
+    },
+    () => undefined,
+  );
+  return { inspect: () => ({ returnedPrincipals: principals.join(" ") }), written: () => written };
+}
+
+function read(path: string, log: Options["log"]): Memory {
+  try {
+    const { present, dropped } = JSON.parse(readFileSync(path, "utf8"));
+    if (!Array.isArray(present) || !Array.isArray(dropped)) throw new Error("it lacks the lists present and dropped");
+    return { present, dropped };
+  } catch (error) {
+    const { code, message: reason } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT") log.warn({ path, reason }, "cannot read which tokens were dropped; this node forgets them");
+    return { present: [], dropped: [] };
+  }
+}
