@@ -38,7 +38,7 @@ const concernsOneNode = (error: unknown): boolean =>
 const unavailable = (details: string): Error =>
   Object.assign(new Error(details), { code: status.UNAVAILABLE, details });
 
-const noResponse = "no response in time";
+export const noResponse = "no response in time";
 
 /** Calls `use` for the addresses of the endpoint until a node is available. `endpoint` is `host:port`, or a URL. */
 export async function withNode<Result>(
@@ -46,6 +46,7 @@ export async function withNode<Result>(
   endpoint: string,
   options: ClientOptions,
   use: (node: NodeClient) => Promise<Result>,
+  onlyAddress?: string,
 ): Promise<Result> {
   if (!/:\d+$/.test(endpoint)) throw usageError(`--endpoints: "${escaped(endpoint)}" is not host:port`);
   const security = securityOf([endpoint], securityOptions(shared));
@@ -54,7 +55,8 @@ export async function withNode<Result>(
   let isReached = false;
 
   async function through(proxy: HttpProxy | null, isPatient: boolean, onReached: () => void): Promise<Result> {
-    const addresses = await addressesOf((proxy ?? server).host, proxy && !isPatient ? proxyLookUpMsMax : lookupMsMax);
+    const lookUpMs = proxy && !isPatient ? proxyLookUpMsMax : lookupMsMax;
+    const addresses = onlyAddress ? [onlyAddress] : await addressesOf((proxy ?? server).host, lookUpMs);
     const failures: Error[] = [];
     for (const address of addresses) {
       const node = nodeClientFor({ endpoint, address }, proxy, security, options);
@@ -74,9 +76,7 @@ export async function withNode<Result>(
         node.client.close();
       }
     }
-    // A name often has addresses at which nothing listens.
-    const isTelling = (error: Error): boolean => !/^(connection refused|no route to host)$/.test(callProblem(error));
-    throw failures.findLast(isTelling) ?? (failures[0] as Error);
+    throw failures.findLast((error) => !isUnusedAddress(error)) ?? (failures[0] as Error);
   }
 
   if (ways.length === 1) return through(null, false, () => undefined);
@@ -103,6 +103,16 @@ export async function withNode<Result>(
   }
   const problem = `cannot connect ${causes.join("; nor ")}`;
   throw Object.assign(unavailable(problem), { problem });
+}
+
+/** A name often has addresses at which nothing listens. */
+export const isUnusedAddress = (error: unknown): boolean =>
+  /^(connection refused|no route to host)$/.test(callProblem(error));
+
+/** Empty if a proxy resolves the name, or if resolving fails. A call to the endpoint then reports the cause. */
+export async function addressesBehind(endpoint: string): Promise<readonly string[]> {
+  const server = hostAndPortOf(endpoint);
+  return waysTo(server).length > 1 ? [] : addressesOf(server.host, lookupMsMax).catch(() => []);
 }
 
 async function addressesOf(host: string, withinMs: number): Promise<readonly string[]> {
@@ -211,6 +221,8 @@ export async function askOneNode<Request, Response, Result>(
 interface NodeCall<Request> {
   readonly request: Request;
   readonly timeoutMs: number;
+  /** One of `addressesBehind`. Without it, the first address that is available is used. */
+  readonly address?: string | undefined;
 }
 
 /** Sends a request to one node. Repeats it while the principal is over its `per_second`, as the SDK does. */
@@ -219,7 +231,7 @@ export const callNode = <Request, Response>(
   endpoint: string,
   method: MethodDefinition<Request, Response>,
   call: NodeCall<Request>,
-): Promise<Response> => withNode(shared, endpoint, {}, (node) => callPatiently(node, method, call));
+): Promise<Response> => withNode(shared, endpoint, {}, (node) => callPatiently(node, method, call), call.address);
 
 async function callPatiently<Request, Response>(
   node: NodeClient,

@@ -86,10 +86,12 @@ export function mergeInspections(parts: readonly NodeInspection[]): NodeInspecti
   return node;
 }
 
-function merge(key: string, total: Inspection[string] | undefined, value: Inspection[string]): Inspection[string] {
+export const isNumbers = (value: Inspection[string]): value is readonly number[] =>
+  typeof value === "object" && typeof value[0] === "number";
+
+function merge(key: string, total: Inspection[string], value: Inspection[string]): Inspection[string] {
   if (typeof total === "number" && typeof value === "number")
     return key.endsWith("At") ? Math.max(total, value) : total + value;
-  if (typeof total === "object" && typeof value === "object")
-    return total.map((one, index) => one + (value[index] ?? 0));
+  if (isNumbers(total) && isNumbers(value)) return total.map((one, index) => one + (value[index] ?? 0));
   return value;
 }

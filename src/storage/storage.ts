@@ -5,6 +5,7 @@
 
 import { emptyHistogram, record } from "../actors/collections/histogram.ts";
 import type { Inspection } from "../actors/core/actor.ts";
+import type { StorageFacts } from "../actors/core/facts.ts";
 import { invariant } from "../actors/core/invariant.ts";
 import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../actors/core/messages.ts";
 import { type Instant, type LogIndex, logIndex, wallTime } from "../actors/core/scalars.ts";
@@ -110,7 +111,7 @@ export function runStorage(
 
   return {
     receive,
-    inspect: () => ({
+    inspect: (): StorageFacts & Inspection => ({
       ...log.inspect(),
       snapshotIndex: snapshots.installed()?.index ?? 0,
       historyBytes: diskSpace.historyBytes(),

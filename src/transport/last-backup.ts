@@ -25,3 +25,17 @@ export const writeLastBackup = (dataDir: string, time: number, log: Pick<Logger,
   writeFile(join(dataDir, fileName), `${time}\n`).catch(({ message: reason }: Error) =>
     log.warn({ reason }, "cannot record the time of the last backup; this node forgets it when it stops"),
   );
+
+/** Keeps the newest time that other members report, so that a backup still counts when its node is gone. */
+export function newBackupMemory(dataDir: string, log: Pick<Logger, "warn">) {
+  let lastBackupAt = readLastBackup(dataDir);
+  return {
+    time: (): number => lastBackupAt,
+    add: (time: number): void => {
+      const newest = newestBackup([lastBackupAt, time], Date.now());
+      if (newest === lastBackupAt || newest === 0) return;
+      lastBackupAt = newest;
+      void writeLastBackup(dataDir, newest, log);
+    },
+  };
+}

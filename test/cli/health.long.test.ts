@@ -33,6 +33,8 @@ test("one node knows the warnings of all members, and a backup still counts afte
         LOCKMGR_TOKEN: "token-of-operator",
       });
     const healthy = "healthy: the cluster has a leader\n";
+    const note =
+      "the loss of one more node could stop the cluster; start the members that are missing, or add nodes or regions";
 
     await untilListed("may-create-cluster node-1,node-2; backup-missing node-1,node-2");
     await get(`${second.http}/v1/backup`);
@@ -49,13 +51,16 @@ test("one node knows the warnings of all members, and a backup still counts afte
     match(await get(`${first.http}/metrics`), /_access_differs\{member="node-1"\} 0\n.*"node-2"\} 1\n/);
     const [plain, strict] = await Promise.all([health(), health("--strict", "--json")]);
     deepEqual([plain.code, plain.stdout], [0, healthy]);
-    match(plain.stderr, /^lockmgr: warning: node-2: the access file differs from that of node-1.*; copy .*\n$/);
+    match(
+      plain.stderr,
+      /^lockmgr: warning: node-2: the access file differs from that of node-1.*; copy .*\n.*note: .*\n$/,
+    );
     equal(strict.code, 70);
-    deepEqual(JSON.parse(strict.stdout), { healthy: true, warnings: await listed() });
+    deepEqual(JSON.parse(strict.stdout), { healthy: false, warnings: await listed(), notes: [note] });
 
     writeFileSync(forgotten, accessFileOf({ operator }));
     await untilListed("");
-    deepEqual(await health("--strict"), { code: 0, stdout: healthy, stderr: "" });
+    deepEqual(await health("--strict"), { code: 0, stdout: healthy, stderr: `lockmgr: note: ${note}\n` });
   });
 });
 
@@ -74,7 +79,7 @@ test("endpoints of two clusters with the same names cause a warning, and those o
   );
 });
 
-test("an endpoint that rejects the token causes a warning, and one that is down does not", async () => {
+test("an endpoint that rejects the token causes a warning, and one that is down does so only with --strict", async () => {
   const nodeOf = (principal: string) => {
     const file = join(temporaryDirectory(), "access.json");
     writeFileSync(file, accessFileOf({ [principal]: { manage: [""] } }));
@@ -83,13 +88,16 @@ test("an endpoint that rejects the token causes a warning, and one that is down 
   await withCluster(nodeOf("operator"), (own) =>
     withCluster(nodeOf("predecessor"), async (old) => {
       const foreign = at(old.sites, 0).grpc;
-      const args = ["health", "--strict", "--timeout=1h", `--endpoints=${foreign},${at(own.sites, 0).grpc}`];
-      const health = () => command(args, { LOCKMGR_TOKEN: "token-of-operator" });
-      const { code, stderr } = await health();
+      const args = ["health", "--timeout=1h", `--endpoints=${foreign},${at(own.sites, 0).grpc}`];
+      const health = (...more: string[]) => command([...args, ...more], { LOCKMGR_TOKEN: "token-of-operator" });
+      const { code, stderr } = await health("--strict");
       const [rejected = "", ...others] = stderr.split("\n");
       deepEqual([code, rejected.startsWith(`lockmgr: warning: the endpoint ${foreign} rejects`)], [70, true]);
       await old.kill(0);
       deepEqual((await health()).stderr.split("\n"), others);
+      const down = await health("--strict");
+      deepEqual([down.code, down.stdout], [70, "unhealthy: 2 warnings\n"]);
+      ok(down.stderr.includes(`${foreign} does not serve (connection refused)`), down.stderr);
     }),
   );
 });

@@ -71,10 +71,10 @@ export const setTimerWithin = <Timer extends string>(
 export const cancelTimer = <Timer extends string>(timer: Timer): CancelTimer<Timer> => ({ type: "cancelTimer", timer });
 
 /**
- * The state of an actor in numbers, text and histograms. src/transport/api/monitoring/table.ts says which of them are
- * published as metrics.
+ * The state of an actor in numbers, text, histograms and lists. src/transport/api/monitoring/table.ts says which of them
+ * are published as metrics, and facts.ts which decide its health.
  */
-export type Inspection = Readonly<Record<string, number | string | readonly number[]>>;
+export type Inspection = Readonly<Record<string, number | string | readonly unknown[] | undefined>>;
 
 /**
  * An actor. `receive` may change `state` in place. Messages are immutable: it may keep parts of a message but never

@@ -4,6 +4,7 @@
 
 import { dropOldest, fifoSize, oldest, pushLast } from "../collections/fifo.ts";
 import { type Behaviour, type Effect, type Inbox, type Inspection, send, setTimer } from "../core/actor.ts";
+import type { LockFacts } from "../core/facts.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Audience, Command, Entry, LeaseChange, LockToLease, Query, RequestResult } from "../core/messages.ts";
 import { type Instant, millis } from "../core/scalars.ts";
@@ -356,13 +357,18 @@ function leaderTimeOf({ leaderTime }: Table): Effects {
   return effects;
 }
 
-const inspectUsage = (state: LockState): Inspection =>
-  Object.fromEntries(
-    usageViews(state).map(({ principal, leases, locks, waiting, bytes, bytesMax, historyBytes }) => [
-      `usage ${principal}`,
-      [leases, locks, waiting, bytes, bytesMax, historyBytes],
-    ]),
-  );
+function inspectUsage(state: LockState): LockFacts & Inspection {
+  const views = usageViews(state);
+  return {
+    principalsWithoutRoom: views.flatMap(({ principal, isFull }) => (isFull ? principal : [])),
+    ...Object.fromEntries(
+      views.map(({ principal, leases, locks, waiting, bytes, bytesMax, historyBytes }) => [
+        `usage ${principal}`,
+        [leases, locks, waiting, bytes, bytesMax, historyBytes],
+      ]),
+    ),
+  };
+}
 
 /** The replicated lock table of this node. */
 export const lock: Behaviour<"lock", LockState> = {

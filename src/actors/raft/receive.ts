@@ -3,6 +3,7 @@
 // its behalf.
 
 import { type Behaviour, type Inbox, type Inspection, send } from "../core/actor.ts";
+import type { RaftFacts } from "../core/facts.ts";
 import type { PeersToRaft, RaftMessage, RaftToGateway, StorageToRaft } from "../core/messages.ts";
 import { between, type Instant, logIndex, type NodeId, type WallTime } from "../core/scalars.ts";
 import { isAtLimit } from "../rules/limits.ts";
@@ -357,12 +358,12 @@ function reportStatus(state: RaftState, effects: RaftEffect[], now: Instant): vo
   if (hasLeader !== ((last?.leader ?? null) !== null)) effects.push(send("peers", { type: "led", hasLeader }));
 }
 
-function inspect(state: RaftState): Inspection {
+function inspect(state: RaftState): RaftFacts & Inspection {
   const { role } = state;
   const followers = role.type === "leader" ? [...role.followers.values()] : [];
   const members = state.membership?.members.map(({ node }) => node) ?? [];
-  const withSetting = (neverFounds: boolean): string =>
-    members.filter((member) => state.introductions.get(member)?.neverFounds === neverFounds).join(" ");
+  const withSetting = (neverFounds: boolean): string[] =>
+    members.filter((member) => state.introductions.get(member)?.neverFounds === neverFounds);
   return {
     role: role.type,
     leader: state.leader ?? "",
@@ -377,12 +378,12 @@ function inspect(state: RaftState): Inspection {
     logBytesMax: state.config.node.logBytesMax,
     behindMax: Math.max(0, ...followers.map((follower) => lastIndex(state.log) - follower.matchIndex)),
     voters: [...state.electorate.values()].flat().length,
-    members: members.join(" "),
+    members,
     membersThatMayFound: withSetting(false),
     membersThatNeverFound: withSetting(true),
-    membersWithNewDirectory: [...state.withNewDirectory].join(" "),
+    membersWithNewDirectory: [...state.withNewDirectory],
     membersReplaced: state.membersReplaced,
-    ...(state.limits.size > 0 && { limits: [...state.limits.keys()].join(" ") }),
+    limits: [...state.limits.keys()],
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };
 }

@@ -3,10 +3,11 @@
 // the connections on request.
 
 import { type Behaviour, type Inbox, type Inspection, send, setTimer } from "../core/actor.ts";
+import type { RegionFacts } from "../core/facts.ts";
 import type { RegionMessage, RegionView } from "../core/messages.ts";
 import { between, type Instant, type Millis, millis, type NodeId } from "../core/scalars.ts";
 import { isMajority, isQuorum } from "../rules/electorate.ts";
-import { criticalVoters } from "./critical.ts";
+import { criticalVoters, toleratedFailures } from "./critical.ts";
 import { type RegionEffect, type RegionState, start } from "./state.ts";
 
 type Message<Type extends Inbox<"region">["type"]> = Extract<Inbox<"region">, { type: Type }>;
@@ -168,15 +169,15 @@ function viewsOf({ regionId, electorate, contacts, healthySince }: RegionState, 
 
 const shortest = (spans: readonly Millis[]): Millis | null => (spans.length === 0 ? null : millis(Math.min(...spans)));
 
-function inspect(state: RegionState): Inspection {
+function inspect(state: RegionState): RegionFacts & Inspection {
   const { electorate, contacts, hasQuorum, healthySince } = state;
-  const critical = criticalVoters(electorate, reachableIn(state));
   return {
     regions: electorate.size,
     regionsHealthy: healthySince.size,
     membersUp: [...contacts.values()].filter(({ isUp }) => isUp).length,
     hasQuorum: hasQuorum ? 1 : 0,
-    ...(critical !== null && { criticalVoters: critical.join(" ") }),
+    criticalVoters: criticalVoters(electorate, reachableIn(state)) ?? undefined,
+    toleratedFailures: toleratedFailures(electorate, reachableIn(state)) ?? undefined,
   };
 }
 

@@ -1,10 +1,12 @@
 // `lockmgr health`: whether the cluster has a leader, and the warnings. A node decides those about its members, and this
 // command those about other clusters. They go to standard error, and change the exit code only with --strict.
+// With --strict or --expect, each endpoint must also show that it serves.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import {
   ClusterServiceService,
+  type GetClusterResponse,
   type HealthWarning,
   type Stranger,
 } from "../../transport/generated/lockmgr/v1/cluster.ts";
@@ -13,12 +15,16 @@ import { type Call, durationOf, setAction } from "../command.ts";
 import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf } from "../exit.ts";
 import { accessError, callNode, callProblem } from "../node-client.ts";
+import { endpointEvidence, type Findings } from "./endpoint-evidence.ts";
+import { expectFolder } from "./expected-files.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
 /** How long a silent endpoint may delay the result without --strict. */
 const stragglerMs = 1_000;
 const warningsMsDefault = 10_000;
+/** A node waits a second for a leader before it responds. */
+const evidenceAfterFailureMs = 3_000;
 
 export function addHealthCommand(program: Command): void {
   const command = program
@@ -27,21 +33,46 @@ export function addHealthCommand(program: Command): void {
       "check that the cluster has a leader, and show warnings: exit code 0 if an endpoint reaches it, else 70",
     )
     .option("--timeout <duration>", "how long to try (default: 10s, or until all endpoints refuse the connection)")
-    .option("--strict", "also exit with 70 if there is a warning");
+    .option("--strict", "also exit with 70 if there is a warning, or an endpoint cannot show that it serves")
+    .option("--expect <folder>", "also exit with 70 unless all endpoints serve, with the files of this folder of init");
   setAction(command, health);
 }
 
 async function health(call: Call): Promise<number> {
-  const { shared, options, output } = call;
+  const { shared, options } = call;
   const timeoutMs = options.timeout === undefined ? undefined : durationOf(call, "timeout", "--timeout");
-  await checkLeader(shared, timeoutMs);
-  const warnings = await warningsOf(shared, options.strict === true, timeoutMs);
-  output.either({ healthy: true, warnings }, () => {
-    output.line("healthy: the cluster has a leader");
+  const isStrict = options.strict === true;
+  const needsEvidence = isStrict || options.expect !== undefined;
+  // This comes first, because the nodes may accept the caller only with the new files.
+  const differences = options.expect === undefined ? [] : await expectFolder(call, String(options.expect), timeoutMs);
+  try {
+    await checkLeader(shared, timeoutMs);
+  } catch (error) {
+    if (!needsEvidence || failureOf(error).exitCode === exitCodes.usage) throw error;
+    const { warnings, notes } = await endpointEvidence(shared, evidenceAfterFailureMs);
+    print(call, "no endpoint serves", { warnings: [...warnings, ...differences], notes });
+    throw error;
+  }
+  const [evidence, cluster] = await Promise.all([
+    needsEvidence ? endpointEvidence(shared, timeoutMs ?? warningsMsDefault) : { warnings: [], notes: [] },
+    clusterFindings(shared, needsEvidence, timeoutMs),
+  ]);
+  const demanded = [...evidence.warnings, ...differences];
+  const isRepeated = ({ message }: HealthWarning): boolean => differences.some((each) => each.message === message);
+  const warnings = [...demanded, ...cluster.warnings.filter((each) => !isRepeated(each))];
+  const isHealthy = (isStrict ? warnings : demanded).length === 0;
+  const problem = isHealthy ? null : `${warnings.length} ${warnings.length === 1 ? "warning" : "warnings"}`;
+  print(call, problem, { warnings, notes: [...evidence.notes, ...cluster.notes] });
+  return isHealthy ? exitCodes.done : exitCodes.server;
+}
+
+function print({ output }: Call, problem: string | null, { warnings, notes }: Findings): void {
+  output.either({ healthy: problem === null, warnings, ...(notes.length > 0 && { notes }) }, () => {
+    output.line(problem === null ? "healthy: the cluster has a leader" : `unhealthy: ${problem}`);
     for (const { nodeIds, message, remedy } of warnings)
       output.note(`warning: ${nodeIds.length > 0 ? `${nodeIds.join(", ")}: ` : ""}${message}; ${remedy}`);
+    for (const note of notes) output.note(`note: ${note}`);
   });
-  return options.strict === true && warnings.length > 0 ? exitCodes.server : exitCodes.done;
 }
 
 /** A session begins only when a quorum has confirmed the leader. A node's own status may name one that is gone. */
@@ -71,11 +102,11 @@ async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
 }
 
 /** Takes the first list of a node that has a leader. A node that is cut off would call all others unknown. */
-async function warningsOf(
+async function clusterFindings(
   shared: GlobalOptions,
-  isStrict: boolean,
+  hasEvidence: boolean,
   timeoutMs = warningsMsDefault,
-): Promise<HealthWarning[]> {
+): Promise<Findings> {
   const endpointsByCluster = new Map<string, string[]>();
   const rejecting: string[] = [];
   const strangers = new Map<string, Stranger>();
@@ -90,21 +121,32 @@ async function warningsOf(
     if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
     for (const stranger of response.strangers) strangers.set(`${stranger.clusterUid} ${stranger.nodeId}`, stranger);
     if (response.leader === "") return fail("no leader");
-    return response.health?.warnings ?? fail("this version reports none");
+    return response.health
+      ? { warnings: response.health.warnings, notes: toleranceNotes(response) }
+      : fail("this version reports none");
   });
-  const warnings = await Promise.any(lists).catch(({ errors }: AggregateError) => {
+  const { warnings, notes } = await Promise.any(lists).catch(({ errors }: AggregateError) => {
     const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
-    return [{ kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" }];
+    return {
+      warnings: [{ kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" }],
+      notes: [],
+    };
   });
   const all = Promise.allSettled(lists);
-  await (isStrict ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
-  return [
+  await (hasEvidence ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
+  const ofEndpoints = [
     ...splitWarnings([...endpointsByCluster.values()]),
     ...[...strangers.values()].map(strangerWarning),
-    ...rejecting.sort().map(rejectionWarning),
-    ...warnings,
+    // The evidence names these endpoints already.
+    ...(hasEvidence ? [] : rejecting.sort().map(rejectionWarning)),
   ];
+  return { warnings: [...ofEndpoints, ...warnings], notes };
 }
+
+const toleranceNotes = ({ members, health }: GetClusterResponse): string[] =>
+  members.length > 1 && health?.toleratedFailures === 0
+    ? ["the loss of one more node could stop the cluster; start the members that are missing, or add nodes or regions"]
+    : [];
 
 const strangerWarning = ({ nodeId, address }: Stranger): HealthWarning => ({
   kind: "other-cluster",

@@ -924,7 +924,7 @@ export interface components {
     };
     /** @description A problem of some members. */
     readonly HealthWarning: {
-      /** @description For programs: "unknown", "access-differs", "ca-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds. */
+      /** @description For programs: "unknown", "access-differs", "ca-differs", "reload-failed", "certificate-expiring", "mixed-versions", "backup-missing", "backup-old", "disk-low", "lock-table-full", "share-used-up", "token-returned" or "may-create-cluster". Later versions may add kinds. */
       readonly kind: string;
       /** @description The ids of these members, as in Member. */
       readonly node_ids: readonly string[];
@@ -1392,7 +1392,7 @@ export interface components {
     readonly Mode: "unspecified" | "exclusive" | "shared" | "semaphore";
     /** @description Digests of the files that a node uses, which may differ from those on its disk. They depend on the meaning of a file, and not on its white space. A digest is empty if the node has no such file. */
     readonly NodeFiles: {
-      /** @description Of ACCESS_FILE. Empty for a caller that may not manage the cluster, because it could confirm a guessed token. */
+      /** @description Of ACCESS_FILE. Empty for a caller that may not manage all locks, because it could confirm a guessed token. */
       readonly access_digest: string;
       /** @description Of TLS_CA. */
       readonly ca_digest: string;

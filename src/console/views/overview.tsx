@@ -19,6 +19,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
   const queues = contention.value?.queues;
   const slowest = queues?.queues.find(({ election }) => !election);
   const node = cluster.value?.node;
+  const tolerated = cluster.value?.health?.tolerated_failures;
   return (
     <>
       <Heading title="Overview">
@@ -35,6 +36,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
       <dl class="tiles">
         <Tile title="Leader" value={cluster.value && (cluster.value.leader || "none")}>
           {node && `term ${node.term}`}
+          {tolerated !== undefined && ` · tolerates ${counted(tolerated, "failure")}`}
         </Tile>
         <Tile title="Held locks" value={stats && count(stats.locks)}>
           <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>

@@ -2,6 +2,7 @@
 // for it, and it never stops the node. It drops batches that cannot be written, and the file shows them as a gap.
 
 import { dirname, join } from "node:path";
+import type { HistoryFacts } from "../../actors/core/facts.ts";
 import type { HistoryBatch, HistorySpan } from "../../actors/formats/history.ts";
 import type { Result } from "../../actors/formats/operations.ts";
 import { bytesOf } from "../../actors/rules/limits.ts";
@@ -81,7 +82,7 @@ export class HistoryActor implements IoActor<"history"> {
 
   readonly inspect = () => {
     const spans = this.#presence?.spans() ?? [];
-    return { ...this.#counts, ...(spans.length > 0 && { spans: JSON.stringify(spans) }) };
+    return { ...this.#counts, ...(spans.length > 0 && ({ spans } satisfies HistoryFacts)) };
   };
 
   readonly receive = (message: IoMessage<"history">): void => {

@@ -6,7 +6,9 @@ import { status } from "@grpc/grpc-js";
 import { emptyHistogram, record } from "../../actors/collections/histogram.ts";
 import type { Inspection } from "../../actors/core/actor.ts";
 import type { Millis } from "../../actors/core/scalars.ts";
+import { isNumbers } from "../../host/control.ts";
 import { LockStatus } from "../generated/com/geastalt/lock/grpc/lock.ts";
+import type { ClientsFacts } from "../node-facts.ts";
 import type { Caller } from "../security/access.ts";
 import type { Reason } from "./status-codes.ts";
 
@@ -111,7 +113,7 @@ export function newMetrics(onBackup?: (time: number) => void): Metrics {
     },
     inspect: () =>
       Object.fromEntries([
-        ["lastBackupAt", lastBackupAt],
+        ["lastBackupAt" satisfies keyof ClientsFacts, lastBackupAt],
         ...[...principals].map(([name, calls]) => [callsKey(name), calls]),
         ...[...rows]
           .filter(([, { durations }]) => durations.some((value) => value > 0))
@@ -127,8 +129,8 @@ function increment(counts: number[], slot: number): void {
   counts[slot] = (counts[slot] ?? 0) + 1;
 }
 
-const listOr = (value: Inspection[string] | undefined, own: readonly number[]): readonly number[] =>
-  typeof value === "object" ? value : own;
+const listOr = (value: Inspection[string], own: readonly number[]): readonly number[] =>
+  isNumbers(value) ? value : own;
 
 function endsOf(counts: readonly number[]): CallEnds[] {
   const ends: CallEnds[] = [];

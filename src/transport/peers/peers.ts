@@ -9,6 +9,7 @@ import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import { staysAlone } from "../../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
+import type { PeersFacts } from "../node-facts.ts";
 import { type Certificates, openCertificates, peerSettingNames } from "../security/certificates.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
@@ -103,6 +104,7 @@ function deliver(
     else if (item.type === "region") post("region", { type: "received", from, message: item.message });
     else if (item.type === "stranger") onStranger(item.stranger, from);
     else if (item.type === "report") reports.receive(from, item.report);
+    else if (item.type === "detailedReport") reports.receive(from, { ...item.report, details: item.details });
   }
   if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
   if (results.length > 0) post("gateway", { type: "replied", from, results });
@@ -334,19 +336,17 @@ export async function startPeers(
   return {
     receive,
     ports: { region: server.port },
-    inspect: () => ({
+    inspect: (): Pick<PeersFacts, "addresses" | "hasCreatedFile"> & Inspection => ({
       ...inspect(server, connections, certificates),
       ...strangers.inspect(),
       ...reports.inspect(),
-      ...(createdFile.hasAppeared() && { hasCreatedFile: 1 }),
+      hasCreatedFile: createdFile.hasAppeared() ? 1 : 0,
       addresses: [
         ...connections.addresses(),
         ...(calledAt === undefined
           ? []
           : [[settings.config.node.nodeId, { host: calledAt, port: server.port }] as const]),
-      ]
-        .map(([node, address]) => `${node}=${addressText(address)}`)
-        .join(" "),
+      ].map(([node, address]) => [node, addressText(address)] as const),
       ...(certificates !== null && { cleartextAllowed: Number(isTlsOptional) }),
     }),
     stop: async () => {

@@ -245,7 +245,7 @@ export const decodeAnswer = (bytes: Uint8Array): Answer => decode(answerCodec, b
 
 /** What a member tells the others about itself; see reports.ts. */
 export interface HealthReport {
-  /** Of the access file in use; empty without one. Clients never get it, because it could confirm a guessed token. */
+  /** Of the access file in use; empty without one. Only managers get it, because it could confirm a guessed token. */
   readonly accessDigest: string;
   /** Of the CAs that it trusts for clients and for nodes; empty without TLS. */
   readonly trustDigest: string;
@@ -278,6 +278,24 @@ const healthReport = record<HealthReport>({
   historySpans: list(codecFor(historySpan)),
 });
 
+/** The nodes of this level read `detailedReport`. Earlier ones reject any further field in a `HealthReport`. */
+export const detailsLevel = 7;
+
+export interface ReportDetails {
+  /** The limits at which it rejects new locks while it leads. A follower reports them too, because it may lead next. */
+  readonly limits: readonly string[];
+  /** See `LockFacts`. */
+  readonly principalsWithoutRoom: readonly string[];
+  /** Those with a dropped token that is back in its access file. */
+  readonly returnedPrincipals: readonly string[];
+}
+
+const reportDetails = record<ReportDetails>({
+  limits: list(text),
+  principalsWithoutRoom: list(text),
+  returnedPrincipals: list(text),
+});
+
 /** All messages after the handshake contain any number of these, one after the other. */
 export type PeerItem =
   | { readonly type: "raft"; readonly message: RaftMessage }
@@ -290,7 +308,8 @@ export type PeerItem =
   | { readonly type: "secondCluster"; readonly uid: string; readonly caller: NodeId }
   /** The sender has met a node of another cluster. */
   | { readonly type: "stranger"; readonly stranger: Stranger }
-  | { readonly type: "report"; readonly report: HealthReport };
+  | { readonly type: "report"; readonly report: HealthReport }
+  | { readonly type: "detailedReport"; readonly report: HealthReport; readonly details: ReportDetails };
 
 export const peerItem = checked(
   union<PeerItem>("message", {
@@ -303,6 +322,7 @@ export const peerItem = checked(
     secondCluster: [6, { uid: text, caller: text }],
     stranger: [7, { stranger: record<Stranger>({ node: text, address: text, uid: text }) }],
     report: [8, { report: healthReport }],
+    detailedReport: [9, { report: healthReport, details: reportDetails }],
   }),
   (item) => (item.type === "raft" && item.message.type === "appendRequest" ? entriesProblem(item.message) : null),
 );

@@ -1,143 +1,119 @@
 // Members regularly tell each other what only they know about their health, so that each node can list the warnings of
-// the whole cluster, and note in its history when the leader rejects all locks. Reports are not in the log, and no
-// request depends on them.
+// the whole cluster. Reports are not in the log, and no request depends on them.
 
-import type { Inspection } from "../../actors/core/actor.ts";
 import type { Instant, NodeId } from "../../actors/core/scalars.ts";
-import type { Limit } from "../../actors/formats/operations.ts";
 import type { Settings } from "../../config/settings.ts";
-import type { NodeInspection } from "../../host/control.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
-import { newestBackup, readLastBackup, writeLastBackup } from "../last-backup.ts";
+import { newBackupMemory, newestBackup } from "../last-backup.ts";
+import { factsOf, type MemberReport, type NodeFacts, type PeersFacts, type Reporter } from "../node-facts.ts";
 import type { Link } from "./connection.ts";
-import type { HealthReport, Hello } from "./protocol.ts";
+import { leaderLimitOf, limitReportMs, watchLeaderLimit } from "./leader-limit.ts";
+import { detailsLevel, type Hello } from "./protocol.ts";
 
 const reportMs = 5_000;
-/** A leader at a limit reports at every tick, so that the history ends the outage soon, even if that leader hangs. */
-const tickMs = 1_000;
-const limitValidMs = 3 * tickMs;
-/** A full log is not among them, because it has a reserve for quiet principals. */
-const totalLimits: readonly Limit[] = ["disk-full", "lock-table-full"];
 /** A member can keep its connection although one of its threads hangs. */
 const validMs = 4 * reportMs;
 
-/** A connected node. */
-export interface Reporter {
-  readonly node: string;
-  readonly version: string;
-  /** `older`: its version sends no reports. `silent`: it has sent none lately. */
-  readonly report: HealthReport | "older" | "silent";
-}
-
 /** The seconds until the first certificate of this node expires; null without TLS. */
-export function certificateSecondsOf({ clients, peers }: NodeInspection): number | null {
-  const seconds = [clients?.tlsExpiresSeconds, peers?.tlsExpiresSeconds].map(Number).filter(Number.isFinite);
+export function certificateSecondsOf({ clients, peers }: NodeFacts): number | null {
+  const seconds = [clients?.tlsExpiresSeconds, peers?.tlsExpiresSeconds].filter((each) => each !== undefined);
   return seconds.length === 0 ? null : Math.min(...seconds);
 }
 
 /** Null while some actors of this node do not run. */
-export function ownReport(node: NodeInspection, { backupAgeMaxHours }: Settings): HealthReport | null {
-  const { clients, peers, storage, raft, history } = node;
-  if (clients?.lastBackupAt === undefined || peers === undefined || storage?.spaceLow === undefined) return null;
-  const limits = raft?.role === "leader" ? String(raft.limits ?? "").split(" ") : [];
+export function ownReport(node: NodeFacts, { backupAgeMaxHours }: Settings): Required<MemberReport> | null {
+  const { clients, peers, storage, raft, lock, history } = node;
+  if (clients?.lastBackupAt === undefined || peers?.lastBackupAt === undefined) return null;
+  if (storage?.spaceLow === undefined || raft?.limits === undefined || !lock?.principalsWithoutRoom) return null;
   return {
-    accessDigest: String(clients.accessDigest ?? ""),
+    accessDigest: clients.accessDigest ?? "",
     trustDigest: [clients.tlsTrustDigest, peers.tlsTrustDigest].join(" ").trim(),
     hasAccessFailed: Boolean(clients.accessReloadFailed),
     haveKeysFailed: Boolean(clients.keysReloadFailed),
     hasCertificateFailed: Boolean(clients.tlsReloadFailed || peers.tlsReloadFailed),
     certificateSeconds: certificateSecondsOf(node),
     isDiskLow: storage.spaceLow === 1,
-    lastBackupAt: newestBackup([Number(clients.lastBackupAt), Number(peers.lastBackupAt)], Date.now()),
+    lastBackupAt: newestBackup([clients.lastBackupAt, peers.lastBackupAt], Date.now()),
     backupAgeMaxHours,
-    leaderLimit: totalLimits.find((limit) => limits.includes(limit)) ?? "",
-    historySpans: JSON.parse(String(history?.spans ?? "[]")),
+    leaderLimit: leaderLimitOf(node),
+    historySpans: history?.spans ?? [],
+    details: {
+      limits: raft.limits,
+      principalsWithoutRoom: lock.principalsWithoutRoom,
+      returnedPrincipals: clients.returnedPrincipals ? clients.returnedPrincipals.split(" ") : [],
+    },
   };
-}
-
-interface Dated {
-  readonly report: HealthReport;
-  readonly at: Instant;
 }
 
 export interface Reports {
   /** Sends a report to all connected nodes now. */
   readonly send: () => Promise<void>;
-  readonly receive: (from: NodeId, report: HealthReport) => void;
+  readonly receive: (from: NodeId, report: MemberReport) => void;
   /** The node may come back with other files. */
   readonly forget: (node: NodeId) => void;
-  readonly inspect: () => Inspection;
+  readonly inspect: () => Pick<PeersFacts, "lastBackupAt" | "reporters">;
   readonly stop: () => void;
 }
 
 /** `handshakes` has the last one of each node, and `wayTo` returns a stream while that node is connected. */
 export function startReports(
   { settings, log, now, post, nodeStarted, inspectNode }: ActorContext<"peers">,
-  handshakes: ReadonlyMap<NodeId, Pick<Hello, "software" | "knowsReports">>,
+  handshakes: ReadonlyMap<NodeId, Pick<Hello, "software" | "level" | "knowsReports">>,
   wayTo: (node: NodeId) => Pick<Link, "send"> | undefined,
 ): Reports {
-  const received = new Map<NodeId, Dated>();
-  let own: Dated | undefined;
-  let leaderLimit = "";
-  let lastBackupAt = readLastBackup(settings.dataDir);
+  const self = settings.config.node.nodeId;
+  /** Also of this node. */
+  const latest = new Map<NodeId, { readonly report: MemberReport; readonly at: Instant }>();
+  const backup = newBackupMemory(settings.dataDir, log);
+  const checkLimit = watchLeaderLimit((reason) => post("history", { type: "leaderLimit", reason }));
   let isInspecting = false;
-  const connected = () => [...handshakes].filter(([node]) => wayTo(node) !== undefined);
+
+  function keep(node: NodeId, report: MemberReport): void {
+    latest.set(node, { report, at: now() });
+    checkLimit(latest.values(), now());
+  }
 
   async function send(): Promise<void> {
     if (isInspecting) return;
     isInspecting = true;
     const node = await nodeStarted()
       .then(inspectNode)
-      .catch((): NodeInspection => ({}));
+      .then(factsOf, (): NodeFacts => ({}));
     isInspecting = false;
-    const report = ownReport(node, settings);
-    if (report === null) return;
-    own = { report, at: now() };
-    noteLimit();
-    for (const [to, { knowsReports }] of handshakes) if (knowsReports) wayTo(to)?.send({ type: "report", report });
-  }
-
-  function noteLimit(): void {
-    const full = [own, ...received.values()].find(
-      (each) => each?.report.leaderLimit && now() - each.at <= limitValidMs,
-    );
-    const reason = full?.report.leaderLimit ?? "";
-    if (reason !== leaderLimit) post("history", { type: "leaderLimit", reason });
-    leaderLimit = reason;
+    const own = ownReport(node, settings);
+    if (own === null) return;
+    keep(self, own);
+    const { details, ...report } = own;
+    for (const [to, { knowsReports, level }] of handshakes) {
+      if (!knowsReports) continue;
+      wayTo(to)?.send(level >= detailsLevel ? { type: "detailedReport", report, details } : { type: "report", report });
+    }
   }
 
   function reportOf(node: NodeId): Reporter["report"] {
     if (!handshakes.get(node)?.knowsReports) return "older";
-    const last = received.get(node);
+    const last = latest.get(node);
     return last === undefined || now() - last.at > validMs ? "silent" : last.report;
   }
 
   let ticks = 0;
   const timer = setInterval(() => {
-    noteLimit();
-    if (++ticks % (reportMs / tickMs) === 0 || own?.report.leaderLimit) void send();
-  }, tickMs).unref();
+    checkLimit(latest.values(), now());
+    if (++ticks % (reportMs / limitReportMs) === 0 || latest.get(self)?.report.leaderLimit) void send();
+  }, limitReportMs).unref();
   return {
     send,
     receive: (from, report) => {
-      received.set(from, { report, at: now() });
-      noteLimit();
-      // A backup still counts when the node that has sent it is gone.
-      const newest = newestBackup([lastBackupAt, report.lastBackupAt], Date.now());
-      if (newest === lastBackupAt || newest === 0) return;
-      lastBackupAt = newest;
-      void writeLastBackup(settings.dataDir, newest, log);
+      keep(from, report);
+      backup.add(report.lastBackupAt);
     },
-    forget: (node) => void received.delete(node),
+    forget: (node) => void latest.delete(node),
     inspect: () => ({
-      lastBackupAt,
-      reporters: JSON.stringify(
-        connected().map(([node, { software }]): Reporter => ({ node, version: software, report: reportOf(node) })),
-      ),
+      lastBackupAt: backup.time(),
+      reporters: [...handshakes]
+        .filter(([node]) => wayTo(node) !== undefined)
+        .map(([node, { software }]) => ({ node, version: software, report: reportOf(node) })),
     }),
     stop: () => clearInterval(timer),
   };
 }
-
-/** Reads what `inspect` has returned. */
-export const reportersIn = (peers: Inspection | undefined): Reporter[] => JSON.parse(String(peers?.reporters ?? "[]"));

@@ -2,9 +2,9 @@
 // Anybody can pose as one, so their number and their texts are limited.
 
 import type { Logger } from "pino";
-import type { Inspection } from "../../actors/core/actor.ts";
 import type { Stranger } from "../../actors/core/messages.ts";
 import type { NodeId } from "../../actors/core/scalars.ts";
+import type { PeersFacts } from "../node-facts.ts";
 
 const strangersMax = 8;
 const keptMs = 60_000;
@@ -13,7 +13,7 @@ export const printable = (text: string): string => text.slice(0, 200).replace(/\
 
 export interface Strangers {
   readonly add: (stranger: Stranger, metBy: NodeId) => void;
-  readonly inspect: () => Inspection;
+  readonly inspect: () => Pick<PeersFacts, "strangers">;
 }
 
 export function newStrangers(log: Pick<Logger, "error">, now = (): number => performance.now()): Strangers {
@@ -33,9 +33,6 @@ export function newStrangers(log: Pick<Logger, "error">, now = (): number => per
         );
       }
     },
-    inspect: () => ({ strangers: JSON.stringify(recent().map(({ stranger }) => stranger)) }),
+    inspect: () => ({ strangers: recent().map(({ stranger }) => stranger) }),
   };
 }
-
-/** Reads what `inspect` has returned. */
-export const strangersIn = (peers: Inspection | undefined): Stranger[] => JSON.parse(String(peers?.strangers ?? "[]"));

@@ -329,6 +329,7 @@ async function accidents({ rule, call }: Setting, { sites }: Cluster): Promise<v
   await rule("the overview has the warnings of lockmgr health", async ({ page, visit }) => {
     await visit("overview");
     await untilShown(page, "no backup is known");
+    await untilShown(page, "tolerates 0 failures");
     const shown = await panel(page, "Warnings").getByRole("listitem").allTextContents();
     const { stderr } = await command(["health", "--timeout", "1h", "--endpoints", at(sites, 0).grpc]);
     equal(shown.map((text) => `lockmgr: warning: ${text}\n`).join(""), stderr);

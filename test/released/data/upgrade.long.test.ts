@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
+import { kindsOf, strictHealth } from "../../cli/health.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
@@ -79,7 +80,14 @@ async function upgradeFrom(release: Release): Promise<void> {
       };
       const queued = hasTickets ? await late.detach("queued", await late.acquire("queued")) : null;
       if (!hasTickets) assert.is((await late.takeOver("free", { ticket: "any" })).status, 405);
+      /** Only releases with tickets report their health. */
+      const untilWarnings = async (node: number, expected: string): Promise<void> => {
+        const found = async () => kindsOf(await strictHealth([at(sites, node).grpc])).join();
+        if (hasTickets) await until(`the warnings are "${expected}"`, async () => (await found()) === expected);
+      };
+      await untilWarnings(first, "");
       await restart(first, "new");
+      for (const node of [first, second]) await untilWarnings(node, `mixed-versions ${at(sites, first).nodeId}`);
       await restart(second, "new");
       // The old leader passes its role to a new node, and follows it.
       await restart(last, "old");

@@ -162,7 +162,7 @@ export function launch(site: Site, options: LaunchOptions = {}): NodeProcess {
   child.once("error", () => children.delete(child));
   return {
     site,
-    usesTls: options.env?.TLS_CERT !== undefined,
+    usesTls: (options.env?.TLS_CERT ?? site.env.TLS_CERT) !== undefined,
     pid: child.pid ?? -1,
     ended,
     isRunning: () => child.exitCode === null && child.signalCode === null,

@@ -2,10 +2,9 @@
 // the loss of a critical member would stop the cluster. The list of members, the metrics and the log report them.
 
 import type { Logger } from "pino";
-import type { Inspection } from "../../../actors/core/actor.ts";
 import { between, type Instant } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
-import type { NodeInspection } from "../../../host/control.ts";
+import type { ClientsFacts, NodeFacts } from "../../node-facts.ts";
 
 /** How often the critical members are determined. */
 export const checkMs = 2_000;
@@ -20,23 +19,19 @@ export interface MemberRisks {
   readonly critical: boolean;
 }
 
-/** Actors report ids of members as one text, with spaces between them. */
-export const idsIn = (value: Inspection[string] | undefined): string[] =>
-  typeof value === "string" && value !== "" ? value.split(" ") : [];
-
 /** By the id of each member. */
 export function memberRisks(
-  { raft, region, clients, peers }: NodeInspection,
+  { raft, region, clients, peers }: NodeFacts,
   { config, neverFounds }: Settings,
 ): ReadonlyMap<string, MemberRisks> {
-  const has = (ids: Inspection[string] | undefined, member: string): boolean => idsIn(ids).includes(member);
+  const has = (ids: readonly string[] | undefined, member: string): boolean => ids?.includes(member) === true;
   const mayCreateCluster = (member: string): boolean | undefined => {
     if (member === config.node.nodeId) return !neverFounds && !peers?.hasCreatedFile;
     if (has(raft?.membersThatMayFound, member)) return true;
     return has(raft?.membersThatNeverFound, member) ? false : undefined;
   };
   return new Map(
-    idsIn(raft?.members).map((member) => {
+    (raft?.members ?? []).map((member) => {
       // The first list may be as old as `checkMs`.
       const critical = has(clients?.criticalMembers, member) && has(region?.criticalVoters, member);
       return [member, { mayCreateCluster: mayCreateCluster(member), critical }];
@@ -45,8 +40,8 @@ export function memberRisks(
 }
 
 export interface CriticalMembers {
-  readonly update: (node: NodeInspection, now: Instant) => void;
-  readonly inspect: () => Inspection;
+  readonly update: (node: NodeFacts, now: Instant) => void;
+  readonly inspect: () => Pick<ClientsFacts, "criticalMembers">;
 }
 
 /** Keeps the members that have been critical for `criticalMsMin`, and logs when they change. */
@@ -55,15 +50,15 @@ export function newCriticalMembers(log: Pick<Logger, "info" | "warn">): Critical
   let lasting: readonly string[] = [];
   return {
     update: ({ raft, region }, now) => {
-      const voters = idsIn(raft?.members).length >= membersMin ? region?.criticalVoters : undefined;
-      since = new Map(idsIn(voters).map((member) => [member, since.get(member) ?? now]));
+      const voters = (raft?.members ?? []).length >= membersMin ? region?.criticalVoters : undefined;
+      since = new Map(voters?.map((member) => [member, since.get(member) ?? now]));
       const members = [...since].flatMap(([member, at]) => (between(at, now) >= criticalMsMin ? member : []));
       if (members.join() === lasting.join()) return;
       lasting = members;
       const remedy = "start the members that are missing, or add nodes or regions";
       if (members.length > 0) log.warn({ members }, `the loss of one of these nodes would stop the cluster: ${remedy}`);
-      else if (voters === "") log.info("the cluster tolerates the loss of any one node again");
+      else if (voters?.length === 0) log.info("the cluster tolerates the loss of any one node again");
     },
-    inspect: () => ({ criticalMembers: lasting.join(" ") }),
+    inspect: () => ({ criticalMembers: lasting }),
   };
 }

@@ -4,7 +4,7 @@ import { bucketCount, bucketEndMs, sumMsOf } from "../../../actors/collections/h
 import type { RegionView } from "../../../actors/core/messages.ts";
 import type { Instant, WallTime } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
-import type { NodeInspection } from "../../../host/control.ts";
+import { isNumbers, type NodeInspection } from "../../../host/control.ts";
 import type { HostedActor } from "../../../host/placement.ts";
 import type { Reading } from "../metrics.ts";
 import type { MemberRisks } from "./member-risks.ts";
@@ -52,7 +52,8 @@ type Key = `${HostedActor}.${string}`;
 
 export function reported({ node }: Sources, key: Key): Value {
   const [actor = "", name = ""] = key.split(".");
-  return node[actor]?.[name];
+  const value = node[actor]?.[name];
+  return typeof value !== "object" || isNumbers(value) ? value : null;
 }
 
 /** A single series, computed from what an actor reports. */

@@ -6,6 +6,7 @@ import type { Inspection } from "../../../actors/core/actor.ts";
 import type { Term } from "../../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../../host/control.ts";
+import { factsOf } from "../../node-facts.ts";
 import { certificateSecondsOf } from "../../peers/reports.ts";
 import type { Identity } from "../../security/access-file.ts";
 import type { Metrics } from "../metrics.ts";
@@ -73,7 +74,7 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
     const { settings, regions, now, access } = context;
     const principals = principalUsages(node, access.principals(), reader);
     const meters = metrics.read(node.clients);
-    const members = memberRisks(node, settings);
+    const members = memberRisks(factsOf(node), settings);
     const times = { now: now(), wallNow: context.wallNow() };
     const sources = { node, meters, members, principals, regions: regions.views(), settings, ...times };
     const lines = Object.values(metricTable).flatMap((rows) => rows.flatMap((metric) => linesOf(metric, sources)));
@@ -90,9 +91,9 @@ function startChecking(options: MonitoringOptions, critical: CriticalMembers): N
   const check = shared(async () => {
     const node = await inspectNode().catch(() => null);
     if (node === null) return;
-    critical.update(node, context.now());
+    critical.update(factsOf(node), context.now());
     logLead(node, context.wallNow());
-    logExpiry(certificateSecondsOf(node));
+    logExpiry(certificateSecondsOf(factsOf(node)));
   });
   return setInterval(check, checkMs).unref();
 }

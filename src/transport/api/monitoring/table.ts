@@ -1,7 +1,7 @@
 // All metrics of a node. `/metrics` is written from this table, and a test compares it with docs/operate/MONITORING.md.
 
 import type { RegionView } from "../../../actors/core/messages.ts";
-import { strangersIn } from "../../peers/strangers.ts";
+import { factsOf } from "../../node-facts.ts";
 import { principalRefusals, type Reading } from "../metrics.ts";
 import { reasonWord } from "../status-codes.ts";
 import { secondsAhead } from "./counter-lead.ts";
@@ -45,14 +45,15 @@ const byMember = (risk: keyof MemberRisks): Source => ({
 const accessDiffers: Source = {
   labels: ["member"],
   read: ({ node, settings }) =>
-    accessGroups(healthOfMembers(node, settings)).flatMap((group, index) =>
+    accessGroups(healthOfMembers(factsOf(node), settings)).flatMap((group, index) =>
       group.map((member) => [[member], Math.sign(index)] as const),
     ),
 };
 
 const strangers: Source = {
   labels: ["stranger", "address", "cluster_uid"],
-  read: ({ node: { peers } }) => strangersIn(peers).map(({ node, address, uid }) => [[node, address, uid], 1]),
+  read: (sources) =>
+    (factsOf(sources.node).peers?.strangers ?? []).map(({ node, address, uid }) => [[node, address, uid], 1]),
 };
 
 const byPrincipal = (read: (principal: PrincipalUsage) => number | undefined): Source => ({
@@ -69,7 +70,7 @@ const ownRequests = byPrincipal((principal) => callsOf(principal, 0));
 const countedFor = (actor: "gateway" | "clients", key: string): Source => ({
   labels: ["principal"],
   read: ({ node: { [actor]: reported }, principals }) =>
-    principals.map(({ name }) => [[name], reported && (reported[`${key}:${name}`] ?? 0)]),
+    principals.map(({ name }) => [[name], reported && Number(reported[`${key}:${name}`] ?? 0)]),
 });
 const logEntries = countedFor("gateway", "logEntries");
 const logBytes = countedFor("gateway", "logBytes");

@@ -2,14 +2,15 @@
 // this list as it is. A member without a report is unknown, never well.
 
 import type { Settings } from "../../../config/settings.ts";
-import type { NodeInspection } from "../../../host/control.ts";
 import type { HealthWarning } from "../../generated/lockmgr/v1/cluster.ts";
 import { newestBackup } from "../../last-backup.ts";
-import type { HealthReport } from "../../peers/protocol.ts";
-import { ownReport, type Reporter, reportersIn } from "../../peers/reports.ts";
+import type { MemberReport, NodeFacts, Reporter } from "../../node-facts.ts";
+import { ownReport } from "../../peers/reports.ts";
 import { expiryProblem, expiryRemedy } from "./certificate-expiry.ts";
 import { memberRisks } from "./member-risks.ts";
 
+const returnedRemedy =
+  "copy the current ACCESS_FILE to the node; if the rollback is meant, see docs/operate/SECURITY.md";
 const hourMs = 3_600_000;
 /** Applies if no member has BACKUP_AGE_MAX_HOURS. */
 const backupHoursDefault = 7 * 24;
@@ -20,11 +21,11 @@ export interface MemberHealth extends Reporter {
 }
 
 /** This node and all members, sorted by id, so that all nodes make the same list. */
-export function healthOfMembers(inspection: NodeInspection, settings: Settings): MemberHealth[] {
+export function healthOfMembers(facts: NodeFacts, settings: Settings): MemberHealth[] {
   const { nodeId: self, version } = settings.config.node;
-  const own: Reporter = { node: self, version, report: ownReport(inspection, settings) ?? "silent" };
-  const reporters = [own, ...reportersIn(inspection.peers)];
-  const risks = memberRisks(inspection, settings);
+  const own: Reporter = { node: self, version, report: ownReport(facts, settings) ?? "silent" };
+  const reporters = [own, ...(facts.peers?.reporters ?? [])];
+  const risks = memberRisks(facts, settings);
   return [...new Set([self, ...risks.keys()])].sort().map((node) => ({
     ...(reporters.find((each) => each.node === node) ?? { node, version: "", report: "silent" }),
     // A single node leaves no cluster behind when it loses its data.
@@ -36,10 +37,16 @@ interface Circumstances {
   readonly wallNow: number;
   /** A node for tests needs no backup. */
   readonly isDev: boolean;
+  /** Empty if none is known. */
+  readonly leader: string;
+  /** Only a reader that may see all locks learns the names of other principals. */
+  readonly showsPrincipals: boolean;
 }
 
-export function warningsOf(members: readonly MemberHealth[], { wallNow, isDev }: Circumstances): HealthWarning[] {
-  const ofMembers = groupsOf(members.flatMap(memberWarnings), ({ message }) => message).map((same) => ({
+export function warningsOf(members: readonly MemberHealth[], circumstances: Circumstances): HealthWarning[] {
+  const { wallNow, isDev } = circumstances;
+  const ofEach = members.flatMap((member) => memberWarnings(member, circumstances));
+  const ofMembers = groupsOf(ofEach, ({ message }) => message).map((same) => ({
     ...same[0],
     nodeIds: same.flatMap(({ nodeIds }) => nodeIds),
   }));
@@ -52,8 +59,15 @@ export function warningsOf(members: readonly MemberHealth[], { wallNow, isDev }:
   ];
 }
 
-function memberWarnings({ node, report, mayCreateCluster }: MemberHealth): HealthWarning[] {
+function memberWarnings(
+  { node, report, mayCreateCluster }: MemberHealth,
+  { leader, showsPrincipals }: Circumstances,
+): HealthWarning[] {
   const known = typeof report === "string" ? null : report;
+  const { principalsWithoutRoom = [], returnedPrincipals = [] } = known?.details ?? {};
+  const named = (principals: readonly string[]): string => (showsPrincipals ? principals.join(", ") : "a principal");
+  const isTableFull = known?.details?.limits.includes("lock-table-full") ?? known?.leaderLimit === "lock-table-full";
+  const makeRoom = "see lockmgr usage, and end leases or raise LOCK_TABLE_BYTES_MAX";
   const correct = "read the reason in the node's log, and correct the contents, owner or mode of the file";
   const rows: readonly (readonly [kind: string, message: string | false | null | undefined, remedy: string])[] = [
     [
@@ -84,6 +98,24 @@ function memberWarnings({ node, report, mayCreateCluster }: MemberHealth): Healt
       "make room on the disk of DATA_DIR, or raise STORAGE_MAP_BYTES",
     ],
     [
+      "lock-table-full",
+      node === leader && isTableFull && "the lock table is full, so new locks are rejected",
+      makeRoom,
+    ],
+    [
+      "share-used-up",
+      node === leader &&
+        !isTableFull &&
+        principalsWithoutRoom.length > 0 &&
+        `the lock table has no room for new locks of ${named(principalsWithoutRoom)}`,
+      makeRoom,
+    ],
+    [
+      "token-returned",
+      returnedPrincipals.length > 0 && `a revoked token of ${named(returnedPrincipals)} is valid again`,
+      returnedRemedy,
+    ],
+    [
       "may-create-cluster",
       mayCreateCluster && "a lost disk could lead to a second cluster",
       "set CREATE_CLUSTER=false, and restart the node",
@@ -103,7 +135,7 @@ function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => string): 
   return [...groups.values()].sort((one, other) => other.length - one.length);
 }
 
-type NamedReport = HealthReport & Pick<Reporter, "node">;
+type NamedReport = MemberReport & Pick<Reporter, "node">;
 
 const reportsOf = (members: readonly MemberHealth[]): NamedReport[] =>
   members.flatMap(({ node, report }) => (typeof report === "string" ? [] : { ...report, node }));

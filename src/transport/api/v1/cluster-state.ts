@@ -2,12 +2,13 @@
 // and the warnings about the health of all members. Without a leader it responds with the second part alone. This node
 // also adds the risks of the members, and the addresses that are not in the log, here and in `ListMembers`.
 
-import type { Inspection } from "../../../actors/core/actor.ts";
+import type { StorageFacts } from "../../../actors/core/facts.ts";
 import type { CallId } from "../../../actors/core/messages.ts";
 import { millis } from "../../../actors/core/scalars.ts";
 import type { LinkView } from "../../../actors/formats/members.ts";
-import type { NodeInspection } from "../../../host/control.ts";
+import { isWithin } from "../../../actors/formats/principals.ts";
 import {
+  type Admission,
   GetClusterRequest,
   type GetClusterResponse,
   type Link,
@@ -16,9 +17,10 @@ import {
   type Member,
   type NodeState,
 } from "../../generated/lockmgr/v1/cluster.ts";
-import type { Reporter } from "../../peers/reports.ts";
-import { strangersIn } from "../../peers/strangers.ts";
-import { idsIn, memberRisks } from "../monitoring/member-risks.ts";
+import { factsOf, type NodeFacts, type Reporter } from "../../node-facts.ts";
+import type { Identity } from "../../security/access-file.ts";
+import { filesInUse } from "../../security/digests.ts";
+import { memberRisks } from "../monitoring/member-risks.ts";
 import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
@@ -51,8 +53,8 @@ const getClusterMethod = (
   begin: ({ caller }, done) => {
     const call = { request: {}, size: 0, caller, left: leaderWaitMs };
     return afterListing(context, listMembers, call, done, async (result) => {
-      if (!isFailure(result)) return clusterState(context, result.members);
-      return leaderless.has(result.reason) ? clusterState(context, []) : result;
+      if (!isFailure(result)) return clusterState(context, caller.identity, result.members);
+      return leaderless.has(result.reason) ? clusterState(context, caller.identity, []) : result;
     });
   },
 });
@@ -65,7 +67,9 @@ const listMembersMethod = (
   // `beginNative` passes the whole call.
   begin: (call, done) =>
     afterListing(context, listMembers, call as NativeCall<ListMembersRequest>, done, async (result) =>
-      isFailure(result) ? result : { members: completed(context, await context.inspectNode(), result.members) },
+      isFailure(result)
+        ? result
+        : { members: completed(context, factsOf(await context.inspectNode()), result.members) },
     ),
 });
 
@@ -92,10 +96,10 @@ function afterListing<Response>(
   return calls.isOpen(call) ? call : null;
 }
 
-function completed({ settings }: RequestContext, node: NodeInspection, members: readonly Member[]): Member[] {
+function completed({ settings }: RequestContext, node: NodeFacts, members: readonly Member[]): Member[] {
   const risks = memberRisks(node, settings);
-  const replaced = idsIn(node.raft?.membersWithNewDirectory);
-  const addresses = new Map(idsIn(node.peers?.addresses).map((pair) => pair.split("=") as [string, string]));
+  const replaced = node.raft?.membersWithNewDirectory ?? [];
+  const addresses = new Map(node.peers?.addresses);
   return members.map((member) => ({
     ...member,
     address: member.address || (addresses.get(member.nodeId) ?? ""),
@@ -104,36 +108,54 @@ function completed({ settings }: RequestContext, node: NodeInspection, members: 
   }));
 }
 
-async function clusterState(context: RequestContext, listed: readonly Member[]): Promise<GetClusterResponse> {
-  const [node, links] = await Promise.all([context.inspectNode(), context.links()]);
+async function clusterState(
+  context: RequestContext,
+  caller: Identity | null,
+  listed: readonly Member[],
+): Promise<GetClusterResponse> {
+  const [node, links] = await Promise.all([context.inspectNode().then(factsOf), context.links()]);
   const { storage } = node;
   const members = completed(context, node, listed);
   if (storage === undefined) throw new Error("its storage is not running");
   const status = context.clusterStatus();
   const leader = status?.leaderReachable === true ? (status.leader ?? "") : "";
-  const strangers = strangersIn(node.peers).map(({ node: nodeId, address, uid }) => ({
+  const strangers = (node.peers?.strangers ?? []).map(({ node: nodeId, address, uid }) => ({
     nodeId,
     address,
     clusterUid: uid,
   }));
   const { settings, wallNow } = context;
-  const circumstances = { wallNow: wallNow(), isDev: settings.config.node.isDev === true };
+  const mayAll = (right: "see" | "manage"): boolean => caller === null || isWithin("", caller.may[right]);
+  const isDev = settings.config.node.isDev === true;
   const reporters = healthOfMembers(node, settings);
-  const health = { warnings: warningsOf(reporters, circumstances) };
+  const health = {
+    warnings: warningsOf(reporters, { wallNow: wallNow(), isDev, leader, showsPrincipals: mayAll("see") }),
+    admission: admissionOf(reporters.find((each) => each.node === leader)?.report, caller),
+    toleratedFailures: node.region?.toleratedFailures,
+  };
+  // The digest of the access file could confirm a guessed token.
+  const files = { ...filesInUse(node.clients, node.peers), ...(!mayAll("manage") && { accessDigest: "" }) };
   return {
-    node: nodeState(context, storage),
+    node: { ...nodeState(context, storage), files },
     leader,
     members,
     links: links.map((link) => toLink(link, reporters.find((each) => each.node === link.node)?.report)),
     strangers,
     health,
-    clusterUid: String(node.raft?.clusterUid ?? ""),
+    clusterUid: node.raft?.clusterUid ?? "",
   };
+}
+
+/** A caller at a quota of the access file counts as admitted, because that limit is meant. */
+function admissionOf(ofLeader: Reporter["report"] | undefined, caller: Identity | null): Admission | undefined {
+  if (typeof ofLeader !== "object" || ofLeader.details === undefined) return undefined;
+  const { limits, principalsWithoutRoom } = ofLeader.details;
+  return { limit: limits[0] ?? (caller !== null && principalsWithoutRoom.includes(caller.name) ? "share" : "") };
 }
 
 const nodeState = (
   { settings: { config, version, grpcAddress }, clusterStatus }: RequestContext,
-  storage: Inspection,
+  storage: Partial<StorageFacts>,
 ): NodeState => ({
   nodeId: config.node.nodeId,
   regionId: config.cluster.regionId,

@@ -11,6 +11,7 @@ import type { LockState } from "../../../../src/actors/lock/state.ts";
 import { queueLength } from "../../../../src/actors/lock/table/queue-table.ts";
 import { mark, momentOf, timelineFrom } from "../../../../src/actors/lock/table/timeline.ts";
 import { waitAlarm } from "../../../../src/actors/rules/alarms.ts";
+import { isNumbers } from "../../../../src/host/control.ts";
 import { fc } from "../../../support/fast-check.ts";
 import { expire, nextEntry, receive, replica, snapshotOf, writeCommand } from "./build.ts";
 import {
@@ -43,7 +44,7 @@ function play(history: readonly Step[], state = replicaWithLeases(6), audience: 
 const durationsOf = (state: LockState) =>
   Object.fromEntries(
     Object.entries(lock.inspect(state)).flatMap(([key, value]) =>
-      typeof value === "object" && countOf(value) > 0 ? [[key, [countOf(value), sumMsOf(value)]]] : [],
+      isNumbers(value) && countOf(value) > 0 ? [[key, [countOf(value), sumMsOf(value)]]] : [],
     ),
   );
 

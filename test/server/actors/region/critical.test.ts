@@ -3,7 +3,8 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId, regionId } from "../../../../src/actors/core/scalars.ts";
-import { criticalVoters } from "../../../../src/actors/region/critical.ts";
+import { criticalVoters, toleratedFailures } from "../../../../src/actors/region/critical.ts";
+import { isQuorum } from "../../../../src/actors/rules/electorate.ts";
 
 const test = suite("actors/region: critical voters");
 
@@ -26,5 +27,22 @@ for (const [name, [regions, critical]] of Object.entries(cases)) {
     assert.is(criticalVoters(electorate, (voter) => voter === voter.toLowerCase())?.join("") ?? null, critical);
   });
 }
+
+test("the tolerated failures are one less than the fewest that end the quorum, whichever voters are down", () => {
+  for (const layout of ["a", "ab", "abcde", "abc d", "abc def", "a bc def", "abc de f ", "abc def gh"]) {
+    const electorate = new Map(layout.split(" ").map((ids, index) => [regionId(`r${index}`), [...ids].map(nodeId)]));
+    const sets = [...electorate.values()].flat().reduce((all, id) => all.flatMap((set) => [set, set + id]), [""]);
+    const stopped = sets.filter((up) => !isQuorum(electorate, (id) => up.includes(id)));
+    for (const up of sets) {
+      const left = stopped.filter((set) => [...set].every((id) => up.includes(id)));
+      const fewest = up.length - Math.max(...left.map((set) => set.length));
+      assert.is(
+        toleratedFailures(electorate, (id) => up.includes(id)),
+        fewest === 0 ? null : fewest - 1,
+        `${layout}: ${up}`,
+      );
+    }
+  }
+});
 
 test.run();

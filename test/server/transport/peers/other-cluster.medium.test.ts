@@ -9,11 +9,11 @@ import * as assert from "uvu/assert";
 import type { NodeConfig } from "../../../../src/actors/core/config.ts";
 import { logIndex, nodeId, regionId, term } from "../../../../src/actors/core/scalars.ts";
 import type { Membership } from "../../../../src/actors/formats/members.ts";
+import { factsOf } from "../../../../src/transport/node-facts.ts";
 import { inquire } from "../../../../src/transport/peers/inquiry.ts";
 import { ownHost } from "../../../../src/transport/peers/own-address.ts";
 import { isNodeCertificate, trustsEveryCaller } from "../../../../src/transport/peers/proof.ts";
 import { encodeAnswer, type Hello } from "../../../../src/transport/peers/protocol.ts";
-import { strangersIn } from "../../../../src/transport/peers/strangers.ts";
 import { newAuthority, writeCertificates } from "../../../support/certificates.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -102,7 +102,7 @@ test("a lone founder reports a stranger at an address that it calls, and does no
   const b = await startA({ settings: { node: "b" }, membership: { ...clusterOf("b", "z"), uid: "other" } });
   const settings = { peers: [peer("c", b.port)] };
   const a = await startA({ settings, node: { peerAddresses: [] }, membership: clusterOf("a", "c") });
-  await until(() => strangersIn(a.peers.inspect()).length + a.discoveries().length > 0);
+  await until(() => (factsOf({ peers: a.peers.inspect() }).peers?.strangers?.length ?? 0) + a.discoveries().length > 0);
   await Promise.all([a, b].map(({ peers }) => peers.stop()));
   assert.equal(a.discoveries(), []);
 });
@@ -114,7 +114,7 @@ test("the other members learn of a stranger, at the host from which it has calle
   await call(a.port, { address: "copied.example:7" });
   await Promise.all([a, c].map(({ room }) => room.message("raft", "strangerMet")));
   await Promise.all([a, c].map(({ peers }) => peers.stop()));
-  for (const { peers } of [a, c]) assert.equal(strangersIn(peers.inspect()), [{ ...stranger, address: `${host}:7` }]);
+  for (const { peers } of [a, c]) assert.equal(peers.inspect().strangers, [{ ...stranger, address: `${host}:7` }]);
 });
 
 const ofOldVersion = { knowsStrangers: undefined as never };

@@ -72,7 +72,10 @@ test("the client address has the configured host, also if the other node has ope
 test("a node knows where it calls the other, and learns from the other where it is called", async () => {
   const { a, b, stop } = await startPair();
   await Promise.all([up(a), up(b)]);
-  assert.is(a.peers.inspect().addresses, `b=${host}:${b.port} a=${host}:${a.port}`);
+  assert.equal(a.peers.inspect().addresses, [
+    ["b", `${host}:${b.port}`],
+    ["a", `${host}:${a.port}`],
+  ]);
   await stop();
 });
 

@@ -131,7 +131,8 @@ export interface Admission {
 export interface HealthWarning {
   /**
    * For programs: "unknown", "access-differs", "ca-differs", "reload-failed", "certificate-expiring", "mixed-versions",
-   * "backup-missing", "backup-old", "disk-low" or "may-create-cluster". Later versions may add kinds.
+   * "backup-missing", "backup-old", "disk-low", "lock-table-full", "share-used-up", "token-returned" or
+   * "may-create-cluster". Later versions may add kinds.
    */
   kind: string;
   /** The ids of these members, as in Member. */
@@ -183,7 +184,7 @@ export interface NodeState {
  * and not on its white space. A digest is empty if the node has no such file.
  */
 export interface NodeFiles {
-  /** Of ACCESS_FILE. Empty for a caller that may not manage the cluster, because it could confirm a guessed token. */
+  /** Of ACCESS_FILE. Empty for a caller that may not manage all locks, because it could confirm a guessed token. */
   accessDigest: string;
   /** Of TLS_CA. */
   caDigest: string;

@@ -10,9 +10,9 @@ const test = suite("transport/api/monitoring: member risks");
 
 test("a member's setting is known from its handshake or is this node's own, and a risk ends at once", () => {
   const node = {
-    raft: { members: "a b c d", membersThatMayFound: "b", membersThatNeverFound: "c" },
-    region: { criticalVoters: "a b" },
-    clients: { criticalMembers: "b c" },
+    raft: { members: ["a", "b", "c", "d"], membersThatMayFound: ["b"], membersThatNeverFound: ["c"] },
+    region: { criticalVoters: ["a", "b"] },
+    clients: { criticalMembers: ["b", "c"] },
   };
   assert.equal(Object.fromEntries(memberRisks(node, settingsOf(["--node-id=a", "--create-cluster=false"]))), {
     a: { mayCreateCluster: false, critical: false },
@@ -30,9 +30,9 @@ function play(members: string, steps: readonly (readonly [seconds: number, voter
     info: () => void lines.push("info"),
   });
   for (const [seconds, voters] of steps) {
-    const region = voters === null ? {} : { criticalVoters: voters };
-    critical.update({ raft: { members }, region }, instant(seconds * 1_000));
-    lines.push(`${seconds}: ${critical.inspect().criticalMembers}`);
+    const region = voters === null ? {} : { criticalVoters: voters.split(" ").filter(Boolean) };
+    critical.update({ raft: { members: members.split(" ") }, region }, instant(seconds * 1_000));
+    lines.push(`${seconds}: ${critical.inspect().criticalMembers.join(" ")}`);
   }
   return lines;
 }

@@ -4,8 +4,8 @@ import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { instant, nodeId } from "../../../../../src/actors/core/scalars.ts";
 import { newExpiryLog } from "../../../../../src/transport/api/monitoring/certificate-expiry.ts";
 import { type MemberHealth, warningsOf } from "../../../../../src/transport/api/monitoring/warnings.ts";
-import type { HealthReport } from "../../../../../src/transport/peers/protocol.ts";
-import { reportersIn, startReports } from "../../../../../src/transport/peers/reports.ts";
+import type { HealthReport, ReportDetails } from "../../../../../src/transport/peers/protocol.ts";
+import { startReports } from "../../../../../src/transport/peers/reports.ts";
 import { parseAccessFile } from "../../../../../src/transport/security/access-file.ts";
 import { suite } from "../../../../support/suite.ts";
 import { settingsOf, testContext } from "../../actor-context.ts";
@@ -44,8 +44,15 @@ function found(changes: readonly Change[], isDev = false): string[] {
       ...changes[at],
     }),
   );
-  return warningsOf(members, { wallNow, isDev }).map(({ kind, nodeIds }) => `${kind} ${nodeIds}`);
+  return warningsOf(members, { wallNow, isDev, leader: "a", showsPrincipals: true }).map(
+    ({ kind, nodeIds }) => `${kind} ${nodeIds}`,
+  );
 }
+
+const noDetails = { limits: [], principalsWithoutRoom: [], returnedPrincipals: [] };
+const withDetails = (details: Partial<ReportDetails>): Change => ({
+  report: { ...well, details: { ...noDetails, ...details } },
+});
 
 const cases: Readonly<Record<string, readonly [changes: Change[], ...expected: string[]]>> = {
   "equal members": [[]],
@@ -76,6 +83,11 @@ const cases: Readonly<Record<string, readonly [changes: Change[], ...expected: s
   "an older backup without a limit": [all(saved(169)), "backup-old a,b,c"],
   "an old backup, and one in the future": [[saved(-24), saved(169), saved(169)], "backup-old a,b,c"],
   "a low disk": [[{ isDiskLow: true }], "disk-low a"],
+  "full tables": [all(withDetails({ limits: ["lock-table-full"], principalsWithoutRoom: ["p"] })), "lock-table-full a"],
+  "a full table of a leader without details": [[{ leaderLimit: "lock-table-full" }], "lock-table-full a"],
+  "a follower with a smaller table": [[{}, withDetails({ limits: ["lock-table-full"], principalsWithoutRoom: ["p"] })]],
+  "a used-up share": [all(withDetails({ principalsWithoutRoom: ["p"] })), "share-used-up a"],
+  "a token that is back": [[{}, withDetails({ returnedPrincipals: ["p"] })], "token-returned b"],
   "a founder": [[{ mayCreateCluster: true }], "may-create-cluster a"],
 };
 for (const [name, [changes, ...expected]] of Object.entries(cases))
@@ -101,8 +113,8 @@ test("an expiring certificate is logged once a day, and its end as an error", ()
   );
 });
 
-test("an older node gets no report, and a report is valid for 20 seconds", async () => {
-  const [newer, older] = [nodeId("newer"), nodeId("older")];
+test("a node gets only the report that it can read, and a report is valid for 20 seconds", async () => {
+  const [newest, newer, older] = [nodeId("newest"), nodeId("newer"), nodeId("older")];
   const sent: unknown[] = [];
   let time = 0;
   const node = {
@@ -110,26 +122,38 @@ test("an older node gets no report, and a report is valid for 20 seconds", async
       lastBackupAt: 0,
       accessDigest: "same",
       accessReloadFailed: 2,
+      returnedPrincipals: "q r",
       tlsExpiresSeconds: 9,
       tlsTrustDigest: "c",
     },
     peers: { lastBackupAt: wallNow, tlsExpiresSeconds: 7, tlsTrustDigest: "p" },
     storage: { spaceLow: 1 },
+    raft: { limits: ["log-full"] },
+    lock: { principalsWithoutRoom: ["p"] },
   };
   const reports = startReports(
     { ...testContext<"peers">(settingsOf()), now: () => instant(time), inspectNode: async () => node },
     new Map([
-      [newer, { software: "2", knowsReports: true }],
-      [older, { software: "1" }],
+      [newest, { software: "3", level: 7, knowsReports: true }],
+      [newer, { software: "2", level: 6, knowsReports: true }],
+      [older, { software: "1", level: 5 }],
     ]),
     (to) => ({ send: (item) => void sent.push([to, item]) }),
   );
   reports.stop();
   await reports.send();
   const report = { ...well, hasAccessFailed: true, certificateSeconds: 7, trustDigest: "c p", isDiskLow: true };
-  deepEqual(sent, [[newer, { type: "report", report }]]);
+  const details = { limits: ["log-full"], principalsWithoutRoom: ["p"], returnedPrincipals: ["q", "r"] };
+  deepEqual(sent, [
+    [newest, { type: "detailedReport", report, details }],
+    [newer, { type: "report", report }],
+  ]);
   reports.receive(newer, well);
-  const known = (): unknown[] => reportersIn(reports.inspect()).map((each) => each.report);
+  const known = (): unknown[] =>
+    reports
+      .inspect()
+      .reporters.slice(1)
+      .map((each) => each.report);
   time = 20_000;
   deepEqual(known(), [well, "older"]);
   time++;
@@ -139,11 +163,12 @@ test("an older node gets no report, and a report is valid for 20 seconds", async
 test("the history learns of a limit only from a leader, and only while that reports it", async () => {
   const context = testContext<"peers">(settingsOf());
   let [time, raft] = [0, {}];
-  const inspectNode = async () => ({ clients: { lastBackupAt: 0 }, peers: {}, storage: { spaceLow: 0 }, raft });
+  const [backup, lock] = [{ lastBackupAt: 0 }, { principalsWithoutRoom: [] }];
+  const inspectNode = async () => ({ clients: backup, peers: backup, storage: { spaceLow: 0 }, lock, raft });
   const reports = startReports({ ...context, now: () => instant(time), inspectNode }, new Map(), () => undefined);
   reports.stop();
   const posts = async (role: string, limits: string, ...reasons: string[]): Promise<void> => {
-    raft = { role, limits };
+    raft = { role, limits: limits.split(" ") };
     await reports.send();
     deepEqual(
       context.posted.splice(0),

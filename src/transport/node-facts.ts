@@ -1,0 +1,50 @@
+// What the actors of a node report about its health, with types; see actors/core/facts.ts.
+
+import type { HistoryFacts, LockFacts, RaftFacts, RegionFacts, StorageFacts } from "../actors/core/facts.ts";
+import type { Stranger } from "../actors/core/messages.ts";
+import type { NodeInspection } from "../host/control.ts";
+import type { HealthReport, ReportDetails } from "./peers/protocol.ts";
+import type { Access } from "./security/access.ts";
+import type { Certificates } from "./security/certificates.ts";
+
+/** A node of 0.4.0 sends no details. */
+export type MemberReport = HealthReport & { readonly details?: ReportDetails };
+
+/** A connected node. */
+export interface Reporter {
+  readonly node: string;
+  readonly version: string;
+  /** `older`: its version sends no reports. `silent`: it has sent none lately. */
+  readonly report: MemberReport | "older" | "silent";
+}
+
+type AccessFacts = ReturnType<Access["inspect"]>;
+type TlsFacts = ReturnType<Certificates["inspect"]>;
+
+export interface ClientsFacts extends TlsFacts, AccessFacts {
+  readonly lastBackupAt: number;
+  readonly criticalMembers: readonly string[];
+}
+
+export interface PeersFacts extends TlsFacts {
+  readonly lastBackupAt: number;
+  readonly reporters: readonly Reporter[];
+  readonly strangers: readonly Stranger[];
+  /** The last address of a node counts. */
+  readonly addresses: readonly (readonly [node: string, address: string])[];
+  readonly hasCreatedFile: 0 | 1;
+}
+
+/** An actor reports nothing until it has started. */
+export interface NodeFacts {
+  readonly raft?: Partial<RaftFacts>;
+  readonly region?: Partial<RegionFacts>;
+  readonly lock?: Partial<LockFacts>;
+  readonly storage?: Partial<StorageFacts>;
+  readonly history?: Partial<HistoryFacts>;
+  readonly clients?: Partial<ClientsFacts>;
+  readonly peers?: Partial<PeersFacts>;
+}
+
+/** Restores the types, which the host does not keep between threads. */
+export const factsOf = (node: NodeInspection): NodeFacts => node;
