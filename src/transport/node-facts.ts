@@ -6,6 +6,7 @@ import type { NodeInspection } from "../host/control.ts";
 import type { HealthReport, ReportDetails } from "./peers/protocol.ts";
 import type { Access } from "./security/access.ts";
 import type { Certificates } from "./security/certificates.ts";
+import type { DroppedTokens } from "./security/dropped-tokens.ts";
 
 /** A node of 0.4.0 sends no details. */
 export type MemberReport = HealthReport & { readonly details?: ReportDetails };
@@ -18,7 +19,7 @@ export interface Reporter {
   readonly report: MemberReport | "older" | "silent";
 }
 
-type AccessFacts = ReturnType<Access["inspect"]>;
+type AccessFacts = ReturnType<Access["inspect"]> & ReturnType<DroppedTokens["inspect"]>;
 type TlsFacts = ReturnType<Certificates["inspect"]>;
 
 export interface ClientsFacts extends TlsFacts, AccessFacts {

@@ -61,6 +61,11 @@ test("one node knows the warnings of all members, and a backup still counts afte
     writeFileSync(forgotten, accessFileOf({ operator }));
     await untilListed("");
     deepEqual(await health("--strict"), { code: 0, stdout: healthy, stderr: `lockmgr: note: ${note}\n` });
+
+    await cluster.kill(1);
+    writeFileSync(forgotten, accessFileOf({ operator, revoked: { hold: [""] } }));
+    await cluster.restart(1, { ...env, ACCESS_FILE: forgotten });
+    await untilListed("access-differs node-2; token-returned node-2");
   });
 });
 

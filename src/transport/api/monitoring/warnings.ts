@@ -9,8 +9,6 @@ import { ownReport } from "../../peers/reports.ts";
 import { expiryProblem, expiryRemedy } from "./certificate-expiry.ts";
 import { memberRisks } from "./member-risks.ts";
 
-const returnedRemedy =
-  "copy the current ACCESS_FILE to the node; if the rollback is meant, see docs/operate/SECURITY.md";
 const hourMs = 3_600_000;
 /** Applies if no member has BACKUP_AGE_MAX_HOURS. */
 const backupHoursDefault = 7 * 24;
@@ -113,7 +111,7 @@ function memberWarnings(
     [
       "token-returned",
       returnedPrincipals.length > 0 && `a revoked token of ${named(returnedPrincipals)} is valid again`,
-      returnedRemedy,
+      "remove the token again, or run lockmgr confirm-tokens if it is meant to work; then copy ACCESS_FILE to every node",
     ],
     [
       "may-create-cluster",
