@@ -47,6 +47,7 @@ async function renewUnderLoad(cluster: SecureCluster, command: string): Promise<
   };
   const renewal = cluster
     .type(command)
+    .then(() => cluster.type("lockmgr --profile cluster/operator health --expect cluster"))
     .then(certificates)
     .finally(() => {
       isDone = true;

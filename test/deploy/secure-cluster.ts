@@ -30,6 +30,7 @@ export interface SecureCluster extends AsyncDisposable {
   readonly profile: (name: string) => { endpoints: string; caFile: string; tokenFile: string };
   /** Waits until curl trusts the node, finds it ready, and gets the certificate that is in its folder. */
   readonly untilServing: (node: string) => Promise<void>;
+  readonly httpPort: (node: string) => number | undefined;
   readonly kill: (node: string) => Promise<void>;
 }
 
@@ -48,6 +49,7 @@ export function secureCluster(): SecureCluster {
     path,
     file,
     kill,
+    httpPort: (name) => nodes.get(name)?.port,
     type: async (line, commandLine = program) => {
       let local = line.replace("lockmgr ", 'exec "$0" "$1" ');
       for (const host of line.match(/\w+\.example/g) ?? [])

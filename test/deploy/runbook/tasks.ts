@@ -30,12 +30,19 @@ async function until(command: string, exitCode = 0, shown = /^/): Promise<void> 
 async function type(commands: readonly string[]): Promise<void> {
   for (const command of commands) {
     console.log(`$ ${command}`);
-    if (command.endsWith("# exit code 77")) await until(command, 77);
-    else await (/ (health --strict|status|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
+    await (/ (health --strict|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
   }
 }
 
 const follow = (heading: string): Promise<void> => type(commandsOf("RUNBOOK", heading).flat());
+
+/** For a task whose node is started between its two blocks of commands. */
+async function followWithStart(heading: string, name: string): Promise<void> {
+  const [write = [], confirm = []] = commandsOf("RUNBOOK", heading);
+  await type(write);
+  await install(name).then(() => start(name));
+  await type(confirm);
+}
 
 const untilVoters = (count: number): Promise<void> =>
   until(`test "$(lockmgr member list | grep -v critical | grep -cE ' (leader|follower) ')" = ${count}`);
@@ -96,10 +103,8 @@ const statuses = (credentials: string): Promise<string[]> =>
       ),
     ),
   );
-const untilRejected = (credentials: string): Promise<void> =>
-  eventually(`all nodes reject ${credentials}`, async () =>
-    (await statuses(credentials)).every((code) => code === "401"),
-  );
+const assertRejected = async (credentials: string): Promise<void> =>
+  deepEqual(await statuses(credentials), ["401", "401", "401"]);
 const bearer = (file: string): string => `-H "authorization: Bearer $(cat ${file})"`;
 
 async function setUp(): Promise<void> {
@@ -122,9 +127,12 @@ async function setUp(): Promise<void> {
 
 async function revokeTokens(): Promise<void> {
   await type(["lockmgr add-principal cluster ci --hold ci/"]);
-  await follow("Replace a token");
-  await untilRejected(bearer("old.token"));
-  await checkAll();
+  for (const heading of ["Replace a token", "Revoke a leaked token"]) {
+    await shell("cp cluster/billing/token old.token");
+    await follow(heading);
+    await assertRejected(bearer("old.token"));
+    await checkAll();
+  }
 
   const [remove = "", ...rest] = commandsOf("RUNBOOK", "Remove a principal")
     .flat()
@@ -132,22 +140,20 @@ async function revokeTokens(): Promise<void> {
   await type([remove, 'nodes="n1 n2" send access.json']);
   await until("lockmgr health --strict", 70, /n3: the access file differs/);
   deepEqual(await statuses(bearer("cluster/ci/token")), ["401", "401", "200"]);
-  equal((await attempt(asOperator(rest.at(-1) ?? fail()))).code, 0, "the last check must notice n3");
+  await until(`${rest.at(-1)} --timeout 5s`, 70, /n3: its access.json differs/);
   await checkConsole("n2", "overview", "the access file differs");
   await type(rest);
-  await untilRejected(bearer("cluster/ci/token"));
+  await assertRejected(bearer("cluster/ci/token"));
 }
 
 async function changeNodes(): Promise<void> {
-  await follow("Add a node");
-  await install("n4").then(() => start("n4"));
+  await followWithStart("Add a node", "n4");
   await untilVoters(4);
   await checkAll();
 
   await on("n2", ["systemctl stop lockmgr"]);
   await reinstall("n2");
-  await follow("Replace a node");
-  await install("n2").then(() => start("n2"));
+  await followWithStart("Replace a node", "n2");
   await untilServing("n2");
   await untilVoters(4);
   await checkAll();
@@ -164,7 +170,7 @@ async function replaceKeys(): Promise<void> {
     await checkAll();
     await type(step);
   }
-  await untilRejected(removed);
+  await assertRejected(removed);
 }
 
 /** Each client loses its connection here, so it needs the new token and the new CA. */

@@ -74,6 +74,13 @@ export const goBugs: readonly Bug[] = [
     rule: "C12 rejected",
   },
   {
+    name: "a loss blames the service for rejected credentials",
+    file: "clients/go/directory.go",
+    search: "t.problem.Code == ErrUnauthenticated",
+    replace: "false",
+    rule: "L9 a loss names",
+  },
+  {
     name: "an exclusive request enters a shared lock",
     file: "clients/go/reentrance.go",
     search: "return wanted.mode == pb.Mode_MODE_SHARED",

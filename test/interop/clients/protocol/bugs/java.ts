@@ -90,6 +90,13 @@ export const javaBugs: readonly Bug[] = [
     rule: "C12 rejected",
   },
   {
+    name: "a loss blames the service for rejected credentials",
+    file: `${folder}/Dialer.java`,
+    search: "end.error().code() == Code.UNAUTHENTICATED",
+    replace: "false",
+    rule: "L9 a loss names",
+  },
+  {
     name: "a search that outlasts the patience logs no warning",
     file: `${folder}/Outages.java`,
     search: "this::warn)",

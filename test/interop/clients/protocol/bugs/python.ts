@@ -70,6 +70,13 @@ export const pythonBugs: readonly Bug[] = [
     rule: "C12 rejected",
   },
   {
+    name: "a loss blames the service for rejected credentials",
+    file: `${keeper}/outage.py`,
+    search: 'each.code == "UNAUTHENTICATED"',
+    replace: "False",
+    rule: "L9 a loss names",
+  },
+  {
     name: "a shared lock is entered exclusively",
     file: `${program}/_request.py`,
     search: '(wanted["mode"], "MODE_EXCLUSIVE")',

@@ -95,6 +95,13 @@ export const typescriptBugs: readonly Bug[] = [
     rule: "C12 rejected",
   },
   {
+    name: "a loss blames the service for rejected credentials",
+    file: "src/client/keeper/outage.ts",
+    search: "each.error.code === status.unauthenticated",
+    replace: "false",
+    rule: "L9 a loss names",
+  },
+  {
     name: "a request enters a grant with fewer permits",
     file: "src/client/locks/reentrance.ts",
     search: " && held.permits >= wanted.permits",
