@@ -14,6 +14,8 @@ import { endpointsOf, type GlobalOptions } from "../connection.ts";
 import type { ExpectedNode } from "../init/expected.ts";
 import { accessError, callNode, callProblem } from "../node-client.ts";
 
+/** A node reads its files every ten seconds, and a new CA can cause an election. */
+export const expectMsDefault = 30_000;
 const callMsMax = 5_000;
 const roundGapMs = 500;
 
@@ -31,7 +33,7 @@ interface Answer {
 }
 
 /** Waits until nothing differs. Returns what still differs at the timeout. */
-export async function expectFolder(call: Call, folder: string, timeoutMs: number): Promise<HealthWarning[]> {
+export async function expectFolder(call: Call, folder: string, timeoutMs = expectMsDefault): Promise<HealthWarning[]> {
   const { expectedNodes, shellPath } = await import("../init/expected.ts");
   const nodes = expectedNodes(folder);
   const pathOf: PathOf = (...parts) => shellPath(folder, ...parts);
