@@ -10,7 +10,6 @@ import { get } from "node:https";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { hashOf } from "../../../src/cli/commands/token.ts";
-import type { HealthWarning } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { run } from "../../support/run.ts";
 import { commandsOf, program, type SecureCluster, secureCluster } from "../secure-cluster.ts";
@@ -30,6 +29,11 @@ export const tasks: readonly string[] = [
   "Remove a node",
   "Restore the cluster",
 ];
+
+interface Warning {
+  readonly kind: string;
+  readonly node_ids: readonly string[];
+}
 
 const confirmation = "lockmgr health --expect cluster";
 const nodeFiles = ["access.json", "ca.pem", "node.key", "node.pem"];
@@ -72,7 +76,7 @@ export class Operator implements AsyncDisposable {
     for (const node of this.#nodes()) await this.#give(node, this.#filesOf(node));
   }
 
-  async confirm(...flags: string[]): Promise<{ code: number | null; output: string; warnings: HealthWarning[] }> {
+  async confirm(...flags: string[]): Promise<{ code: number | null; output: string; warnings: Warning[] }> {
     const args = [program, "--profile", "cluster/operator", "--json", ...confirmation.split(" ").slice(1), ...flags];
     const { code, output, stdout } = await run(process.execPath, args, { cwd: this.cluster.path("..") });
     return { code, output, warnings: JSON.parse(stdout.split("\n")[0] || "{}").warnings ?? [] };
@@ -84,7 +88,7 @@ export class Operator implements AsyncDisposable {
     for (const giveUpAt = performance.now() + patienceMs / 3; ; ) {
       const { code, output, warnings } = await this.confirm("--timeout", "2s", ...flags);
       ok(code === 70 || code === 77, output);
-      const named = new Set(warnings.flatMap(({ kind, nodeIds }) => (kindsOfExpect.includes(kind) ? nodeIds : [])));
+      const named = new Set(warnings.flatMap(({ kind, node_ids }) => (kindsOfExpect.includes(kind) ? node_ids : [])));
       if ([...named].sort().join() === nodes.toSorted().join()) return output;
       ok(performance.now() < giveUpAt, `expected warnings for ${nodes}:\n${output}`);
     }
