@@ -116,10 +116,7 @@ test("the last principal that may manage the cluster stays, and the hints name a
   await run("removePrincipal", ["web"]);
   await run("addPrincipal", ["admin"], { manage: [""] });
   await run("removePrincipal", ["operator"]);
-  match(
-    printed(),
-    /admin health --strict\nIt only compares the nodes.*each row must say unauthenticated:\n.* FILE status$/m,
-  );
+  match(printed(), /admin health --expect \S*cluster$/m);
   await run("replaceToken", ["admin"]);
   match(printed(), /admin has the new token, and works again once the nodes have access.json/);
 });

@@ -65,6 +65,9 @@ export function startCommand(directory: string, { name, host, port }: Node): str
   return `  lockmgr serve --dir ${shellPath(directory, name)}   # ${place}`;
 }
 
+export const confirmCommand = (directory: string, manager = "operator"): string =>
+  `  lockmgr --profile ${shellPath(directory, manager)} health --expect ${shellPath(directory)}`;
+
 /** What comes before all instructions that hand out an access file. */
 export const returnInstructions = (directory: string, returning: readonly Returning[]): string[] =>
   returning.length === 0

@@ -9,7 +9,7 @@ import { readText } from "../../../system/text-files.ts";
 import { type Action, type Call, textOf } from "../../command.ts";
 import { usageError } from "../../exit.ts";
 import { authorityName, expiryOf, extendAuthority, newAuthority } from "../certificates.ts";
-import { type Change, changing, copyInstructions, dateOf, expiryIn, shellPath } from "../change.ts";
+import { type Change, changing, confirmCommand, copyInstructions, dateOf, expiryIn, shellPath } from "../change.ts";
 import { type Cluster, readCluster, trustedBy } from "../cluster.ts";
 import type { Files } from "../files.ts";
 import { certificateFiles } from "../folders.ts";
@@ -95,7 +95,8 @@ const distrustFormer = async (directory: string, cluster: Cluster): Promise<Chan
     "Step 3 of 3: nodes and clients stop trusting the old CA. Its keys work wherever the new file is missing.",
     ...copyInstructions(directory, cluster, ["ca.pem"]),
     copyToClients(directory, "ca.pem"),
-    "lockmgr health warns while the nodes differ, but not if none has the file.",
+    "This command names each node that lacks it:",
+    confirmCommand(directory),
     "Replace tokens only when ALL clients have it: until then, a stolen node can receive the new ones.",
     `Then replace your safe copy of ${shellPath(directory, "ca")}.`,
   ],

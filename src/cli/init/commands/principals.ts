@@ -16,7 +16,7 @@ import { type Action, argument, type Call } from "../../command.ts";
 import { hashOf, newToken } from "../../commands/token.ts";
 import { usageError } from "../../exit.ts";
 import { nodeUri } from "../certificates.ts";
-import { type Change, changing, copyInstructions, returnInstructions, shellPath } from "../change.ts";
+import { type Change, changing, confirmCommand, copyInstructions, returnInstructions, shellPath } from "../change.ts";
 import {
   type Access,
   type Cluster,
@@ -209,8 +209,6 @@ const checkInstructions = (
   revoked: string,
   [manager = "operator"]: readonly string[],
 ): string[] => [
-  `A node without the new file still accepts ${revoked}. This command warns if the files of the nodes differ:`,
-  `  lockmgr --profile ${shellPath(directory, manager)} health --strict`,
-  "It only compares the nodes, so it is silent if none has the file. Also try the revoked token; each row must say unauthenticated:",
-  `  lockmgr --profile ${shellPath(directory, manager)} --token-file FILE status`,
+  `A node without the new file still accepts ${revoked}. This command names each such node:`,
+  confirmCommand(directory, manager),
 ];
