@@ -185,9 +185,11 @@ async function runs(rule: Rule, call: Call): Promise<void> {
     await call(`${pathOf("work/report")}:detach`, { lease_id: lease, token, ttl_ms: 600_000 });
     await visit("locks?prefix=work");
     await untilRows(page, "In use", ["work/plain", "work/report"]);
-    deepEqual(await page.locator("tr", { hasText: "detached" }).locator("a.lock").allTextContents(), ["work/report"]);
+    deepEqual(await page.locator("tr:has(.badge)", { hasText: "detached" }).locator("a.lock").allTextContents(), [
+      "work/report",
+    ]);
     await page.getByRole("link", { name: "work/report" }).click();
-    await panel(page, "Holders").getByText("detached").waitFor();
+    await panel(page, "Holders").getByText("detached", { exact: true }).waitFor();
     await page.getByRole("link", { name: "History of this lock" }).click();
     await panel(page, "Holds and attempts").getByText("queued").waitFor();
   });
