@@ -28,6 +28,16 @@ test("a ticket runs one command, in which runs are nested, and then gives exit c
   assert.equal([code, stdout], [12, ""]);
 });
 
+test("ls and check mark detached grants, and no others", async () => {
+  for (const line of ["ls/a --detach 1h", "ls/b --ttl 1m", "ls/c --shared --ttl 1m", "ls/c --shared --detach 1h"])
+    await call(`acquire ${line} --owner x`);
+  assert.match(
+    (await call("ls ls/")).stdout,
+    /\nls\/a +x \(detached\) .*\nls\/b +x +excl.*\nls\/c +x \+1 \(1 detached\) /,
+  );
+  assert.match((await call("check ls/a")).stdout, /, detached\n/);
+});
+
 test("a ticket is released once", async () => {
   const { ticket } = JSON.parse((await call("acquire c --detach 1h --json")).stdout);
   for (const code of [0, 12]) assert.is((await call("release --ticket", ticket)).code, code);

@@ -134,6 +134,7 @@ function holderLine(holder: Holder): string {
     `held for ${formatDuration(ageMs(holder))}`,
     `lease expires in ${formatDuration(holder.remainingMs)}`,
   ];
+  if (holder.detached) parts.push("detached");
   if (holder.metadata !== "") parts.push(`"${truncated(escaped(holder.metadata), 80)}"`);
   if (holder.yielding !== null) parts.push(`asked to release it: ${escaped(holder.yielding.reason)}`);
   if (holder.principal !== undefined) parts.push(`principal ${escaped(holder.principal)}`);
@@ -184,9 +185,11 @@ function lockRow({ name, holders, delays, queueLength }: LockInfo): string[] {
     return [escaped(name), delay === undefined ? "" : "(delayed)", "", "", "", remaining, waiting];
   }
   const more = others.length === 0 ? "" : ` +${others.length}`;
+  const detached = holders.filter((each) => each.detached).length;
+  const mark = detached === 0 ? "" : others.length === 0 ? " (detached)" : ` (${detached} detached)`;
   return [
     escaped(name),
-    `${truncated(escaped(holder.owner), 40)}${more}`,
+    `${truncated(escaped(holder.owner), 40)}${more}${mark}`,
     modeText(holder),
     String(holder.token),
     formatDuration(ageMs(holder)),

@@ -52,6 +52,8 @@ export interface Holder {
   readonly lockDelayMs: number;
   /** Null if the holder has not been asked to release the lock. */
   readonly yielding: Yielding | null;
+  /** Present if the grant is detached, and waits for the holder of its ticket. Nodes up to 0.4.0 do not tell. */
+  readonly detached?: true;
 }
 
 /** A holder that blocks a request. `check` returns all fields of a holder. */

@@ -42,6 +42,7 @@ export const blockerFrom = (holder: wire.Holder): Blocker => ({
 export const holderFrom = (holder: wire.Holder): Holder => ({
   ...blockerFrom(holder),
   ...principalFrom(holder),
+  ...(holder.detached === true && { detached: true }),
   mode: modeFrom(holder.mode),
   permits: Math.max(1, holder.permits),
   context: holder.context,
