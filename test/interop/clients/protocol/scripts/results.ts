@@ -5,7 +5,7 @@ import { Ending } from "../../../../../src/transport/generated/lockmgr/v1/types.
 import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
 import { forbidden, noLeader } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import type { Context, Script } from "../script.ts";
+import { assertPending, type Context, type Script } from "../script.ts";
 
 const recorded = { recordResult: true } as const;
 const hourMs = 3_600_000;
@@ -69,7 +69,10 @@ export const resultScripts: readonly Script[] = [
       (await node.next("release")).respond(noLeader);
       (await node.next("release")).stream.end();
       (await node.next("release")).respond(forbidden);
-      (await node.next("release")).respond();
+      const unnamed = await node.next("release");
+      // Otherwise a comparison has sent it.
+      await assertPending(unlocked);
+      unnamed.respond();
       await expect(unlocked);
       assert.deepEqual(resultsOf(node), ["returned", "returned", "returned", "none"]);
     },
