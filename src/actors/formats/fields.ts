@@ -33,6 +33,16 @@ type Numbered<Rest> = readonly [number: number, rest: Rest];
 export interface Row<Fields = Layouts> {
   readonly number: number;
   readonly fields: Fields;
+  readonly variant?: Variant;
+}
+
+/**
+ * The number of a value that has this `tagged` field. An older version then reports an unknown kind, and asks for the
+ * newer version. It would take the field itself for damage.
+ */
+export interface Variant {
+  readonly field: string;
+  readonly number: number;
 }
 
 /** A layout with the type of its values. `valueType` exists only for the compiler. */

@@ -317,6 +317,7 @@ const operations = {
   /** Releases all locks of a grant. `lock` is one of them, if the client names one. `result` is for its history. */
   releaseAll: row({
     number: 5,
+    variant: { field: "result", number: 34 },
     kind: "write",
     fields: { result: tagged(1, runResult), lease, token, lock: optional(text), by },
     right: "hold",
@@ -922,7 +923,12 @@ export const outcomeRows = {
   leaseRenewed: { number: 1, fields: { lease, ttl: span }, status: "OK" },
   leaseTtlSet: { number: 46, fields: { lease, ttl: span }, status: "OK" },
   granted: { number: 2, fields: { lease, token, ttl: span }, status: "OK" },
-  released: { number: 3, fields: { hasResult: taggedMark(1), token }, status: "OK" },
+  released: {
+    number: 3,
+    variant: { field: "hasResult", number: 57 },
+    fields: { hasResult: taggedMark(1), token },
+    status: "OK",
+  },
   /** `check`: the lock is held. */
   locked: { number: 4, fields: { holder }, status: "OK" },
   /** `check`: the lock is not held. */

@@ -4,7 +4,7 @@
 // new kind takes an unused number, and is used from a new level on. The rows of operations, outcomes, records and
 // messages are in src/actors, and `codecFor` derives their codecs.
 
-import type { Field, Layout, Layouts } from "../../actors/formats/fields.ts";
+import type { Field, Layout, Layouts, Variant } from "../../actors/formats/fields.ts";
 import { measureBytes, Reader, Writer } from "./bytes.ts";
 import { MalformedError, UnknownEntryError, UnknownKindError } from "./errors.ts";
 
@@ -197,24 +197,32 @@ function compile<Value extends object>(fields: Fields<Value>): Omit<Codec<Value>
 /** A kind's number on the wire, and what follows it. */
 type Numbered<Rest> = readonly [number: number, rest: Rest];
 
+type Variants = Readonly<Record<string, Variant | undefined>>;
+
 /** The kinds of a type. Each is written as its number, followed by its own encoding. */
 function choice<Value>(
   what: string,
   kinds: Readonly<Record<string, Numbered<Codec<unknown>>>>,
   kindOf: (value: Value) => string,
+  variants: Variants = {},
 ): Codec<Value> {
   const codecs: Codec<unknown>[] = [];
-  const numbers = new Map<string, number>();
-  for (const [kind, [number, codec]] of Object.entries(kinds)) {
-    if (!Number.isInteger(number) || number < 0 || number >= addedMark || codecs[number] !== undefined)
-      throw new Error(`invalid number of ${what} "${kind}": ${number} (expected an unused one below ${addedMark})`);
-    codecs[number] = codec;
-    numbers.set(kind, number);
+  const numbers = new Map<string, { readonly plain: number; readonly variant: Variant | undefined }>();
+  for (const [kind, [plain, codec]] of Object.entries(kinds)) {
+    const variant = variants[kind];
+    numbers.set(kind, { plain, variant });
+    for (const number of variant === undefined ? [plain] : [plain, variant.number]) {
+      if (!Number.isInteger(number) || number < 0 || number >= addedMark || codecs[number] !== undefined)
+        throw new Error(`invalid number of ${what} "${kind}": ${number} (expected an unused one below ${addedMark})`);
+      codecs[number] = codec;
+    }
   }
   return {
     shape: { type: "choice", kinds: mapValues(kinds, ([, { shape }]) => shape) },
     write: (writer, value) => {
-      const number = numbers.get(kindOf(value)) as number;
+      const { plain, variant } = numbers.get(kindOf(value)) as { plain: number; variant: Variant | undefined };
+      const isVariant = variant !== undefined && (value as Record<string, unknown>)[variant.field] !== undefined;
+      const number = isVariant ? variant.number : plain;
       writer.byte(number);
       (codecs[number] as Codec<unknown>).write(writer, value);
     },
@@ -239,13 +247,17 @@ export type Kinds<Value extends { readonly type: string }> = {
 };
 
 /** One of several kinds of objects, which `type` distinguishes. */
-export function union<Value extends { readonly type: string }>(what: string, kinds: Kinds<Value>): Codec<Value> {
+export function union<Value extends { readonly type: string }>(
+  what: string,
+  kinds: Kinds<Value>,
+  variants: Variants = {},
+): Codec<Value> {
   const records = mapValues(
     kinds as Record<string, Numbered<object>>,
     ([number, fields], type) =>
       [number, record<object>({ type: constant(type), ...fields }) as Codec<unknown>] as const,
   );
-  return choice<Value>(what, records, (value) => value.type);
+  return choice<Value>(what, records, (value) => value.type, variants);
 }
 
 /** Bytes with a value for which `problem` returns a text are malformed. */
@@ -342,6 +354,7 @@ function derive(layout: Layout): Codec<never, unknown> {
       return union(
         layout.what,
         mapValues(layout.rows, ({ number, fields }) => [number, each(fields)] as const),
+        mapValues(layout.rows, ({ variant }) => variant),
       );
   }
 }
