@@ -2,20 +2,20 @@
 // left. If the lock is about to be lost, the command is stopped before another client can get the lock. The guardian
 // does that even if this process cannot.
 
-import { constants } from "node:os";
 import { connect } from "../../client/connect.ts";
-import type { Client, Lock, LockError, ModeOptions, YieldAsked } from "../../client/index.ts";
+import type { Client, Lock, ModeOptions, YieldAsked } from "../../client/index.ts";
 import { argument, type Call, durationOf, textOf, ticketOf, waitOf } from "../command.ts";
 import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
-import { CommandError, exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
+import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped, reportQueued } from "../output.ts";
 import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
-import { checkSurroundings, type Guard, interruptingSignals, type Outcome, startGuard } from "./guard.ts";
+import { commandEndOf, type Ending, exitCodeOf } from "./ending.ts";
+import { checkSurroundings, type Guard, interruptingSignals, startGuard } from "./guard.ts";
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
-import { type CommandEnd, releaseWithResult } from "./result.ts";
+import { releaseWithResult } from "./result.ts";
 import { becomeSubreaper } from "./subreaper.ts";
 
 interface Plan {
@@ -33,20 +33,6 @@ interface Plan {
   readonly holdAtLeastMs: number;
   readonly holdAtMostMs: number | null;
   readonly leavesDaemons: boolean;
-}
-
-/** How holding the lock ended. */
-interface Ending {
-  /** `abandoned`: the lock is lost, and the survivors still run. */
-  readonly outcome: Outcome | { readonly type: "abandoned" };
-  /** Why this process first asked the guardian to stop the command, although the lock was not lost. */
-  readonly stopCause: string | null;
-  /** The processes that SIGKILL did not end. */
-  readonly survivors: string | null;
-  /** The reason why processes of the command may have been missed. */
-  readonly blindSpot: string | null;
-  /** Why the client was not connected at that time. */
-  readonly connectionError: LockError | null;
 }
 
 export async function run(call: Call): Promise<number> {
@@ -260,81 +246,4 @@ async function hold(
     stopListening();
     lock.signal.removeEventListener("abort", onLost);
   }
-}
-
-/** A command that `run` has stopped is no success, even if it exits with 0. */
-function commandEndOf(plan: Plan, ending: Ending, lock: Lock): CommandEnd {
-  const { outcome } = ending;
-  if (outcome.type === "gone" && outcome.signal !== null) return { signal: outcome.signal };
-  try {
-    return { exitCode: exitCodeOf(plan, ending, { lock, wasTaken: false }) };
-  } catch (error) {
-    return { exitCode: failureOf(error).exitCode };
-  }
-}
-
-function exitCodeOf(
-  { name, command }: Plan,
-  ending: Ending,
-  { lock, wasTaken }: { readonly lock: Lock; readonly wasTaken: boolean },
-): number {
-  const program = escaped(command[0] ?? "");
-  const { outcome, stopCause } = ending;
-  const stopped = (why: string) =>
-    new CommandError("LOST", exitCodes.lost, `${resultOfStopping(ending)}: ${why}${rejectionIn(ending)}`);
-  switch (outcome.type) {
-    case "failed": {
-      if (outcome.code === "ENOENT") {
-        // `run a b -- job` starts the command `b job`.
-        const isBeforeDashes = process.argv.indexOf("--") > process.argv.indexOf(command[0] ?? "");
-        const message = `${program}: command not found${isBeforeDashes ? "; for a further lock, use --lock NAME" : ""}`;
-        throw new CommandError("COMMAND_NOT_FOUND", exitCodes.commandNotFound, message);
-      }
-      const problem = outcome.code === "EACCES" ? "permission denied" : outcome.message;
-      throw new CommandError("CANNOT_RUN", exitCodes.cannotRun, `cannot run ${program}: ${problem}`);
-    }
-    case "tooLate":
-      throw new CommandError(
-        "LOST",
-        exitCodes.lost,
-        `${escaped(name)} was granted, but too late to start the command safely; try again`,
-      );
-    case "abandoned":
-      throw stopped(lossMessage(lock));
-    case "unguarded":
-      if (lock.state === "lost") throw stopped(lossMessage(lock));
-      // This process kills a guardian that does not stop the command in time.
-      if (stopCause !== null) throw stopped(stopCause);
-      throw new CommandError(
-        "INTERNAL",
-        exitCodes.server,
-        `the guardian process was killed, so ${resultOfStopping(ending)}`,
-      );
-    case "gone": {
-      if (outcome.stopReason === null && !wasTaken)
-        return outcome.code ?? signalBase + constants.signals[outcome.signal ?? "SIGKILL"];
-      if (lock.signal.aborted) throw stopped(lossMessage(lock));
-      throw stopped(
-        outcome.stopReason === "request" && stopCause !== null
-          ? stopCause
-          : `the lease of ${escaped(name)} could not be renewed in time`,
-      );
-    }
-  }
-}
-
-/** Renewals also fail when the service is up, but a token was revoked or has expired. */
-const rejectionIn = ({ connectionError: error }: Ending): string =>
-  error?.code === "UNAUTHENTICATED" || error?.code === "FORBIDDEN"
-    ? `; the service no longer accepts the token or the certificate: ${error.message}`
-    : "";
-
-const lossMessage = (lock: Lock): string => (lock.signal.reason as Error).message;
-
-/** Says that the command was stopped only if that is certain. */
-function resultOfStopping({ outcome, survivors, blindSpot }: Ending): string {
-  if (outcome.type === "abandoned") return `the command still runs, because ${survivors} cannot be stopped`;
-  if (survivors !== null) return `the command ended late, because ${survivors} could not be stopped`;
-  if (blindSpot === null) return "the command was stopped";
-  return `the command was signalled, but processes that left its process group may still run (${blindSpot})`;
 }
