@@ -1,6 +1,15 @@
 // A directory of backups: what is deleted, and what never is.
 
-import { mkdirSync, readdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -61,6 +70,27 @@ test("a damaged backup is not added", async () => {
   assert.match(String(error), /incomplete or damaged/);
   assert.equal(readdirSync(directory), [nameOf(2001)]);
 });
+
+for (const [times, outcome, files] of [
+  [4, /^saved$/, 1],
+  [5, /ENOENT/, 0],
+] as const) {
+  test(`a backup whose partial file other runs delete ${times} times ${files ? "is added" : "fails"}`, async () => {
+    const directory = temporaryDirectory();
+    const adding = addToSeries(directory, backupOf("ours")).then(() => "saved", String);
+    let deleted = 0;
+    // Each attempt yields between creating its file and verifying it.
+    for (let turns = 0; turns < 100 && deleted < times; turns++) {
+      for (const name of readdirSync(directory)) {
+        rmSync(join(directory, name));
+        deleted++;
+      }
+      await null;
+    }
+    assert.match(await adding, outcome);
+    assert.equal([deleted, readdirSync(directory).length], [times, files]);
+  });
+}
 
 const save = (path: string, clusterId = "ours"): Promise<string> =>
   createBackup(path, (append) => append(backupOf(clusterId))).then(() => "saved", String);

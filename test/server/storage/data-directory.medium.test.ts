@@ -1,6 +1,15 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { constants } from "node:os";
 import { join } from "node:path";
@@ -266,6 +275,39 @@ test("a file system without locks is rejected, and the error contains the cause"
   assert.is(error.exitCode, exitCodes.cannotCreate);
   assert.match(error.message, `cannot lock DATA_DIR ${path}: flock failed with ENOLCK. Use a file system with locks`);
   assert.equal(readdirSync(path), []);
+});
+
+test("a node without a working koffi does not start without the lock", async () => {
+  const koffi = createRequire(import.meta.url)("koffi");
+  const { load } = koffi;
+  const path = freshDirectory();
+  koffi.load = () => load(join(path, "missing.so"));
+  const error = await refusal(path).finally(() => Object.assign(koffi, { load }));
+  assert.is(error.exitCode, exitCodes.cannotCreate);
+  assert.match(error.message, `cannot lock DATA_DIR ${path}: the package koffi cannot call flock here: `);
+  assert.equal(readdirSync(path), []);
+});
+
+test("a link to a missing directory is rejected, and its target is not created", async () => {
+  const [path, target] = [freshDirectory(), freshDirectory()];
+  symlinkSync(target, path);
+  const error = await refusal(path);
+  assert.is(error.exitCode, exitCodes.cannotCreate);
+  assert.match(error.message, `cannot read DATA_DIR ${path}: ENOENT`);
+  assert.is(existsSync(target), false);
+});
+
+test("a released node that replaces the lock file during the start keeps the directory", async () => {
+  const path = freshDirectory();
+  const file = join(path, "lockmgr.lock");
+  const theirs = JSON.stringify({ nonce: "n", pid: 7 });
+  const refused = refusal(path);
+  // The start yields between opening the file and writing to it.
+  for (let turns = 0; turns < 100 && !existsSync(file); turns++) await null;
+  rmSync(file);
+  writeFileSync(file, theirs);
+  assert.match((await refused).message, "is in use by process 7");
+  assert.equal(contents(path), [["lockmgr.lock", theirs]]);
 });
 
 test("the lock of a released node is taken over if another process has its pid", async () => {

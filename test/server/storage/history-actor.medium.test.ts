@@ -247,6 +247,26 @@ needing("namespaces", test)("a full disk causes a gap, and the stored records ca
   }
 });
 
+needing("namespaces", test)("a file that seems damaged is replaced only when the disk is not full", async () => {
+  const mounted = await mountSmallDisks(1);
+  try {
+    const [disk] = mounted.disks;
+    assert.ok(disk);
+    const history = await withOneHold(disk.site.dataDir);
+    history.tick(ticks.idle);
+    damages.overwritten?.(history.path);
+    disk.fill(0);
+    assert.equal(await history.ask(), unavailable);
+    assert.is(history.actor.inspect().filesReplaced, 0);
+    disk.empty();
+    history.record();
+    await history.shows(2);
+    assert.is(history.actor.inspect().filesReplaced, 1);
+  } finally {
+    await mounted.unmount();
+  }
+});
+
 for (const [name, others, bytes, room] of [
   ["has its whole size on an empty disk", 0, 0, 256],
   ["takes half of the room on a small disk", 600, 0, 100],

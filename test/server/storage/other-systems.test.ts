@@ -10,6 +10,7 @@ import * as assert from "uvu/assert";
 import { systemWarnings } from "../../../src/host/system.ts";
 import { createBackup } from "../../../src/storage/backup/new-file.ts";
 import { restoreBackup } from "../../../src/storage/backup/restore.ts";
+import { addToSeries, pruneSeries } from "../../../src/storage/backup/series.ts";
 import { openDataDirectory } from "../../../src/storage/data-directory.ts";
 import { openDatabase } from "../../../src/storage/database.ts";
 import { createLogFile } from "../../../src/storage/log-file.ts";
@@ -43,12 +44,13 @@ function become(name: NodeJS.Platform, onFlush: (descriptor: number) => void, fu
   syncBuiltinESMExports();
 }
 
+function reject(code: string): never {
+  throw Object.assign(new Error(code), { code });
+}
+
 function becomeWindows(): void {
   const exclusive = 0x1000_0000;
   const opened = new Map<number, { readonly path: string; readonly flags: string | number }>();
-  const reject = (code: string): never => {
-    throw Object.assign(new Error(code), { code });
-  };
   become("win32", (descriptor) => fs.fstatSync(descriptor).isDirectory() && reject("EPERM"), {
     openSync: (path: string, flags: string | number, mode?: number): number => {
       if ([...opened.values()].some((other) => other.path === path && Number(other.flags) & exclusive)) reject("EBUSY");
@@ -69,8 +71,8 @@ function becomeWindows(): void {
 }
 
 test.after.each(() => {
-  const { openSync, closeSync, ftruncateSync } = real;
-  become(platform, () => undefined, { openSync, closeSync, ftruncateSync });
+  const { openSync, closeSync, ftruncateSync, linkSync, renameSync } = real;
+  become(platform, () => undefined, { openSync, closeSync, ftruncateSync, linkSync, renameSync });
 });
 
 test("on Windows, backups and log files are created without a flush of their directory", async () => {
@@ -94,6 +96,38 @@ test("on Windows, a data directory has one holder at a time", async () => {
   const second = await openNode(path);
   assert.is(second.directoryId, first.directoryId);
   second.release();
+});
+
+test("on Windows, a lock that cannot be opened is not taken for one that is held", async () => {
+  becomeWindows();
+  const path = freshDirectory();
+  fs.mkdirSync(join(path, "lockmgr.lock.exclusive"), { recursive: true });
+  assert.match(await openNode(path).then(() => "opened", String), `cannot write to DATA_DIR ${path}: EISDIR`);
+});
+
+async function emptyBackup(): Promise<Buffer> {
+  const directory = freshDirectory();
+  await restoreBackup({ file: null, directory, firstToken: 7 });
+  return fs.readFileSync(join(directory, "restored.backup"));
+}
+
+test("on a drive without hard links, a backup that cannot get its name leaves no empty file", async () => {
+  const [backup, directory] = [await emptyBackup(), freshDirectory()];
+  become(platform, () => undefined, { linkSync: () => reject("EPERM"), renameSync: () => reject("EIO") });
+  assert.match(await addToSeries(directory, backup).then(() => "saved", String), "EIO");
+  assert.equal(fs.readdirSync(directory), []);
+});
+
+test("on a network drive, pruning skips the backup of another user, and stops at a read error", async () => {
+  const directory = freshDirectory();
+  const saved = await addToSeries(directory, await emptyBackup());
+  const older = join(directory, "lockmgr-20010101T000000.000Z.backup");
+  fs.copyFileSync(saved.file, older);
+  become(platform, () => undefined, { openSync: () => reject("EACCES") });
+  assert.equal(pruneSeries(directory, saved, 1), []);
+  become(platform, () => undefined, { openSync: () => reject("EIO") });
+  assert.throws(() => pruneSeries(directory, saved, 1), /EIO/);
+  assert.ok(fs.existsSync(older));
 });
 
 test("on macOS, a commit flushes the database after LMDB has written its meta page", async () => {
