@@ -196,7 +196,7 @@ test("if the lock is force-released, the command is stopped and run exits with 2
   assert.is(forced.code, 0);
   const { code, stderr } = await running.ended;
   assert.is(code, 20);
-  assert.match(stderr, "force-released (it hangs)");
+  assert.match(stderr, /^[^\n]*force-released \(it hangs\)[^\n]*\n$/);
   assert.is(runs(log.pid()), false);
 });
 

@@ -87,6 +87,7 @@ const steps: Readonly<Record<string, (scene: Scene) => unknown>> = {
   "throws in a block": (scene) => hold(scene, {}, { result: { error_type: "TypeError" } }),
   "releases without a result": (scene) => hold(scene, { metadata: "lockmgr run: exit code 0" }, {}),
   "takes over without a result": (scene) => hold(scene, { ticket: scene.ticket }, {}),
+  "holds it shared": ({ lock, owner }) => succeeds(`acquire ${lock} --shared --owner ${owner} --ttl 1h`),
   "holds the lock": ({ lock, owner }) => succeeds(`acquire ${lock} --owner ${owner} --ttl 1h`),
   "an operator forces it": async ({ lock }) =>
     assert.is((await lockmgr(`force-release ${lock} --reason`, ["exit code 0"])).code, 0),

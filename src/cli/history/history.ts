@@ -6,7 +6,7 @@ import { exitCodes, failureOf, usageError } from "../exit.ts";
 import { escaped } from "../output.ts";
 import { gapDocument, writeGaps } from "./gaps.ts";
 import { formatPeriod, periodDocument, periodOf, timesHelp } from "./period.ts";
-import { recordDocument, writeRecords } from "./records.ts";
+import { holdIn, recordDocument, writeRecords } from "./records.ts";
 import { type JoinedHistory, outageText, readHistory } from "./sources.ts";
 import { modes, strongestMode, type Verdict, verdictOf } from "./success.ts";
 import { formatTime, parseTime } from "./times.ts";
@@ -90,8 +90,10 @@ async function expectSuccess(call: Call, lock: string, wantedMode: string | unde
     found = await read(wantedMode);
     // Many readers can push the records of a writer beyond --limit.
     for (const mode of wantedMode === undefined && found.isCut ? modes : []) {
-      found = await read(mode);
-      if (found.records.length > 0) break;
+      const ofMode = await read(mode);
+      if (!ofMode.isCut && !ofMode.records.some(holdIn)) continue;
+      found = ofMode;
+      break;
     }
   } catch (error) {
     // A monitoring system shows only standard output.

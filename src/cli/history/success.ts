@@ -10,11 +10,14 @@ import { holdIn, modeOf, outcomeText, resultOf } from "./records.ts";
 import { type JoinedHistory, outageText } from "./sources.ts";
 import { formatTime } from "./times.ts";
 
-/** Without `--mode`, the job has the first of these that has a record, so that a reader never stands for a writer. */
+/** Without `--mode`, the job has the first of these that has a hold, so that a reader never stands for a writer. */
 export const modes = ["exclusive", "semaphore", "shared"] as const;
 
-export const strongestMode = ({ records }: JoinedHistory): string | undefined =>
-  modes.find((mode) => records.some((record) => modeOf(record) === mode));
+/** An attempt is no run, so attempts decide only if there is no hold. */
+export function strongestMode({ records }: JoinedHistory): string | undefined {
+  const deciding = records.some(holdIn) ? records.filter(holdIn) : records;
+  return modes.find((mode) => deciding.some((record) => modeOf(record) === mode));
+}
 
 export interface Verdict {
   readonly exitCode: number;

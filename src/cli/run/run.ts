@@ -78,7 +78,9 @@ export async function run(call: Call): Promise<number> {
     isStarted = true;
     const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
-    if (!(await releaseWithResult(lock, commandEndOf(plan, ending, lock)))) {
+    // A loss has its own error, which is all that a program with --json expects.
+    const wasLost = lock.state === "lost";
+    if (!(await releaseWithResult(lock, commandEndOf(plan, ending, lock))) && !wasLost) {
       call.output.note(`the history of ${plan.name} may lack the result of this run: the service has not confirmed it`);
     }
     return exitCodeOf(plan, ending, { lock, wasTaken });
