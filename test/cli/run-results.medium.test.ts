@@ -82,4 +82,23 @@ for (const level of [6, 7]) {
     }));
 }
 
+const loop = "while :; do sleep 0.05; done";
+const lateSignals = [
+  ["kills what the command has left", `(${loop}) &`, { $case: "signal", value: "SIGTERM" }],
+  ["makes what the command has left fail", `(trap 'exit 1' TERM; ${loop}) &`, { $case: "signal", value: "SIGTERM" }],
+  ["what the command has left traps", `(trap 'exit 0' TERM; ${loop}) &`, { $case: "exitCode", value: 0 }],
+  ["the command traps", `trap 'exit 0' TERM; sleep 60 & echo still run >&2; ${loop}`, { $case: "exitCode", value: 0 }],
+] as const;
+
+for (const [effect, script, result] of lateSignals) {
+  test(`after a signal that ${effect}, run records ${result.value} and exits with 0`, () =>
+    withNode(async (node) => {
+      const args = ["run", "a", "--ttl", "10m", "--", "sh", "-c", script];
+      const running = startCommand(args, { LOCKMGR_ENDPOINTS: node.endpoint });
+      await until("processes run", () => running.stderr().includes("still run") || !running.isRunning());
+      running.signal("SIGTERM");
+      assert.equal([(await running.ended).code, node.values("release")[0]?.result?.outcome], [0, result]);
+    }));
+}
+
 test.run();

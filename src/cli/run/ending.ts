@@ -28,12 +28,14 @@ export interface Ending {
   readonly connectionError: LockError | null;
 }
 
-/** A command that `run` has stopped is no success, even if it exits with 0. */
+/** A command that `run` has stopped is no success, even if it exits with 0. Nor is one whose rest a signal has ended. */
 export function commandEndOf(job: Job, ending: Ending, lock: LockStatus): CommandEnd {
   const { outcome } = ending;
   if (outcome.type === "gone" && outcome.signal !== null) return { signal: outcome.signal };
   try {
-    return { exitCode: exitCodeOf(job, ending, { lock, wasTaken: false }) };
+    const exitCode = exitCodeOf(job, ending, { lock, wasTaken: false });
+    const signal = exitCode === 0 && outcome.type === "gone" ? outcome.lateSignal : undefined;
+    return signal === undefined ? { exitCode } : { signal };
   } catch (error) {
     return { exitCode: failureOf(error).exitCode };
   }

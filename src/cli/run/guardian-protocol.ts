@@ -58,6 +58,8 @@ export interface Gone {
   readonly signal: NodeJS.Signals | null;
   /** Null if the command ended by itself. */
   readonly stopReason: StopReason | null;
+  /** The signal that was forwarded after the end of the command, unless its other processes have ended well. */
+  readonly lateSignal?: NodeJS.Signals;
 }
 
 export type FromGuardian =

@@ -91,6 +91,10 @@ interface Guarding {
   deadlineNs: bigint;
   command: Command;
   stop: Stop;
+  /** The last signal that has arrived after the end of the command. */
+  lateSignal?: NodeJS.Signals;
+  /** How many adopted processes had failed by the end of the command. */
+  earlyFailures?: number;
 }
 
 /** The guardian is idle before the command starts, and after its last message. */
@@ -164,6 +168,7 @@ function onExit(exit: Exit): void {
   if (state.type === "idle" || state.command.type !== "running") return;
   const isStopped = state.command.isStopped || exit.signal !== null;
   state.command = { type: "exited", exit, isStopped, reportAtNs: nowNs() + toNs(lingeringMs) };
+  if (typeof subreaper !== "string") state.earlyFailures = subreaper.failures();
   witness?.dismiss();
   guard();
 }
@@ -196,7 +201,10 @@ function guard(): void {
   }
   const { command, processes } = state;
   if (command.type === "lingering" && processes.isGone()) {
-    return leave({ type: "gone", ...command.exit, stopReason: state.stop.type === "none" ? null : state.stop.reason });
+    const { stop, lateSignal, earlyFailures } = state;
+    const haveEndedWell = typeof subreaper !== "string" && subreaper.failures() === earlyFailures;
+    const stopReason = stop.type === "none" ? null : stop.reason;
+    return leave({ type: "gone", ...command.exit, stopReason, ...(lateSignal && !haveEndedWell && { lateSignal }) });
   }
   if (state.stop.type === "none" && nowNs() >= dueNs(state)) terminate(state, "deadline", state.options.graceMs);
   if (nowNs() >= dueNs(state)) kill(state);
@@ -267,6 +275,7 @@ function receive(message: ToGuardian): void {
     }
     case "signal":
       if (commandPid() !== null) noteSignal(message.signal);
+      else if (state.type === "guarding") state.lateSignal = message.signal;
       if (witness === null) return forward(message.signal, null);
       return void witness
         .hasSeen(message.signal)

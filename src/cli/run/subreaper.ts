@@ -10,6 +10,8 @@ export interface Subreaper {
    * `spawned` are the children whose exit status is collected elsewhere, for example by Node.js.
    */
   readonly reap: (spawned: readonly (number | null)[]) => boolean;
+  /** How many of the reaped children were killed, or have exited with another code than 0. */
+  readonly failures: () => number;
 }
 
 // From <linux/prctl.h> and <linux/wait.h>.
@@ -31,17 +33,20 @@ export function becomeSubreaper(): Subreaper | string {
   // A siginfo_t. `si_pid` follows three integers, and is aligned like a pointer.
   const info = new Int32Array(32);
   const pidIndex = libc.pointerBytes === 8 ? 4 : 3;
+  const statusIndex = pidIndex + 2; // After `si_uid`.
+  let failures = 0;
   const reap = (spawned: readonly (number | null)[]): boolean => {
     for (let reaped = 0; reaped < reapedMax; reaped += 1) {
       // A call that does not block fails only with ECHILD.
       if (waitid(P_ALL, 0, info, WEXITED | WNOHANG | WNOWAIT) !== 0) return false;
       const pid = info[pidIndex] ?? 0;
       if (pid === 0 || spawned.includes(pid)) break;
+      if (info[statusIndex] !== 0) failures += 1;
       waitid(P_PID, pid, info, WEXITED | WNOHANG);
     }
     return true;
   };
   if (reap([])) return "lockmgr has inherited other child processes";
   if (prctl(PR_SET_CHILD_SUBREAPER, "unsigned long", 1) !== 0) return `prctl failed with errno ${libc.errno()}`;
-  return { reap };
+  return { reap, failures: () => failures };
 }
