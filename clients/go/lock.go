@@ -24,6 +24,8 @@ type Lock struct {
 	witness     *witness    // That of its block, if it has one. The mutex of the blocks guards it.
 	isReleased  atomic.Bool // Changes only under the mutex of the grant.
 	releaseOnce func() error
+
+	hasEndedBlock bool // Only with RecordResult. The mutex of the grant guards it.
 }
 
 func (g *grant) newEntry(parent context.Context, r *request) *Lock {

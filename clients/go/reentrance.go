@@ -114,6 +114,9 @@ func (l *Lock) leave() (isLast bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.isReleased.Store(true)
+	if !l.hasEndedBlock && l.result.GetReturned() { // The work of this entry ends unseen, which is no success (G7).
+		l.result = nil
+	}
 	l.entries = slices.DeleteFunc(l.entries, func(entry *Lock) bool { return entry == l })
 	isLast = len(l.entries) == 0
 	isBlock := func(entry *Lock) bool { return entry.own.isBlock }

@@ -49,6 +49,10 @@ func failedWith(errorType string) *pb.RunResult {
 func (l *Lock) noteResult(result *pb.RunResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.isReleased.Load() { // The function has gone on without the lock.
+		return
+	}
+	l.hasEndedBlock = true
 	if l.own == l.request || l.result.GetReturned() {
 		l.result = result
 	}

@@ -26,8 +26,8 @@ import type { Listeners } from "./locks/listeners.ts";
 import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
-import { returned, thrown } from "./locks/results.ts";
-import { finishWork } from "./locks/returned-work.ts";
+import { thrown } from "./locks/results.ts";
+import { finishWork, resultSoFar } from "./locks/returned-work.ts";
 import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
@@ -192,8 +192,8 @@ function lockMethods(parts: Parts): LockMethods {
             tasks.inside(scope, async () => {
               try {
                 const result = await use(held);
-                const ofWork = coversWork ? await finishWork(result, { lock, warn: parts.warn }) : returned;
-                if (isRecorded()) grant.noteResult(request.spec, ofWork);
+                const ofWork = coversWork && (await finishWork(result, { lock, warn: parts.warn }));
+                if (isRecorded()) grant.noteResult(request.spec, ofWork === false ? resultSoFar(result) : ofWork);
                 return result;
               } catch (error) {
                 if (isRecorded()) grant.noteResult(request.spec, thrown(error));

@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { PassThrough, Readable } from "node:stream";
+import { PassThrough, Readable, Writable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
@@ -114,12 +114,23 @@ test("a recorded result is that of the function and of all the work that it retu
   withClient(
     async (client, node) => {
       const broken = () => new PassThrough().on("error", () => undefined).resume();
+      const sink = () => new Writable({ write: (_chunk, _encoding, done) => done() });
+      const cutOff = (stream: Readable | Writable) => {
+        setImmediate(() => stream.destroy());
+        return stream;
+      };
       const longName = `x${"é".repeat(100)}`;
       const cases: readonly (readonly [use: (held: Held) => unknown, result: unknown])[] = [
         [() => [sleep(1), spawn("true")], true],
         [() => [sleep(1).then(() => Promise.reject(new RangeError("secret"))), rows()], "RangeError"],
         [() => spawn("false"), "ChildProcess"],
         [() => broken().destroy(new TypeError("secret")), "TypeError"],
+        [() => Readable.from("a").pipe(sink()), true],
+        [() => Readable.from("a").resume(), true],
+        [() => Readable.from("a").pipe(broken()), true],
+        [() => cutOff(broken().pipe(sink())), undefined],
+        [() => cutOff(new Readable({ read: () => undefined }).resume()), undefined],
+        [() => cutOff(new PassThrough().pause().end("unread")), undefined],
         [() => new Worker("", { eval: true }), undefined],
         [rows, undefined],
         [({ lock }) => lock.release(), undefined],
@@ -135,6 +146,48 @@ test("a recorded result is that of the function and of all the work that it retu
     },
     { ...patient, logger: { warn: () => undefined } },
   ));
+
+test("work that the lock does not cover has a result only if it has ended", () =>
+  withClient(async (client, node) => {
+    const ended = async (command: string) => {
+      const child = spawn(command);
+      await once(child, "exit");
+      return child;
+    };
+    const cases: readonly (readonly [use: () => unknown, result: unknown])[] = [
+      [() => ({ rows: [1] }), true],
+      [() => ended("true"), true],
+      [() => ended("false"), "ChildProcess"],
+      [() => spawn("true"), undefined],
+      [() => [sleep(1)], undefined],
+      [() => Readable.from("a").resume(), undefined],
+      [rows, undefined],
+    ];
+    for (const [use, result] of cases) {
+      await client.withLock("a", { recordResult: true, coverReturnedWork: false }, use);
+      assert.is(node.values("release").at(-1)?.result?.outcome?.value, result, String(use));
+    }
+  }, patient));
+
+test("an entry that outlives the first block and releases itself leaves no result", () =>
+  withClient(async (client, node) => {
+    let entry: Promise<unknown> = Promise.resolve();
+    await client.withLock("a", { recordResult: true }, async ({ lock: first }) => {
+      await new Promise<void>((entered) => {
+        entry = client.withLock("a", { within: first, reentrant: true }, async ({ lock }) => {
+          entered();
+          while (first.state === "held") await turn();
+          await lock.release();
+          throw new RangeError("secret");
+        });
+      });
+    });
+    assert.instance(await rejection(entry), RangeError);
+    assert.equal(
+      node.values("release").map(({ result }) => result),
+      [undefined],
+    );
+  }, patient));
 
 test("coverReturnedWork of a call overrides that of the client", async () => {
   for (const ofClient of [true, false]) {

@@ -6,8 +6,9 @@ import os
 import subprocess
 import threading
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from multiprocessing.pool import ThreadPool
 from typing import Any
 from urllib.request import ProxyHandler, build_opener
 
@@ -46,6 +47,39 @@ class Results(Case):
             with suppress(ValueError):
                 client.lock(self.name, record_result=True)(function)()
         self.assert_results(*(result for _, result in cases))
+
+    def test_work_that_is_not_covered_has_a_result_only_if_it_has_ended(self) -> None:
+        client, pool, gate = self.connect(), self.enterContext(ThreadPool(1)), threading.Event()
+        self.addCleanup(gate.set)
+        good, bad = pool.apply_async(int), pool.apply_async(int, ["secret"])
+        bad.wait()
+        nested: Future[object] = Future()
+        nested.set_result([Future()])
+        cases: list[tuple[object, bool, object]] = [
+            (good, True, True),
+            (bad, True, "ValueError"),
+            (pool.apply_async(gate.wait), True, None),
+            (pool.imap(int, "a"), True, None),
+            ([1, good], False, True),
+            (Future(), False, None),
+            (nested, False, None),
+            ((row for row in "a"), False, None),
+        ]
+        for work, covers, _ in cases:
+            client.lock(self.name, record_result=True, cover_returned_work=covers)(lambda it: it)(work)
+        locked = client.lock_async(self.name, record_result=True, cover_returned_work=False)
+        asyncio.run(locked(asyncio.sleep)(0, Future[None]()))
+        gate.set()
+        self.assert_results(*(result for _, _, result in cases), None)
+
+    def test_an_entry_that_outlives_the_first_block_and_releases_itself_leaves_no_result(self) -> None:
+        client = self.connect()
+        with suppress(KeyError), ExitStack() as later:
+            with client.lock(self.name, record_result=True) as first:
+                entry = later.enter_context(client.lock(self.name, within=first, reentrant=True))
+            entry.release()
+            raise KeyError
+        self.assert_results(None)
 
     def test_a_block_that_has_released_its_lock_has_no_result(self) -> None:
         client = self.connect()

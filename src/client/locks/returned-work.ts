@@ -100,15 +100,29 @@ export async function finishWork(
   }
 }
 
-/** A `Worker` that has ended does not say how. */
+/** The result of work that the lock does not cover, without waiting for it. */
+export const resultSoFar = (result: unknown): WorkResult =>
+  workIn(result, 0, new Set()).map(resultOf).reduce(combined, returned);
+
+/** Unknown for work that has not ended or was cut off. A promise or a `Worker` does not show how it has ended. */
 function resultOf(work: Work): WorkResult {
   if (work.kind === "task") {
-    if (work.task instanceof Worker) return null;
+    if (work.task instanceof Worker || isRunning(work.task)) return null;
     return work.task.exitCode === 0 ? returned : thrown(work.task);
   }
-  const error = work.kind === "stream" ? work.stream.errored : work.kind === "source" && work.source.errored;
-  return error ? thrown(error) : returned;
+  if (work.kind === "source") return resultOfStream(work.source, work.source.readableEnded);
+  if (work.kind !== "stream") return null;
+  const isUnread = "_transform" in work.stream && !(work.stream as Transform).readableEnded;
+  return resultOfStream(work.stream, work.stream.writableFinished && !isUnread);
 }
+
+function resultOfStream({ errored }: Readable | Writable, isComplete: boolean): WorkResult {
+  if (errored) return thrown(errored);
+  return isComplete ? returned : null;
+}
+
+const isRunning = (child: ChildProcess): boolean =>
+  child.pid !== undefined && child.exitCode === null && child.signalCode === null;
 
 function describe(work: Work): string {
   if (work.kind !== "task") return work.kind === "promise" ? "a promise" : "a stream";
@@ -148,8 +162,11 @@ async function finishReading(source: Readable, lost: AbortSignal): Promise<Late 
 
 function finishRunning(task: ChildProcess | Worker, lost: AbortSignal): Promise<undefined> {
   if (task instanceof Worker) return waitWhile(() => task.threadId >= 0, lost, task.terminate.bind(task));
-  const isRunning = () => task.pid !== undefined && task.exitCode === null && task.signalCode === null;
-  return waitWhile(isRunning, lost, () => task.kill());
+  return waitWhile(
+    () => isRunning(task),
+    lost,
+    () => task.kill(),
+  );
 }
 
 /** A file stream emits an error if it is destroyed during a write. That must not crash the program, which gets LOST. */

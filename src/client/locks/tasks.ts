@@ -137,6 +137,8 @@ export class Tasks {
     const { spec, innermost, isNamed, isExplicit } = request;
     const { block } = spec;
     const lock = newLock(() => {
+      // G7: the work of this entry ends unseen.
+      if (grant.spec.recordResult && !scope.hasEnded && !scope.isReleased) grant.noteResult(spec, null);
       scope.isReleased = true;
       scope.hasEnded ||= block === undefined;
     });

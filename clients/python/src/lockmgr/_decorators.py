@@ -19,7 +19,7 @@ from ._blocks import current_task
 from ._clock import now
 from ._lock import BaseLock, Lock
 from ._options import require
-from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work
+from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work, result_so_far
 from ._stage import Stage
 
 Arguments = ParamSpec("Arguments")
@@ -101,6 +101,8 @@ class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lo
                 result = function(*args, **kwargs)
                 if self._covers_returned_work:
                     _finish(result, lock)
+                elif lock._call.terms["record_result"]:
+                    lock._entry.work_result = result_so_far(result)
                 return result
 
         return locked
@@ -136,6 +138,8 @@ class AsyncLocking(
                     result = await result
                 if self._covers_returned_work:
                     await _finish_async(result, lock)
+                elif lock._call.terms["record_result"]:
+                    lock._entry.work_result = result_so_far(result)
                 return cast(Result, result)
 
         return locked

@@ -178,6 +178,7 @@ class Entry:
         """Whether its request has made the grant, with `record_result`."""
         self.work_result = RETURNED
         """That of the work which its function has returned."""
+        self._has_left_block = False
 
     @property
     def is_open(self) -> bool:
@@ -211,10 +212,16 @@ class Entry:
         """Notes the result. That of a re-entrant block only counts after the block that has made the grant (G7)."""
         call = self.call
         # A further `with` on the same lock releases it before the end of the first.
-        is_first = self.records_result and len(self.threads) == 1
+        self._has_left_block = len(self.threads) == 1
+        is_first = self.records_result and self._has_left_block
         if self.is_open and (is_first or call.work_result):
             result = self.work_result if error_type is None else raised(error_type)
             call.work_result = result if is_first else combined(call.work_result, result)
+
+    def note_release(self) -> None:
+        """Unless the end of its block releases it, the work of this entry ends unseen, which is no success (G7)."""
+        if self.is_open and not self._has_left_block and self.call.work_result is RETURNED:
+            self.call.work_result = None
 
     def end(self, traceparent: str | None = None, *, is_detached: bool = False) -> bool:
         """Returns whether this ends the grant. May be repeated."""

@@ -118,6 +118,7 @@ class BaseLock:
     def _begin_release(self, *, is_detached: bool = False) -> float:
         """Returns how long to wait for the service."""
         remaining = self.remaining
+        self._entry.note_release()
         return remaining if self._entry.end(traceparent(), is_detached=is_detached and remaining > 0) else 0
 
     def _raise_after_block(self) -> None:

@@ -6,6 +6,7 @@ import gc
 import itertools
 import multiprocessing.process
 import subprocess
+import sys
 import threading
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterable, Iterator
@@ -49,6 +50,8 @@ class Work:
     """Each thread, greenlet and process, and whether it still runs."""
     late: list[Late] = field(default_factory=list)
     """The work that the lock cannot cover."""
+    _of_pools: WorkResult = field(default_factory=lambda: RETURNED)
+    """The result of the jobs of a `multiprocessing` pool, for which nothing waits."""
     _seen: dict[int, object] = field(default_factory=dict)
 
     def search(self, result: object, start: int = 0) -> None:
@@ -76,15 +79,17 @@ class Work:
         return [*futures, *(part for part, is_running in self.running if is_running())]
 
     def result(self) -> WorkResult:
-        """How the work has ended, when none is unfinished. A thread or a greenlet has no exit code to say so."""
-        result = None if self.late else RETURNED
+        """How the work has ended, as far as it has. A thread or a greenlet has no exit code to say so."""
+        result = combined(self._of_pools, None if self.late else RETURNED)
         for future, _ in self.futures:
-            if future.cancelled():
+            if not future.done():
+                result = combined(result, None)
+            elif future.cancelled():
                 result = combined(result, raised(asyncio.CancelledError))
             elif (error := future.exception()) is not None:
                 result = combined(result, raised(type(error)))
-        for part, _ in self.running:
-            code = getattr(part, "returncode", getattr(part, "exitcode", None))
+        for part, is_running in self.running:
+            code = None if is_running() else getattr(part, "returncode", getattr(part, "exitcode", None))
             result = combined(result, None if code is None else raised(type(part)) if code else RETURNED)
         return result
 
@@ -111,6 +116,11 @@ class Work:
             self.running.append((part, lambda: part.poll() is None))
         elif issubclass(kind, asyncio.subprocess.Process):
             self.running.append((part, lambda: part.returncode is None))
+        elif (pool := sys.modules.get("multiprocessing.pool")) and issubclass(
+            kind,
+            (getattr(pool, "AsyncResult", ()), getattr(pool, "IMapIterator", ())),  # Its import may be under way.
+        ):
+            self._of_pools = combined(self._of_pools, _result_of_job(part, level))
         elif issubclass(kind, Coroutine):
             self.late.append("coroutine")
         elif issubclass(kind, (Generator, AsyncGenerator, map, filter, itertools.starmap)):
@@ -119,3 +129,25 @@ class Work:
             level.append([vars(part).get("gen")])  # The generator of a `@contextmanager`.
         elif kind.__module__ in ("builtins", "itertools") and issubclass(kind, Iterator):
             level.append(gc.get_referents(part))  # The sources of `enumerate`, `zip`, `chain` and the like.
+
+
+def _result_of_job(job: Any, level: list[Iterable[object]]) -> WorkResult:
+    if isinstance(job, Iterator) or not job.ready():
+        return None
+    try:
+        level.append([job.get()])
+    except Exception as error:
+        return raised(type(error))
+    return RETURNED
+
+
+def result_so_far(returned: object) -> WorkResult:
+    """The result of work that the lock does not cover, without waiting for it."""
+    work = Work(can_await=True)
+    work.search(returned)
+    for future, depth in work.futures:  # The list grows with the work in their results.
+        if not future.done():
+            work.late.append("task")  # It may end in a moment, with work that this search has missed.
+        elif not future.cancelled() and future.exception() is None:
+            work.search(future.result(), depth + 1)
+    return work.result()

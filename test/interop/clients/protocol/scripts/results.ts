@@ -125,6 +125,20 @@ export const resultScripts: readonly Script[] = [
     },
   },
   {
+    rule: "G7 an entry that the program releases after the first block has returned leaves no result",
+    run: async (context) => {
+      const { node, hold } = context;
+      for (const outlives of [false, true]) {
+        const first = await hold("a", recorded);
+        const entry = await hold("a", { within: first.id, reentrant: true, isPlain: true });
+        if (!outlives) await expect(entry.unlock());
+        await leave(context, first, "returns");
+        if (outlives) await expect(entry.unlock());
+      }
+      assert.deepEqual(resultsOf(node), ["returned", "none"]);
+    },
+  },
+  {
     rule: "G7 the client warns once if a cluster drops results, and of no other release",
     connect: { hasLogger: true },
     run: async ({ node, hold, send, session }) => {

@@ -15,6 +15,9 @@ final class BlockResult {
 
   private boolean hasEnded;
 
+  /** Whether a part of the work has ended unseen, or may still run. */
+  private boolean isUnknown;
+
   /** Null after a success. */
   private Class<?> errorType;
 
@@ -22,18 +25,20 @@ final class BlockResult {
    * Keeps the result of the block that made the grant. An entry that fails after that block has
    * returned replaces the success, because the block cannot have handled this failure.
    *
-   * @param failure null if the block has returned
+   * @param failure the type of the failure, or null
+   * @param isKnown whether all work of the entry is known to have ended
    */
-  synchronized void note(boolean hasMadeGrant, Throwable failure) {
+  synchronized void note(boolean hasMadeGrant, Class<?> failure, boolean isKnown) {
     hasEnded |= hasMadeGrant;
-    if (hasEnded && errorType == null && failure != null) {
-      errorType = failure.getClass();
+    if (hasEnded && errorType == null && !isUnknown) {
+      errorType = failure;
+      isUnknown = failure == null && !isKnown;
     }
   }
 
-  /** Returns null unless the block has ended. */
+  /** Returns null unless the block has ended in a known way. */
   synchronized RunResult message() {
-    if (!hasEnded) {
+    if (!hasEnded || isUnknown) {
       return null;
     }
     if (errorType == null) {

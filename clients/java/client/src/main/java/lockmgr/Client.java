@@ -134,7 +134,7 @@ final class Client implements LockClient, RawCalls {
       entry.interruptOnLoss(scope);
       result = scope.run(call);
     } catch (Throwable failure) {
-      var lost = lostError(entry, leave(entry, request.waitsForRelease, failure), failure);
+      var lost = lostError(entry, leave(entry, request.waitsForRelease, null, failure), failure);
       if (lost == null) {
         throw failure;
       }
@@ -143,7 +143,7 @@ final class Client implements LockClient, RawCalls {
       }
       throw lost;
     }
-    var lost = lostError(entry, leave(entry, request.waitsForRelease, null), null);
+    var lost = lostError(entry, leave(entry, request.waitsForRelease, result, null), null);
     if (lost != null) {
       throw lost;
     }
@@ -305,8 +305,8 @@ final class Client implements LockClient, RawCalls {
     }
   }
 
-  private Optional<LossReason> leave(Entry entry, boolean waits, Throwable failure) {
-    var loss = Futures.await(entry.endBlock(waits, failure));
+  private Optional<LossReason> leave(Entry entry, boolean waits, Object value, Throwable failure) {
+    var loss = Futures.await(entry.endBlock(waits, value, failure));
     if (keeper.isLastBlock(entry.grant)) {
       finishClosing();
     }
@@ -493,7 +493,7 @@ final class Client implements LockClient, RawCalls {
       Entry entry, boolean waits, CompletableFuture<T> future, T value, Throwable thrown) {
     var failure = Futures.causeOf(thrown);
     entry
-        .endBlock(waits, failure)
+        .endBlock(waits, value, failure)
         .thenAcceptAsync(
             loss -> {
               if (keeper.isLastBlock(entry.grant)) {

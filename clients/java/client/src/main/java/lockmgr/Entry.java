@@ -49,6 +49,8 @@ final class Entry implements Leadership {
   private Loss lossAtEnd;
   private volatile boolean hasBlockBegun;
 
+  private volatile boolean hasNotedResult;
+
   Entry(Grant grant, LockRequest request, Ancestry ancestry) {
     this.grant = grant;
     this.ancestry = ancestry;
@@ -242,10 +244,15 @@ final class Entry implements Leadership {
   }
 
   /** Is {@link #leave} after a block. The failure is null if its function has returned. */
-  CompletableFuture<Optional<LossReason>> endBlock(boolean waits, Throwable failure) {
+  CompletableFuture<Optional<LossReason>> endBlock(boolean waits, Object value, Throwable failure) {
     // After its own release, the function has gone on without the lock.
     if (grant.result != null && hasBlockBegun && isOpen()) {
-      grant.result.note(this == grant.first, failure);
+      if (failure == null) {
+        ReturnedWork.note(value, grant.result, this == grant.first);
+      } else {
+        grant.result.note(this == grant.first, failure.getClass(), true);
+      }
+      hasNotedResult = true;
     }
     return leave(waits);
   }
@@ -279,6 +286,9 @@ final class Entry implements Leadership {
 
   private boolean end(Map<Phase, Phase> event) {
     grant.check();
+    if (grant.result != null && !hasNotedResult && isOpen()) {
+      grant.result.note(false, null, false); // The work of this entry ends unseen (G7).
+    }
     if (!grant.leave(this, event)) {
       return false;
     }

@@ -7,10 +7,13 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import io.grpc.Status;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.FutureTask;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import lockmgr.LockException.Code;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ServerMessage;
@@ -76,6 +79,36 @@ class BlockResultTest {
     assertEquals("java.util.concurrent.CancellationException", resultOf(3));
     assertEquals("java.util.NoSuchElementException", resultOf(4));
     assertEquals("java.lang.StackOverflowError", resultOf(5));
+  }
+
+  @Test
+  void returnedWorkHasAResultOnlyIfItsEndIsKnown() throws IOException, InterruptedException {
+    var pending = new CompletableFuture<Object>();
+    var failed = CompletableFuture.failedFuture(new IOException("secret"));
+    var running = new ProcessBuilder("cat").start();
+    List<Map.Entry<Object, String>> cases =
+        List.of(
+            Map.entry(List.of(1, CompletableFuture.completedStage(1)), "returned"),
+            Map.entry(new ProcessBuilder("true").start().onExit().join(), "returned"),
+            Map.entry(new ProcessBuilder("false").start().onExit().join(), "java.lang.Process"),
+            Map.entry(List.of(pending, failed), "java.io.IOException"),
+            Map.entry(pending.minimalCompletionStage(), "none"),
+            Map.entry(Map.of("a", new Object[] {new FutureTask<>(() -> 1)}), "none"),
+            Map.entry(CompletableFuture.completedFuture(pending), "none"),
+            Map.entry(new Thread(() -> {}), "none"),
+            Map.entry(running, "none"),
+            Map.entry(Stream.of(1), "none"));
+    int releases = 0;
+    try {
+      for (var each : cases) {
+        client.callWithLock(REQUEST, lock -> each.getKey());
+        assertEquals(each.getValue(), resultOf(++releases), each.toString());
+        runAsync(lock -> CompletableFuture.completedFuture(each.getKey()));
+        assertEquals(each.getValue(), resultOf(++releases), each.toString());
+      }
+    } finally {
+      running.destroy();
+    }
   }
 
   @Test
