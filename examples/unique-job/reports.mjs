@@ -46,6 +46,8 @@ async function run(job, work) {
   const { name, ticket } = job.data;
   let hasBegun = false;
   try {
+    // Its producer may have left a lock behind. Requests rely on this job for as long as that is held.
+    if (ticket === null) await client.withLock(`reports/queued/${name}`, { waitMs: 0 }, () => {});
     await client.withLock(`reports/running/${name}`, { waitMs: 0, recordResult: true }, async (lock) => {
       // After the lock, so that only one job waits. Before the work, which would miss a later request.
       await release(ticket);

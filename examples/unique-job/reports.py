@@ -63,6 +63,9 @@ def release(ticket: str | None) -> None:
 def build(task: Any, name: str, seconds: float, ticket: str | None, attempt: int = 1) -> None:
     has_begun = False
     try:
+        if ticket is None:
+            # Its producer may have left a lock behind. Requests rely on this job for as long as that is held.
+            client.acquire(f"reports/queued/{name}", wait=0).release()
         with client.lock(f"reports/running/{name}", wait=0, record_result=True) as lock:
             # After the lock, so that only one job waits. Before the work, which would miss a later request.
             release(ticket)

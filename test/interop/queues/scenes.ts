@@ -1,7 +1,7 @@
 // What the two recipes for queues do in each accident. The scenes of a recipe run in order on one stage.
 
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
-import type { Client } from "../../../src/client/index.ts";
+import { acquireTicket, type Client, releaseTicket } from "../../../src/client/index.ts";
 import { until } from "../../support/nodes/cluster.ts";
 import { freePort } from "../../support/nodes/ports.ts";
 import type { Stage } from "./stage.ts";
@@ -62,6 +62,18 @@ export const atLeastOnce: Recipe = {
     "an outage delays the jobs from before and during it": async (stage) => {
       await duringOutage(stage, "before", async () => equal(await stage.enqueue("during"), "queued without a ticket"));
       await Promise.all([completes(stage, "before"), completes(stage, "during")]);
+    },
+    "a job without a ticket runs after the requests that the lock of its producer has turned away": async (stage) => {
+      // The detach of a producer was executed, but its network was cut before the response.
+      await using client = await stage.connect();
+      const unknown = await acquireTicket(client, "reports/queued/cut", 3_600_000);
+      const ask = stage.startProducer({ LOCKMGR_ENDPOINTS: `127.0.0.1:${await freePort()}` });
+      equal(await ask("enqueue cut 3600"), "queued without a ticket");
+      await Promise.race([stage.printed("postpones cut: LOCKED"), stage.run("cut")]);
+      equal(await stage.enqueue("cut"), "already queued");
+      equal(stage.runsOf("cut").length, 0);
+      await releaseTicket(client, unknown);
+      await completes(stage, "cut");
     },
     "a full lock table delays jobs, and they give up their tickets": async (stage) => {
       await withFullTable(stage, "full", async (client) => {
@@ -179,12 +191,6 @@ async function duringOutage(stage: Stage, name: string, act: () => Promise<void>
 
 /** The job is queued while there is room, and delivered when there is none. */
 async function withFullTable(stage: Stage, name: string, act: (client: Client) => Promise<void>): Promise<void> {
-  // A full table has no room for a lease, so both processes of Celery's pool get theirs first.
-  const names = ["first", "second"];
-  for (const each of names) equal(await stage.enqueue(each), "queued");
-  await Promise.all(names.map((each) => stage.run(each)));
-  await Promise.all(names.map((each) => completes(stage, each)));
-
   await using client = await stage.connect();
   const fill = async () => {
     for (let count = 0; ; count++) await client.acquire(`filler/${count}`, { waitMs: 0, metadata: "x".repeat(4096) });
