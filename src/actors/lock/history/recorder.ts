@@ -109,6 +109,8 @@ const longWaitMs = 1000;
 interface HoldEnd extends Pick<HoldRecord, "index" | "how" | "forcedBy" | "reason"> {
   readonly handOver?: HoldRecord["handOver"];
   readonly result?: RunResult | undefined;
+  /** The release names another lock. `run` of 0.4.0 writes its result to all its locks, but names only the first. */
+  readonly isFurther?: boolean;
 }
 
 /** Adds a hold that the current entry ends. Its lease must still be in the table. */
@@ -118,7 +120,7 @@ export function addHold(recorder: Recorder, table: Table, record: LockRecord, en
   hold.index = end.index;
   hold.how = end.how;
   hold.forcedBy = end.forcedBy;
-  const mayHaveOldResult = end.how !== "forced" && end.reason === "" && end.result === undefined;
+  const mayHaveOldResult = end.how !== "forced" && end.reason === "" && end.result === undefined && !end.isFurther;
   hold.reason = mayHaveOldResult ? oldReasonIn(record.terms?.metadata ?? "") : end.reason;
   if (end.handOver !== undefined) hold.handOver = end.handOver;
   if (end.result !== undefined) hold.result = end.result;

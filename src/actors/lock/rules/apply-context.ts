@@ -198,6 +198,8 @@ interface FinishOptions {
   readonly handOver?: HoldRecord["handOver"];
   /** For the history of the one lock that `finishGrant` is called with. */
   readonly result?: RunResult | undefined;
+  /** The lock that the release names. */
+  readonly named?: string | undefined;
 }
 
 /** Ends a grant on all its locks. */
@@ -205,7 +207,7 @@ export function finishGrant(
   context: ApplyContext,
   grant: LockRecord,
   how: Ending,
-  { force, revokedBy = "", mayRetry = true, endsHold = false, note = "", handOver, result }: FinishOptions = {},
+  { force, revokedBy = "", mayRetry = true, endsHold = false, note = "", handOver, result, named }: FinishOptions = {},
 ): void {
   const { table, index, changes, changed, recorder } = context;
   if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
@@ -218,7 +220,8 @@ export function finishGrant(
     if (recorder !== null && context.loggedAt !== null) {
       const [forcedBy, reason] = [force?.by ?? revokedBy, force?.reason ?? note];
       const own = lock === grant.lock ? result : undefined;
-      addHold(recorder, table, record, { index, how, forcedBy, reason, handOver, result: own });
+      const isFurther = named !== undefined && lock !== named;
+      addHold(recorder, table, record, { index, how, forcedBy, reason, handOver, result: own, isFurther });
     }
     if (endsHold && hold > 0) changes.push({ type: "alarmCancelled", alarm: holdAlarm(lock, token) });
     startDelay(context, record, how, endsHold ? millis(0) : hold);

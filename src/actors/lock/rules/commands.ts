@@ -324,7 +324,7 @@ export function releaseAll(context: ApplyContext, write: WriteOf<"releaseAll">, 
     return { type: "heldByAnotherLease", holder: holder(table, record) };
   }
   const result = lock === undefined ? undefined : write.result;
-  finishGrant(context, record, "released", { mayRetry, result });
+  finishGrant(context, record, "released", { mayRetry, result, named: lock });
   endUnusedLease(context, record.lease);
   return result === undefined ? { type: "released", token } : { type: "released", token, hasResult: true };
 }

@@ -149,6 +149,21 @@ for (const isUpgraded of [true, false]) {
     );
   });
 
+  for (const [name, end, credited] of [
+    ["the lock that the release names", releaseAll(1, 1, "y"), ["y"]],
+    ["every lock if the end names none", endLease(1), ["x", "y"]],
+  ] as const) {
+    scenario(`a result in the metadata of several locks belongs to ${name}`, isUpgraded, (node) => {
+      node.write(10, acquireAll(1, ["y", "x"]));
+      for (const lock of ["y", "x"]) node.write(11, proclaim(lock, 1, 1, withOldResult("", { exitCode: 0 })));
+      node.write(11, end);
+      assert.equal(
+        holdsOf(node).flatMap(({ lock, result }) => (result === undefined ? [] : lock)),
+        credited,
+      );
+    });
+  }
+
   const ends: Record<string, (node: RecordingNode) => void> = {
     lasts: () => undefined,
     "is taken over": (node) => node.write(20, takeOver(3, acquireAll(2, shared("x")), mark)),
