@@ -1,4 +1,4 @@
-// The commands of an operator while the service refuses new leases, or has no leader.
+// The commands of an operator while the service refuses new locks, or has no leader.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -497,8 +497,8 @@ const previewed = { previewed: { requestId: request, attempt: integer, frees: nu
 export type Previewed = KindOf<typeof previewed>;
 
 const lockToGateway = {
-  /** Whether the lock table is fuller than `ticketPart`. Sent at every change. */
-  ticketLimit: { isReached: flag },
+  /** The result of `leaseReservesAt`. Sent at every change. */
+  leaseReserves: { ofTable: flag, ofShares: flag },
   ...previewed,
   results: { applied: index, results: list(requestResult) },
   /** Grants of requests that have waited. They also come through the lease actor, behind their `queued`. */

@@ -637,12 +637,16 @@ export const addsState = (given: Operation): boolean => rowOf(given).cost === "s
 export const isReleaseOrRenewal = (given: Operation): given is ReleaseOrRenewal => rowOf(given).cost === "free";
 export const usageOf = (given: Operation, waits = false): Quotas => rowOf(given).usage?.(given, waits) ?? {};
 
-/** The most characters of metadata with which a take-over passes the limits of the lock table. */
+/** The most characters of metadata with which a take-over or its lease passes the limits of the lock table. */
 export const takeOverMetadataMax = 256;
 
 /** Such a take-over adds little, once for each ticket, and its release then frees more. So a full table allows it. */
 export const isSmallTakeOver = (given: Operation): boolean =>
   given.type === "acquireAll" && given.ticket !== undefined && given.metadata.length <= takeOverMetadataMax;
+
+/** Such a lease may use the reserves of `leaseReservesAt`. */
+export const isSmallLease = (given: Operation): boolean =>
+  given.type === "openLease" && (given.metadata ?? "").length <= takeOverMetadataMax;
 
 /** Whether the response to a request can be `queued`. */
 export const mayWait = (given: Operation): boolean => given.type === "acquireAll" && given.wait > 0;

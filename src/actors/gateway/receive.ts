@@ -151,8 +151,8 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       if (message.isReached) state.limits.add(message.limit);
       else state.limits.delete(message.limit);
       return [send("raft", message)];
-    case "ticketLimit":
-      state.isFullForTickets = message.isReached;
+    case "leaseReserves":
+      state.leaseReserves = message;
       return [];
     case "quorum":
       state.isQuorumReachable = message.isReachable;

@@ -11,6 +11,7 @@ import {
   forLevel,
   isLocalQuery,
   isReleaseOrRenewal,
+  isSmallLease,
   isSmallTakeOver,
   isViewQuery,
   isWrite,
@@ -19,7 +20,7 @@ import {
   type Result,
   type Write,
 } from "../formats/operations.ts";
-import { ticketPart } from "../rules/limits.ts";
+import { withLeaseReserve } from "../rules/limits.ts";
 import { countEntry, mayBeginBackup, takeCredit } from "./accounts.ts";
 import { messagesOf, nothingOutgoing, type Outgoing, refused, respond } from "./responses.ts";
 import {
@@ -318,7 +319,8 @@ function arrivalIndex(state: GatewayState, pending: Pending): LogIndex {
 
 function writeCommand(state: GatewayState, pending: Pending, write: Write): Command {
   const { requestId, attempt, callers } = pending;
-  const bytesMax = Math.floor(state.node.lockTableBytesMax * (write.type === "detach" ? ticketPart : 1));
+  const limit = state.node.lockTableBytesMax;
+  const bytesMax = isSmallLease(write) && state.leaseReserves.ofShares ? withLeaseReserve(limit) : limit;
   const command = {
     type: "write",
     requestId,

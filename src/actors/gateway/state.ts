@@ -12,6 +12,7 @@ import {
   addsState,
   type ClusterStatus,
   isReleaseOrRenewal,
+  isSmallLease,
   isSmallTakeOver,
   isWrite,
   type Limit,
@@ -21,7 +22,7 @@ import {
   type Refusal,
   type Result,
 } from "../formats/operations.ts";
-import { isWithinShare } from "../rules/limits.ts";
+import { isWithinShare, type LeaseReserves, leaseReservesAt } from "../rules/limits.ts";
 import { type Accounts, type GatewayAccount, type Load, type Loads, mayUseLogReserve, noAccounts } from "./accounts.ts";
 
 /** The maximum number of calls whose requests wait in queues. */
@@ -161,7 +162,7 @@ export interface GatewayState {
   reportedStatus: ClusterStatus | null;
   /** The highest index that is known to be committed. */
   committed: LogIndex;
-  isFullForTickets: boolean;
+  leaseReserves: LeaseReserves;
   /** The level of the cluster. */
   level: number;
   draining: boolean;
@@ -205,7 +206,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   draining: false,
   isDrainAwaited: false,
   limits: new Set(),
-  isFullForTickets: false,
+  leaseReserves: leaseReservesAt(0, node.lockTableBytesMax),
   elapsedProposedAt: instant(Number.NEGATIVE_INFINITY),
   responded: 0,
   refused: {},
@@ -264,8 +265,8 @@ const mayBeWaiting = ({ waiting }: Loads): Load => ({
 /** The limit at which the leader refuses this operation; null if it does not. */
 export function limitFor(state: GatewayState, account: GatewayAccount, operation: Operation): Limit | null {
   if (!addsState(operation)) return null;
-  if (operation.type === "detach" && state.isFullForTickets) return "lock-table-full";
-  return reachedLimit(state, account, isSmallTakeOver(operation) ? "lock-table-full" : null);
+  const mayExceed = isSmallTakeOver(operation) || (isSmallLease(operation) && state.leaseReserves.ofTable);
+  return reachedLimit(state, account, mayExceed ? "lock-table-full" : null);
 }
 
 /** The first limit that the node has reached, and that applies to the account. */

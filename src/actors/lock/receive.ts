@@ -10,7 +10,7 @@ import { type Instant, millis } from "../core/scalars.ts";
 import type { Membership } from "../formats/members.ts";
 import { needsRemainingTime, type Outcome } from "../formats/operations.ts";
 import { captureLeaderTime, partOf } from "../rules/leader-time.ts";
-import { isAtLimit, ticketPart } from "../rules/limits.ts";
+import { isAtLimit, leaseReservesAt } from "../rules/limits.ts";
 import { auditGrants } from "./audit.ts";
 import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history-batches.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
@@ -46,9 +46,10 @@ interface Slice extends Budget {
 function receive(state: LockState, message: Inbox<"lock">, now: Instant): Effects {
   let effects = dispatch(state, message, now);
   if (state.catchUps.size > 0) effects = [...effects, ...reportCaughtUp(state)];
-  if (state.isFullForTickets !== state.table.digest.bytes >= ticketPart * state.lockTableBytesMax) {
-    state.isFullForTickets = !state.isFullForTickets;
-    effects = [...effects, send("gateway", { type: "ticketLimit", isReached: state.isFullForTickets })];
+  const reserves = leaseReservesAt(state.table.digest.bytes, state.lockTableBytesMax);
+  if (reserves.ofTable !== state.leaseReserves.ofTable || reserves.ofShares !== state.leaseReserves.ofShares) {
+    state.leaseReserves = reserves;
+    effects = [...effects, send("gateway", { type: "leaseReserves", ...reserves })];
   }
   const isFull = isAtLimit(state.table.digest.bytes, state.lockTableBytesMax, state.isFull);
   if (isFull === state.isFull) return effects;

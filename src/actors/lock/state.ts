@@ -5,6 +5,7 @@ import type { Inbox } from "../core/actor.ts";
 import type { Config } from "../core/config.ts";
 import type { Audience, CallId, Entry } from "../core/messages.ts";
 import { type LogIndex, logIndex } from "../core/scalars.ts";
+import { type LeaseReserves, leaseReservesAt } from "../rules/limits.ts";
 import { newRecorder, type Recorder } from "./history/recorder.ts";
 import type { Application } from "./rules/apply.ts";
 import type { ApplyContext } from "./rules/apply-context.ts";
@@ -42,9 +43,9 @@ export interface LockState {
    * table.
    */
   restoredIndex: LogIndex;
-  /** Whether the gateway knows that the table is full, and that it has no room for tickets. */
+  /** What the gateway knows of the room in the table. */
   isFull: boolean;
-  isFullForTickets: boolean;
+  leaseReserves: LeaseReserves;
   /** Whether an `elapsed` entry was applied since the gateway last received the applied index. */
   isGatewayBehind: boolean;
   /** The index that each `catchUp` waits for. There is at most one for each instance of `clients`. */
@@ -93,7 +94,7 @@ export function startLock({ cluster, node }: Config): LockState {
     restoration: null,
     restoredIndex: logIndex(0),
     isFull: false,
-    isFullForTickets: false,
+    leaseReserves: leaseReservesAt(0, node.lockTableBytesMax),
     isGatewayBehind: false,
     catchUps: new Map(),
     watching: noWatching(),

@@ -10,8 +10,18 @@ const resetShare = 0.975;
 export const isAtLimit = (amount: number, limit: number, before: boolean): boolean =>
   amount >= (before ? resetShare * limit : limit);
 
-/** Tickets may fill only this part of the lock table. Their workers need the rest for leases and other locks. */
-export const ticketPart = 15 / 16;
+/** New leases have this much more than the limit of the lock table. Workers need them to take over and release tickets. */
+export const withLeaseReserve = (bytesMax: number): number => bytesMax + Math.floor(bytesMax / 16);
+
+/**
+ * Whether new leases may exceed the limit of the lock table, and the share of their principal. The second ends below the
+ * limit, so that the leases of a few principals cannot fill the table for all.
+ */
+export const leaseReservesAt = (bytes: number, bytesMax: number) => ({
+  ofTable: bytes < withLeaseReserve(bytesMax),
+  ofShares: bytes < (31 / 32) * bytesMax,
+});
+export type LeaseReserves = ReturnType<typeof leaseReservesAt>;
 
 const headerBytes = 24;
 const wordBytes = 8;

@@ -851,7 +851,7 @@ export interface components {
        * @description LOCK_TABLE_BYTES_MAX of the node.
        */
       readonly table_bytes_max: number;
-      /** @description Whether the lock table is full. A leader then rejects new locks and leases. */
+      /** @description Whether the lock table is full. A leader then rejects new locks. */
       readonly table_full: boolean;
     };
     /** @description The wait-for graph. */
@@ -1543,7 +1543,7 @@ export interface components {
       readonly bytes: number;
       /** @description Its limits in the access file of the node. */
       readonly limits?: components["schemas"]["PrincipalLimits"];
-      /** @description Whether it has used up its share of the lock table. Its new locks and leases are then rejected. */
+      /** @description Whether it has used up its share of the lock table. Its new locks are then rejected. */
       readonly full: boolean;
       /**
        * Format: int64

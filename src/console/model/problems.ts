@@ -58,10 +58,10 @@ function strangersOf({ strangers }: Cluster): Problem[] {
 
 function fullnessOf({ table_full, table_bytes, table_bytes_max, principals }: Usage): string[] {
   const size = `${bytes(table_bytes)} of ${bytes(table_bytes_max)}`;
-  if (table_full) return [`The lock table is full (${size}). New locks and leases are rejected.`];
+  if (table_full) return [`The lock table is full (${size}). New locks are rejected.`];
   const full = principals.filter((each) => each.full).map(({ principal }) => visibleName(principal));
   if (full.length === 0) return [];
   const names =
     full.slice(0, namedMax).join(", ") + (full.length > namedMax ? ` and ${full.length - namedMax} more` : "");
-  return [`The lock table is full for ${names}, whose new locks and leases are rejected.`];
+  return [`The lock table is full for ${names}, whose new locks are rejected.`];
 }

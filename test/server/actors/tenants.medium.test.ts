@@ -250,7 +250,8 @@ for (const type of Object.keys(operationRows)) {
         const before = bytesOf(node);
         run(flood, identityOf("a", { [right]: ["a/"] }), node);
         assertEventsKept(what);
-        assertBounded(node, (8 / 9) * bytesMax, what);
+        const opensLeases = type === "openLease" || name === "on leases and locks that come and go";
+        assertBounded(node, (8 / 9) * (opensLeases ? 17 / 16 : 1) * bytesMax, what);
         assertAllCharged(node, before, what);
         assertServed(node, what);
       }
@@ -291,6 +292,29 @@ for (const [name, identity, refusal, bytesMin] of [
     assert.is(node.request(identity, openLease("client")).type, "leaseOpened");
   });
 }
+
+/** Returns how often the request has succeeded. */
+function repeat(node: Node, identity: Identity | null, next: () => Operation): number {
+  let count = 0;
+  while (["granted", "leaseOpened"].includes(node.request(identity, next()).type)) count += 1;
+  return count;
+}
+
+for (const identity of [null, identityOf("a", { hold: ["a/"] })]) {
+  test(`leases have a bounded reserve when locks have used up ${identity ? "a share" : "the table"}`, () => {
+    const node = new Node();
+    const { lease: id } = prepare(node, identity, "a/x");
+    repeat(node, identity, () => plain(id, `a/${node.states.lock.table.index}`));
+    assert.ok(repeat(node, identity, () => openLease("worker")) >= 3);
+    assert.ok(node.states.lock.table.digest.bytes < (17 / 16) * bytesMax + 2000);
+  });
+}
+
+test("the leases of two principals do not fill the table for the others", () => {
+  const node = new Node();
+  for (const name of ["a", "c"]) repeat(node, identityOf(name, { hold: [`${name}/`] }), () => openLease("client"));
+  assert.ok(node.states.lock.table.digest.bytes < bytesMax);
+});
 
 test("only a principal that may hold its locks can renew a lease from before the access file", () => {
   const node = new Node();

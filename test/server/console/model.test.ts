@@ -83,10 +83,10 @@ test("a full lock table is a problem, also if it is full only for some principal
   const principals = [..."abcdef"].map((principal) => ({ principal, full: principal !== "b" }) as PrincipalUsage);
   assert.equal(problems({}), []);
   assert.equal(problems({ table_full: true, principals }), [
-    "The lock table is full (2 KiB of 2 KiB). New locks and leases are rejected.",
+    "The lock table is full (2 KiB of 2 KiB). New locks are rejected.",
   ]);
   assert.equal(problems({ principals }), [
-    "The lock table is full for a, c, d and 2 more, whose new locks and leases are rejected.",
+    "The lock table is full for a, c, d and 2 more, whose new locks are rejected.",
   ]);
 });
 

@@ -4,7 +4,7 @@
 
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { type Millis, nodeId, type WallTime } from "../../../actors/core/scalars.ts";
-import type { Operation, Outcome, Refusal } from "../../../actors/formats/operations.ts";
+import type { Operation, Outcome } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
 import * as electionProto from "../../generated/lockmgr/v1/election.ts";
@@ -94,8 +94,6 @@ export interface Row<Request, Response> extends Surface<LimitsOf<Request>> {
   readonly wait?: (request: Request) => Millis;
   /** In a session: fills in the session's lease, if the request names none. */
   readonly withLease?: (request: Request, lease: bigint) => Request;
-  /** Follows the error message of these refusals. */
-  readonly hints?: Partial<Record<Refusal, string>>;
   /** Null: the outcome is an error. */
   readonly response: (outcome: Outcome, request: Request, context: Context) => Response | null;
 }
@@ -223,7 +221,6 @@ export const rows = {
       const held = { ...ofGrant(request), lock, token: tokenNamed(token) };
       return unlessMember(context) ?? { type: "detach", ...held, ttl: spanOf(ttlMs), mark: markOf(request) };
     },
-    hints: { "lock-table-full": " (tickets may fill only 15/16 of it, so that their workers have room)" },
     scope: ofGrant,
     withLease: underLease,
     response: (outcome, request, context) =>

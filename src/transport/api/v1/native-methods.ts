@@ -71,7 +71,7 @@ const generated: Readonly<Record<string, unknown>> = {
 /** Adds to a row what all methods have in common. */
 function method(
   context: Context,
-  { path, toOperation, scope, wait, withLease, hints, response }: Row<AnyRequest, object> & { readonly path: string },
+  { path, toOperation, scope, wait, withLease, response }: Row<AnyRequest, object> & { readonly path: string },
 ): NativeMethod<AnyRequest, object> {
   const limits = limitsOf(path.slice(1), context.settings);
   return {
@@ -90,9 +90,8 @@ function method(
       const message = result.type === "refused" ? null : response(result, request, context);
       if (message !== null) return message;
       const reason = reasonOf(result.type === "refused" ? result.refusal : result.type);
-      const hint = (result.type === "refused" && hints?.[result.refusal]) || "";
       if (reason !== "unexpected")
-        return { reason, message: errorMessage(result, lockOf(request), context.clusterStatus()) + hint };
+        return { reason, message: errorMessage(result, lockOf(request), context.clusterStatus()) };
       return scope === undefined || !request.requestId
         ? { reason, message: `unexpected response: ${result.type}` }
         : { reason: "conflict", message: "request_id was already used for a different request" };

@@ -161,17 +161,16 @@ test("a full table allows the release of a ticket, and a full disk allows no tak
   assert.equal([run("anna", takeX1(2)), run("anna", releaseTicket(2))], ["disk-full", "released"]);
 });
 
-test("a detach is refused while other requests still have room", () => {
-  const { state, log, receive, run } = holding("anna");
-  receive({ type: "level", level: 6 });
-  receive({ type: "ticketLimit", isReached: true });
-  assert.equal([run("anna", detach(1, 1, "x1")), run("bert", openLease)], ["lock-table-full", "leaseOpened"]);
-  receive({ type: "ticketLimit", isReached: false });
-  assert.is(run("anna", detach(1, 1, "x1")), "granted");
-  const parts = log
-    .slice(-2)
-    .map((each) => each.type === "write" && Number(each.bytesMax) / state.node.lockTableBytesMax);
-  assert.equal(parts, [1, 15 / 16], "the shares of principals follow from this limit");
+test("a full table allows a lease with little metadata until the reserve is used up, and a full disk allows none", () => {
+  const { receive, run } = holding("anna");
+  const open = (characters: number) => run("anna", { ...openLease, metadata: "m".repeat(characters) } as Write);
+  receive(limit("lock-table-full"));
+  assert.equal([open(takeOverMetadataMax), open(takeOverMetadataMax + 1)], ["leaseOpened", "lock-table-full"]);
+  receive({ type: "leaseReserves", ofTable: false, ofShares: false });
+  assert.is(open(0), "lock-table-full");
+  receive({ type: "leaseReserves", ofTable: true, ofShares: false });
+  receive(limit("disk-full"));
+  assert.is(open(0), "disk-full");
 });
 
 test("a principal that has used up its share can take a lock over", () => {

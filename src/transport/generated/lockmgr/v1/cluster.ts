@@ -203,7 +203,7 @@ export interface GetUsageResponse {
   tableBytes: bigint;
   /** LOCK_TABLE_BYTES_MAX of the node. */
   tableBytesMax: bigint;
-  /** Whether the lock table is full. A leader then rejects new locks and leases. */
+  /** Whether the lock table is full. A leader then rejects new locks. */
   tableFull: boolean;
 }
 
@@ -221,7 +221,7 @@ export interface PrincipalUsage {
   bytes: bigint;
   /** Its limits in the access file of the node. */
   limits: PrincipalLimits | undefined;
-  /** Whether it has used up its share of the lock table. Its new locks and leases are then rejected. */
+  /** Whether it has used up its share of the lock table. Its new locks are then rejected. */
   full: boolean;
   /** The most bytes that its share allows now. Absent if it uses nothing. */
   shareBytes?: bigint | undefined;
