@@ -317,6 +317,7 @@ const operations = {
   /** Releases all locks of a grant. `lock` is one of them, if the client names one. `result` is for its history. */
   releaseAll: row({
     number: 5,
+    variant: { field: "result", number: 34 },
     kind: "write",
     fields: { result: tagged(1, runResult), lease, token, lock: optional(text), by },
     right: "hold",
@@ -636,12 +637,16 @@ export const addsState = (given: Operation): boolean => rowOf(given).cost === "s
 export const isReleaseOrRenewal = (given: Operation): given is ReleaseOrRenewal => rowOf(given).cost === "free";
 export const usageOf = (given: Operation, waits = false): Quotas => rowOf(given).usage?.(given, waits) ?? {};
 
-/** The most characters of metadata with which a take-over passes the limits of the lock table. */
+/** The most characters of metadata with which a take-over or its lease passes the limits of the lock table. */
 export const takeOverMetadataMax = 256;
 
 /** Such a take-over adds little, once for each ticket, and its release then frees more. So a full table allows it. */
 export const isSmallTakeOver = (given: Operation): boolean =>
   given.type === "acquireAll" && given.ticket !== undefined && given.metadata.length <= takeOverMetadataMax;
+
+/** Such a lease may use the reserves of `leaseReservesAt`. */
+export const isSmallLease = (given: Operation): boolean =>
+  given.type === "openLease" && (given.metadata ?? "").length <= takeOverMetadataMax;
 
 /** Whether the response to a request can be `queued`. */
 export const mayWait = (given: Operation): boolean => given.type === "acquireAll" && given.wait > 0;
@@ -922,7 +927,12 @@ export const outcomeRows = {
   leaseRenewed: { number: 1, fields: { lease, ttl: span }, status: "OK" },
   leaseTtlSet: { number: 46, fields: { lease, ttl: span }, status: "OK" },
   granted: { number: 2, fields: { lease, token, ttl: span }, status: "OK" },
-  released: { number: 3, fields: { hasResult: taggedMark(1), token }, status: "OK" },
+  released: {
+    number: 3,
+    variant: { field: "hasResult", number: 57 },
+    fields: { hasResult: taggedMark(1), token },
+    status: "OK",
+  },
   /** `check`: the lock is held. */
   locked: { number: 4, fields: { holder }, status: "OK" },
   /** `check`: the lock is not held. */

@@ -5,7 +5,7 @@ import { Ending } from "../../../../../src/transport/generated/lockmgr/v1/types.
 import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
 import { forbidden, noLeader } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
-import type { Context, Script } from "../script.ts";
+import { assertPending, type Context, type Script } from "../script.ts";
 
 const recorded = { recordResult: true } as const;
 const hourMs = 3_600_000;
@@ -69,7 +69,10 @@ export const resultScripts: readonly Script[] = [
       (await node.next("release")).respond(noLeader);
       (await node.next("release")).stream.end();
       (await node.next("release")).respond(forbidden);
-      (await node.next("release")).respond();
+      const unnamed = await node.next("release");
+      // Otherwise a comparison has sent it.
+      await assertPending(unlocked);
+      unnamed.respond();
       await expect(unlocked);
       assert.deepEqual(resultsOf(node), ["returned", "returned", "returned", "none"]);
     },
@@ -119,6 +122,20 @@ export const resultScripts: readonly Script[] = [
       await leave(context, first, "throws");
       await expect(last.unlock());
       assert.deepEqual([resultsOf(node), node.values("release")[0]?.lock], [["JobFailed"], "b"]);
+    },
+  },
+  {
+    rule: "G7 an entry that the program releases after the first block has returned leaves no result",
+    run: async (context) => {
+      const { node, hold } = context;
+      for (const outlives of [false, true]) {
+        const first = await hold("a", recorded);
+        const entry = await hold("a", { within: first.id, reentrant: true, isPlain: true });
+        if (!outlives) await expect(entry.unlock());
+        await leave(context, first, "returns");
+        if (outlives) await expect(entry.unlock());
+      }
+      assert.deepEqual(resultsOf(node), ["returned", "none"]);
     },
   },
   {
