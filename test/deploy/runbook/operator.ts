@@ -156,7 +156,10 @@ export class Operator implements AsyncDisposable {
     if (!mistake.endsWith("missed")) await this.#removeMember(step);
     if (mistake === "a step twice") {
       // Some commands refuse. Others write new files, which the operator believes to have sent.
-      for (const line of changes) await this.type(line).catch((error: Error) => ok(/^lockmgr: /m.test(error.message)));
+      const addresses = this.#read("ca/cluster.json");
+      const sameAddress = (_: string, node: string) => new RegExp(`${node}=[^"]+`).exec(addresses)?.[0] ?? fail(node);
+      for (const line of changes.map((each) => each.replaceAll(/(\w+)=\w+\.example/g, sameAddress)))
+        await this.type(line).catch((error: Error) => ok(/^lockmgr: /m.test(error.message), error));
       this.#collect();
     }
     const isRight = (node: string): boolean =>
