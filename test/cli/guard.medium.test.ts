@@ -152,7 +152,7 @@ test("the outcome arrives when the whole process group has ended, not only the c
   await until("the remaining processes are reported", () => isLingering);
   // Only works if the guardian still runs.
   guard.forward("SIGUSR1");
-  assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null });
+  assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null, lateSignal: "SIGUSR1" });
   assert.is(runs(sleeper), false);
 });
 
