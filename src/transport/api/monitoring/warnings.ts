@@ -81,7 +81,8 @@ function memberWarnings(
     ],
     [
       "reload-failed",
-      known?.hasCertificateFailed && "the files for TLS cannot be loaded, so the former ones stay in use",
+      known?.hasCertificateFailed &&
+        "the files for TLS cannot be loaded or do not fit, so the former certificate stays",
       correct,
     ],
     [
