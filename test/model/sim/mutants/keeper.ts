@@ -134,8 +134,8 @@ export const keeperMutants: Mutants = {
   "sdk-idle-lease-in-other-cluster": {
     bug: "the id of an idle lease is used in another cluster",
     file: "client/keeper/receive.ts",
-    search: "void {\n  keeper.idleLeases.clear();",
-    replace: "void {",
+    search: "keeper.idleLeases.clear();",
+    replace: "",
     hunts: [{ test: "test/sdk/keeper.test.ts", says: /not renewed in another cluster/ }],
   },
   "sdk-renewal-not-reported": {
