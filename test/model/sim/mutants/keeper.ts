@@ -140,7 +140,7 @@ export const keeperMutants: Mutants = {
   },
   "sdk-renewal-not-reported": {
     bug: "the program does not learn the new deadline",
-    file: "client/keeper/leases.ts",
+    file: "client/keeper/lease-views.ts",
     search: "if (lease.locks.size > 0) notify",
     replace: "if (false) notify",
     hunts: [{ by: "sdk", seeds: 60, says: /without faults a lock is kept/ }],
