@@ -7,6 +7,7 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writ
 import { join } from "node:path";
 import { exclusively } from "../../src/cli/init/files.ts";
 import { nodeText, parseNode, placeNodes } from "../../src/cli/init/nodes.ts";
+import { caDigestOf } from "../../src/transport/security/digests.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
@@ -185,6 +186,9 @@ test("a renewal extends an expiring CA, and both of its certificates verify the 
   match(await succeeds(["renew-certificates", directory]), /ALL nodes and clients need/);
   const [former, extended] = [certificate("operator/ca.pem"), certificate("ca/ca.pem")];
   notEqual(former.validTo, extended.validTo);
+  // `health --expect` notices a node that has missed the new one.
+  notEqual(caDigestOf(former.toString(), ""), caDigestOf(extended.toString(), ""));
+  equal(certificate("n1/ca.pem").validTo, extended.validTo);
   const node = certificate("n1/node.pem");
   for (const authority of [former, extended]) ok(node.checkIssued(authority) && node.verify(authority.publicKey));
 });

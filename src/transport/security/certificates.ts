@@ -11,7 +11,7 @@ import { remoteHostOf } from "../../system/hosts.ts";
 import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
 import { readText, textFrom } from "../../system/text-files.ts";
 import { checkMs, type Review, readCurrentFiles, SettingError } from "./current-files.ts";
-import { chainDigestOf, trustDigestOf } from "./digests.ts";
+import { authoritiesDigestOf, chainDigestOf, trustDigestOf } from "./digests.ts";
 import { type Candidate, type Faults, faultsWhileRunning, timeFault } from "./fitness.ts";
 import { type Chain, certificatesOf, chainExpiresAt, hostsOf, trustedUntil } from "./trust.ts";
 
@@ -68,6 +68,7 @@ interface Content extends Candidate {
   /** Null: those that Node.js trusts. */
   readonly authorities: Chain | null;
   readonly trustDigest: string;
+  readonly caDigest: string;
   readonly certificateDigest: string;
   readonly warnings: readonly string[];
 }
@@ -148,7 +149,7 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
       tlsExpiresSeconds: Math.floor((current.value().expiresAt - Date.now()) / 1_000),
       tlsReloadFailed: Number(current.hasFailed()),
       tlsTrustDigest: current.value().trustDigest,
-      tlsCaDigest: files.ca === null ? "" : current.value().trustDigest,
+      tlsCaDigest: files.ca === null ? "" : current.value().caDigest,
       tlsCertificateDigest: current.value().certificateDigest,
     }),
     check: () => {
@@ -242,7 +243,11 @@ function parse(files: TlsFiles, names: SettingNames, read: (path: string) => Buf
     ...skipped.map((reason) => `${names.cert}: ${reason}`),
     ...(trusted?.skipped ?? []).map((reason) => `${names.ca}: ${reason}`),
   ];
-  const digests = { trustDigest: trustDigestOf(authorities ?? []), certificateDigest: chainDigestOf(chain) };
+  const digests = {
+    trustDigest: trustDigestOf(authorities ?? []),
+    caDigest: authoritiesDigestOf(authorities ?? []),
+    certificateDigest: chainDigestOf(chain),
+  };
   return { own, chain, options, authorities, ...digests, expiresAt: expiryOf(chain, authorities), warnings };
 }
 

@@ -18,9 +18,15 @@ export const chainDigestOf = (chain: Chain): string =>
     .update(chain.map(({ fingerprint256 }) => fingerprint256).join())
     .digest("base64");
 
+/** Equal for the same certificates in any order. A renewed one differs, because the former one will expire. */
+export const authoritiesDigestOf = (authorities: Chain): string =>
+  createHash("sha256")
+    .update([...new Set(authorities.map(({ fingerprint256 }) => fingerprint256))].sort().join())
+    .digest("base64");
+
 /** From the text of a `ca.pem`. `path` is for errors. */
 export const caDigestOf = (text: string, path: string): string =>
-  trustDigestOf(certificatesIn(text, path).certificates);
+  authoritiesDigestOf(certificatesIn(text, path).certificates);
 
 /** From the text of a `node.pem`. */
 export const certificateDigestOf = (text: string, path: string): string =>

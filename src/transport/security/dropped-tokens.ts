@@ -59,12 +59,13 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
   function update(): void {
     const entries = [...access.tokens()].map(([hash, { name }]) => ({ hash, name, digest: digestOf(hash) }));
     const [wasPresent, wasDropped] = [new Set(memory.present), new Set(memory.dropped)];
-    // A confirmation counts once, or an old file would confirm itself.
+    // A confirmation counts once, and only for a token that has already returned, or an old file would confirm itself.
     const confirmed = entries
       .filter(({ hash, digest }) => isConfirmation(hash) && !wasPresent.has(digest) && !wasDropped.has(digest))
       .map(({ name }) => name);
     const returned = entries.filter(
-      ({ hash, name, digest }) => wasDropped.has(digest) && !isConfirmation(hash) && !confirmed.includes(name),
+      ({ hash, name, digest }) =>
+        wasDropped.has(digest) && !isConfirmation(hash) && !(wasPresent.has(digest) && confirmed.includes(name)),
     );
     const present = new Set(entries.map(({ digest }) => digest));
     const absent = [...new Set([...wasDropped, ...wasPresent])].filter((digest) => !present.has(digest));

@@ -27,7 +27,10 @@ export const renewCertificates: Action = changing(async (call, directory) => {
   if (authorityExpiry < expiry) {
     if (cluster.caChange !== null)
       throw usageError(`the CA is valid only until ${dateOf(authorityExpiry)}; first finish replace-ca`);
-    files["ca/ca.pem"] = (await extendAuthority(cluster.authority)).certificate;
+    const { certificate } = await extendAuthority(cluster.authority);
+    const trusted = trustFiles(directory, cluster, certificate);
+    files["ca/ca.pem"] = certificate;
+    for (const { name } of cluster.nodes) files[`${name}/ca.pem`] = String(trusted[`${name}/ca.pem`]);
     instructions.push(
       `The certificate of the CA has been renewed too, because it was valid only until ${dateOf(authorityExpiry)}.`,
       `By then, ALL nodes and clients need ${shellPath(directory, "ca", "ca.pem")} as their ca.pem. Copy it in any order.`,

@@ -64,6 +64,12 @@ const cases: Record<string, readonly (readonly [file: Tokens, returned: string])
     [{ ci: [b] }, ""],
     [{ web: [b.toUpperCase()] }, ""],
   ],
+  "a confirmation in the old file does not count, even if the node has never seen it": [
+    [both, ""],
+    [onlyWeb, ""],
+    [confirmed, "ci"],
+    [confirmed, "ci"],
+  ],
   "a confirmation counts once, and only for its principal": [
     [both, ""],
     [{}, ""],
