@@ -39,6 +39,8 @@ export function write(descriptor: number, content: string | Buffer): void {
 /** A message that cannot be written must neither end a command that holds a lock nor change an exit code. */
 const writeMessage = (text: string): void => void writeAll(stderr, text);
 
+export const note = (text: string): void => writeMessage(`lockmgr: ${escaped(text)}\n`);
+
 /** `descriptor` gets the result of the command. */
 export function newOutput({ isJson }: { readonly isJson: boolean }, descriptor = stdout): Output {
   const isTerminal = (descriptor === stdout ? process.stdout : process.stderr).isTTY === true;
@@ -54,7 +56,6 @@ export function newOutput({ isJson }: { readonly isJson: boolean }, descriptor =
   const json = (value: unknown) => line(jsonText(value));
   const paint = (colour: Colour, text: string) =>
     isColoured ? `\u001b[${colourCodes[colour]}m${text}\u001b[0m` : text;
-  const note = (text: string) => writeMessage(`lockmgr: ${escaped(text)}\n`);
   return {
     isJson,
     isTerminal,

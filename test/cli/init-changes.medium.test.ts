@@ -309,7 +309,6 @@ test("a damaged or missing file is named, and nothing changes", async () => {
     ["ca/cluster.json", described({ nodes: [] }), /cluster.json: must have id, access_hash and a list of nodes/],
     ["ca/cluster.json", described({ backup_age_max_hours: "1" }), /backup_age_max_hours must be a number/],
     ["ca/cluster.json", described({ replaced_tokens: "a" }), /replaced_tokens must be a list/],
-    ["ca/cluster.json", described({ backup_age_max_hour: 1 }), /unknown key backup_age_max_hour \(the keys are: id, /],
     ["ca/cluster.json", described({ backup_age_max_hours: 0.5 }), /backup_age_max_hours: .*0.5.* a whole number/],
     ["ca/cluster.json", described({ backup_age_max_hours: 9_000 }), /backup_age_max_hours: .*9000.* from 0 to 8760/],
     ["ca/cluster.json", described({ replaced_tokens: [7] }), /replaced_tokens: 7 is not sha256:/],

@@ -193,6 +193,15 @@ test("a renewal extends an expiring CA, and both of its certificates verify the 
   for (const authority of [former, extended]) ok(node.checkIssued(authority) && node.verify(authority.publicKey));
 });
 
+test("an unknown key of cluster.json is named, and stops no command", async () => {
+  const { directory } = await prepared("n1=localhost");
+  const path = join(directory, "ca", "cluster.json");
+  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), backup_age_max_hour: 1 }));
+  const { code, stderr } = await command(["renew-certificates", directory]);
+  match(stderr, /unknown key backup_age_max_hour \(the keys are: id, /);
+  equal(code, 0);
+});
+
 test("an expiring CA is not extended while it is replaced", async () => {
   const { directory, refuses } = await prepared("n1=localhost", inDays(-7_200));
   await succeeds(["replace-ca", directory, "--step", "1"]);

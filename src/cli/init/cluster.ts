@@ -9,6 +9,7 @@ import { readText } from "../../system/text-files.ts";
 import { isConfirmation, parseAccessFile } from "../../transport/security/access-file.ts";
 import { hashOf } from "../commands/token.ts";
 import { usageError } from "../exit.ts";
+import { note } from "../output.ts";
 import type { Credentials } from "./certificates.ts";
 import type { Files } from "./files.ts";
 import { checkName, type Node, nodeText, parseNode, placeNodes } from "./nodes.ts";
@@ -93,7 +94,8 @@ function checkedHash(field: string, hash: unknown): string {
 function parseDescription(text: string): Omit<Cluster, "authority" | "caChange"> {
   const fields: Record<string, unknown> = JSON.parse(text) ?? {};
   const unknown = Object.keys(fields).filter((key) => !keys.includes(key));
-  if (unknown.length > 0) throw new Error(`unknown key ${unknown.join(", ")} (the keys are: ${keys.join(", ")})`);
+  if (unknown.length > 0)
+    note(`warning: ca/cluster.json: ignoring the unknown key ${unknown.join(", ")} (the keys are: ${keys.join(", ")})`);
   const { id, nodes, access_hash: accessHash, backup_age_max_hours: backupAgeMaxHours = 0 } = fields;
   if (typeof id !== "string" || typeof accessHash !== "string" || !Array.isArray(nodes) || nodes.length === 0)
     throw new Error("must have id, access_hash and a list of nodes");

@@ -78,12 +78,13 @@ export async function run(call: Call): Promise<number> {
     isStarted = true;
     const ending = await hold(call, plan, client, lock, guard);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
-    // A loss has its own error, which is all that a program with --json expects.
-    const wasLost = lock.state === "lost";
-    if (!(await releaseWithResult(lock, commandEndOf(plan, ending, lock))) && !wasLost) {
+    const isRecorded = await releaseWithResult(lock, commandEndOf(plan, ending, lock));
+    // If this throws, its error is all that a program with --json expects.
+    const exitCode = exitCodeOf(plan, ending, { lock, wasTaken });
+    if (!isRecorded) {
       call.output.note(`the history of ${plan.name} may lack the result of this run: the service has not confirmed it`);
     }
-    return exitCodeOf(plan, ending, { lock, wasTaken });
+    return exitCode;
   } catch (error) {
     const first = interrupts.first();
     if (!isStarted && first !== null) return signalBase + signalNumbers[first];
