@@ -163,14 +163,14 @@ test("--failed lists the failures of all locks, also from a node that ignores th
   assert.match((await run("history a --failed", pages.slice(0, 3))).stdout, /\nno failure was recorded\n$/);
 });
 
-test("readers beyond --limit hide no failed writer, and no refused one, but succeed alone", async () => {
+test("readers beyond --limit hide no failed writer, but succeed alone or beside a refused one", async () => {
   const readers = { records: Array(3).fill(runOf("reader", Mode.MODE_SHARED, { exitCode: 0 })) };
   const failed = runOf("writer", Mode.MODE_EXCLUSIVE, { exitCode: 1 });
   const attempts = { how: 1, count: 1n, blockerKind: 1, blockerOwner: "reader", blockerToken: 7n } as const;
   const refused: HistoryRecord = { ...failed, what: { $case: "attempts", value: attempts } };
   for (const [records, code, line] of [
     [[failed], 2, "failed on writer"],
-    [[refused], 2, "tried on writer"],
+    [[refused], 0, "succeeded on reader"],
     [[], 0, "succeeded on reader"],
   ] as const) {
     const ended = await run(`${check} --limit 2`, [readers, { records: [...records] }]);

@@ -28,7 +28,8 @@ export const changing = (plan: (call: Call, directory: string) => Promise<Change
       writeFiles(directory, change.files);
       return change;
     });
-    const written = Object.keys(files).filter((name) => files[name] !== null);
+    // Scripts copy the listed files to the nodes, and no node needs the record of its certificate.
+    const written = Object.keys(files).filter((name) => files[name] !== null && !name.startsWith("ca/issued/"));
     call.output.either({ files: written.map((name) => join(directory, name)), instructions }, () =>
       call.output.line(instructions.map(escaped).join("\n")),
     );
