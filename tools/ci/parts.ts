@@ -54,17 +54,20 @@ const clients = {
   python: {
     sources: ["proto/", "clients/python/"],
     tools: ["python"],
-    pages: ["clients/python/README.md", "docs/use/PYTHON.md"],
+    pages: ["clients/python/README.md", "docs/use/PYTHON.md", "docs/use/PYTHON-REFERENCE.md"],
   },
   go: {
     sources: ["proto/", "clients/go/"],
     tools: ["go"],
-    pages: ["clients/go/README.md", "docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
+    pages: [
+      ...["clients/go/README.md", "docs/use/GO.md", "docs/use/GO-REFERENCE.md"],
+      ...["docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
+    ],
   },
   java: {
     sources: ["proto/", "clients/java/"],
     tools: ["java"],
-    pages: ["clients/java/README.md", "docs/use/JAVA.md"],
+    pages: ["clients/java/README.md", "docs/use/JAVA.md", "docs/use/JAVA-REFERENCE.md"],
   },
 } as const;
 const allClients = Object.values(clients).flatMap(({ sources }) => sources);
@@ -192,7 +195,13 @@ export const parts: readonly Part[] = [
   ),
   suite("sdk-package", "packages/client.long.test.ts", [
     ...commandLine,
-    ...["packages/", "packages/lockmgr/README.md", "docs/use/SDK.md", "docs/use/TESTING.md"],
+    ...[
+      "packages/",
+      "packages/lockmgr/README.md",
+      "docs/use/SDK.md",
+      "docs/use/SDK-REFERENCE.md",
+      "docs/use/TESTING.md",
+    ],
   ]),
   suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
   folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal", "go"]),

@@ -120,6 +120,7 @@ function programsOf(page: string): string[] {
 
 const pages = {
   paths: ["docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
+  reference: "docs/use/GO-REFERENCE.md",
   readme: "clients/go/README.md",
   older: { "9e4d005c": ["docs/GO.md"] },
   examplesIn: (page: string) => programsOf(page).map((text) => ({ text })),

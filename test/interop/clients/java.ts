@@ -162,6 +162,7 @@ async function testVirtualThreads(endpoint: string): Promise<void> {
 
 const pages = {
   paths: ["docs/use/JAVA.md"],
+  reference: "docs/use/JAVA-REFERENCE.md",
   readme: "clients/java/README.md",
   older: { "9e4d005c": [] },
   examplesIn: (page: string) => blocksOf(page).filter(({ language }) => ["java", "java fragment"].includes(language)),

@@ -185,6 +185,7 @@ function stubsIn(sources: string): string {
 
 const pages = {
   paths: ["docs/use/PYTHON.md"],
+  reference: "docs/use/PYTHON-REFERENCE.md",
   readme: "clients/python/README.md",
   older: { "9e4d005c": ["docs/PYTHON.md"] },
   examplesIn: (page: string) => blocksOf(page).filter(({ language }) => language === "python"),

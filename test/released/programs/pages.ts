@@ -3,11 +3,13 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
+import { isSince, type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
 import { at, type Cluster, startCluster } from "../../support/nodes/cluster.ts";
 
 interface Pages<Example> {
   readonly paths: readonly string[];
+  /** The reference page of the client, which releases have after 0.4.0. */
+  readonly reference: string;
   /** The page of the package. Only today's version runs. */
   readonly readme?: string;
   /** The releases that have other paths. */
@@ -20,20 +22,21 @@ export type Placed<Example> = Example & { readonly version: Release | "today"; r
 
 /** Today's examples use the node `endpoint`. Each release gets another node, because examples leave locks behind. */
 export async function withExamples<Example extends { readonly text: string }>(
-  { paths, readme, older, examplesIn }: Pages<Example>,
+  { paths, reference, readme, older, examplesIn }: Pages<Example>,
   endpoint: string,
   use: (examples: readonly Placed<Example>[]) => Promise<void>,
 ): Promise<void> {
   const place = (examples: readonly Example[], version: Release | "today", endpoint: string) =>
     examples.map((each) => ({ ...each, version, endpoint, text: each.text.replaceAll("localhost:9090", endpoint) }));
-  const today = paths.concat(readme ?? []);
+  const today = paths.concat(reference, readme ?? []);
   const current = examplesIn(today.map((path) => readFileSync(join(root, path), "utf8")).join("\n"));
   const seen = new Set(current.map(({ text }) => text));
   const placed = place(current, "today", endpoint);
   const clusters: Cluster[] = [];
   try {
     for (const release of testedReleases) {
-      const texts = await Promise.all((older[release] ?? paths).map((path) => releasedFile(release, path)));
+      const released = (older[release] ?? paths).concat(isSince(release, "c571f2e0") ? [] : reference);
+      const texts = await Promise.all(released.map((path) => releasedFile(release, path)));
       const changed = examplesIn(texts.join("\n")).filter(({ text }) => !seen.has(text));
       if (changed.length === 0) continue;
       for (const { text } of changed) seen.add(text);
