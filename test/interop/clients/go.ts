@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { releases } from "../../../tools/releases.ts";
 import { blocksOf, isShown, printsOf } from "../../docs/page.ts";
 import { withExamples } from "../../released/programs/pages.ts";
@@ -77,7 +77,7 @@ export const goChecks = {
 };
 
 export const goPageChecks = {
-  "the programs of docs/use/GO.md and docs/use/migration do what the pages say, also those of the releases": (
+  "the programs of docs/use/GO*.md and docs/use/migration do what the pages say, also those of the releases": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of go test": async (
@@ -118,6 +118,20 @@ function programsOf(page: string): string[] {
   return [...whole, continued];
 }
 
+const fragmentImports = [
+  ..."context database/sql errors log log/slog net/http os os/signal syscall time google.golang.org/grpc".split(" "),
+  ..."lockmgr lockmgr/guards lockmgr/generated/lockmgrv1".split(" "),
+];
+
+/** A fragment has functions that are only compiled. Each becomes a package, with the imports that it uses. */
+function fragmentsOf(page: string): string[] {
+  const fragments = blocksOf(page).filter(({ language }) => language === "go fragment");
+  return fragments.map(({ text }) => {
+    const used = fragmentImports.filter((path) => new RegExp(`\\b${basename(path)}\\.[A-Z]`).test(text));
+    return ["package fragment", ...used.map((path) => `import "${path}"`), text].join("\n");
+  });
+}
+
 const pages = {
   paths: ["docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
   reference: "docs/use/GO-REFERENCE.md",
@@ -134,6 +148,10 @@ async function runExamples(programs: readonly { readonly text: string }[]): Prom
     writeFileSync(join(cwd, `example${index}`, "main.go"), text);
   }
   await installThenUpgrade(/^\$ go (mod edit .*)$/m.exec(page)?.[1] ?? assert.fail("the page installs nothing"), cwd);
+  for (const [index, text] of fragmentsOf(page + readFileSync(join(root, pages.reference), "utf8")).entries()) {
+    mkdirSync(join(cwd, `fragment${index}`));
+    writeFileSync(join(cwd, `fragment${index}`, "fragment.go"), text);
+  }
   await go("build", ["-mod=readonly", "-o", "bin/", "./..."], { cwd });
   for (const [index, { text }] of programs.entries()) {
     const printed = stdoutOf(await run(join(cwd, "bin", `example${index}`), []));

@@ -114,13 +114,13 @@ export const javaChecks = {
 export const javaPageChecks = {
   "docs/use/JAVA.md shows the command that has installed the modules": async () =>
     assert.ok(readPage().includes(`\n$ mvn ${installArguments.join(" ")}\n`)),
-  "the programs of docs/use/JAVA.md, also the released ones, do what it says, also with other gRPC and Protobuf": (
+  "the programs of docs/use/JAVA*.md, also the released ones, do what they say, also with other gRPC and Protobuf": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),
   "the test of docs/use/TESTING.md passes in a new project, in several JVMs at once": runKitExample,
 };
 
-function clientClasspath(): string {
+export function clientClasspath(): string {
   const client = join(javaFolder, "client");
   return [join(client, "target", "classes"), dependenciesOf(client)].join(delimiter);
 }

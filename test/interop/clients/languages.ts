@@ -12,6 +12,7 @@ import { buildJavaDriver, javaChecks, javaPageChecks } from "./java.ts";
 import { kotlinChecks } from "./kotlin.ts";
 import { runInNamespace } from "./networks/namespace.ts";
 import { buildPythonDriver, pythonChecks, pythonPageChecks } from "./python.ts";
+import { reactorChecks } from "./reactor.ts";
 import { runScenarios, type Scenario, type Service } from "./scenario.ts";
 import { accidentScenarios } from "./scenarios/accidents.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
@@ -52,7 +53,7 @@ export const languages: Readonly<Record<"typescript" | "python" | "go" | "java",
   java: {
     driver: buildOnce("java-driver", buildJavaDriver),
     checks: javaChecks,
-    pageChecks: { ...javaPageChecks, ...kotlinChecks },
+    pageChecks: { ...javaPageChecks, ...kotlinChecks, ...reactorChecks },
   },
 };
 
