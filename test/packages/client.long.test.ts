@@ -55,7 +55,7 @@ for (const [file, beginning] of [
   });
 }
 
-test("under the development server of Vite, the examples of SDK.md keep one client, and new code leads", async () =>
+test("under the development server of Vite, the examples in the manual keep one client, and new code leads", async () =>
   assert.is(await leasesUnderVite(), 1));
 
 for (const signal of ["SIGINT", "SIGTERM"]) {

@@ -6,7 +6,7 @@ import { leasesUnderNext } from "./development.ts";
 
 const test = suite("packages/development");
 
-test("under the development server of Next.js, the examples of SDK.md keep one client, and new code leads", async () =>
+test("under the development server of Next.js, the examples in the manual keep one client, and new code leads", async () =>
   assert.is(await leasesUnderNext(), 1));
 
 test.run();

@@ -1,4 +1,4 @@
-// The examples of PYTHON.md for development servers, under those of Flask and Django.
+// The examples of PYTHON-REFERENCE.md for development servers, under those of Flask and Django.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -24,7 +24,7 @@ const django = {
 export async function checkReloading(client: string, dependencies: readonly string[]): Promise<void> {
   const { folder, reason } = await pythonEnvironment("python-web", ["flask==3.1.3", "django==5.2.20", ...dependencies]);
   assert.ok(folder !== null, reason);
-  const page = readFileSync(join(root, "docs/use/PYTHON.md"), "utf8");
+  const page = readFileSync(join(root, "docs/use/PYTHON-REFERENCE.md"), "utf8");
   const files = { ...django, "app.py": exampleOf(page, "app.py"), "wsgi.py": exampleOf(page, "wsgi.py") };
   const env = { PYTHONPATH: client, DJANGO_SETTINGS_MODULE: "settings" };
   const servers = [

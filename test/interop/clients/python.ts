@@ -155,9 +155,9 @@ export const pythonChecks = {
 };
 
 export const pythonPageChecks = {
-  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON.md says": () =>
+  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON-REFERENCE.md says": () =>
     checkReloading(installed.client, declared("dependencies")),
-  "the programs of docs/use/PYTHON.md do what it says, also those of the releases": (endpoint: string) =>
+  "the programs of docs/use/PYTHON*.md do what they say, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (
     _endpoint: string,

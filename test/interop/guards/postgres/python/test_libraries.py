@@ -16,8 +16,11 @@ import pytest
 from django.conf import settings
 from django.db import transaction
 from django.test import TestCase as DjangoCase
+from notes import Note, store_note
+from sqlalchemy import Engine, create_engine
+from sqlalchemy.orm import Session
 
-from lockmgr import LockError
+from lockmgr import LockError, StaleTokenError
 from lockmgr.guards import fenced_postgres_transaction, raise_postgres_fence
 
 settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}})
@@ -145,6 +148,38 @@ class TestOfAnApplication(DjangoCase):  # type: ignore[misc]
             pass
         with pytest.raises(LockError, match="STALE_TOKEN"):
             raise_postgres_fence(django.db.connection, "test case", 1)
+
+
+@pytest.fixture(params=["psycopg", "psycopg2"])
+def engine(request: pytest.FixtureRequest) -> Iterator[Engine]:
+    # With one connection, each transaction gets what the one before it has left.
+    engine = create_engine(f"postgresql+{request.param}://", pool_size=1, max_overflow=0)
+    yield engine
+    engine.dispose()
+
+
+def test_sqlalchemy_commits_nothing_with_a_stale_token(engine: Engine, name: str) -> None:
+    store_note(engine, name, "new", 2)
+    with pytest.raises(StaleTokenError):
+        store_note(engine, name, "outdated", 1)
+    assert committed(name) == (2, "new")
+    store_note(engine, name, "newer", 3)
+    assert committed(name) == (3, "newer")
+
+
+def test_the_fence_is_in_the_transaction_of_the_session_of_sqlalchemy(engine: Engine, name: str) -> None:
+    with Session(engine) as session:
+        raise_postgres_fence(session.connection().connection, name, 2)
+        session.add(Note(name=name, body="half"))
+        session.flush()
+        session.rollback()
+    assert committed(name) is None
+
+
+def test_an_engine_of_sqlalchemy_with_autocommit_is_invalid(engine: Engine, name: str) -> None:
+    with pytest.raises(LockError, match=r"INVALID.*autocommit"):
+        store_note(engine.execution_options(isolation_level="AUTOCOMMIT"), name, "unfenced", 1)
+    assert committed(name) is None
 
 
 def test_both_functions_name_a_connection_of_asyncpg_as_the_cause() -> None:
