@@ -1,8 +1,11 @@
 // `npm run bench`: starts lockmgr and the systems to compare with, measures them, and prints tables.
 
 import { existsSync } from "node:fs";
+import { at } from "../test/support/nodes/cluster.ts";
+import { buildRelease, compatibleReleases } from "../tools/releases.ts";
 import { intervalMs, type LeaderLoss, loseLeader } from "./leader-loss.ts";
 import { machine } from "./machine.ts";
+import { enterNetwork, measureRoundTrip } from "./networks/delay.ts";
 import { help, parsed, readOptions } from "./options.ts";
 import { comparisonsOf, measureRounds, mediansOf, type Row } from "./rounds.ts";
 import { prepareRuntime } from "./runtime.ts";
@@ -14,10 +17,13 @@ import { comparisonTable, grouped, nodesText, ratioText, rowTable, span, textOf 
 
 const options = parsed(readOptions, help);
 const before = machine();
-await prepareRuntime();
+if (options.latencyMs > 0 && options.nodes.includes(3)) {
+  await enterNetwork(prepare);
+  console.log(`A round trip between nodes takes ${span(await measureRoundTrip(options.latencyMs))}`);
+} else await prepare();
 const kinds = lockmgr(options);
 const own = options.loads.map((load) => kinds[load]);
-const { found, missing } = findPeers(options.against, own);
+const { found, missing } = findPeers(options.against, own, options.latencyMs);
 const systems = [...own, ...found];
 const warnings = [...missing];
 if (before.load > 0.3 * before.cores) warnings.push("The machine is busy, so the figures are too low and vary.");
@@ -27,6 +33,12 @@ for (const warning of warnings) console.log(`WARNING: ${warning}`);
 for (const nodes of options.nodes) rows.push(...(await measureNodes(nodes)));
 if (options.nodes.includes(3) && !options.keepsLeader) await loseLeaders();
 summarize();
+
+async function prepare(): Promise<void> {
+  await prepareRuntime();
+  if (options.against.some(({ name }) => name === "release"))
+    await buildRelease(at(compatibleReleases, compatibleReleases.length - 1));
+}
 
 async function measureNodes(nodes: number): Promise<Row[]> {
   const { clients, rounds, seconds, warmUpSeconds, rate } = options;

@@ -31,13 +31,13 @@ const clientsMax = 4_096;
 export const help = `npm run bench [-- OPTIONS]
 
   --against NAMES    other systems, comma-separated: ${names.join(", ")}. NAME=PATH if a
-                     program is not in PATH. release is the last one of lockmgr, and grpc-js has constant responses;
-                     their program is Node.js
+                     program is not in PATH. release is the last one of lockmgr, and its program is Node.js
   --load NAMES       clients of lockmgr, comma-separated: ${loads.join(", ")} (default: all)
   --clients NUMBERS  numbers of clients, comma-separated (default: 1,64,256,1024)
   --nodes NUMBERS    1, 3 or both, comma-separated (default: 1,3). With 3, the leader is also killed under load
   --keep-leader      does not kill the leader
-  --latency MS       puts each of three nodes in a region of its own, and adds latency to each round trip between them
+  --latency MS       puts each of three nodes in a region of its own, and adds latency to each round trip between them.
+                     It needs Linux, and root or user namespaces
   --threads KIND     THREADS of lockmgr's nodes: separate or shared (default: separate)
   --rounds N         how often everything is measured (default: 3)
   --seconds S        duration of each measurement (default: 3)
@@ -47,7 +47,7 @@ export const help = `npm run bench [-- OPTIONS]
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
 On Linux, nodes run on the Node.js of the archive. BENCH_NODE names another program.
-Other benchmarks: npm run bench -- libraries | crowd | waiting | busy`;
+Other benchmarks: npm run bench -- networks | libraries | startup | crowd | waiting | busy`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {
@@ -72,9 +72,6 @@ export function readOptions(args: readonly string[]): Options | "help" {
   });
   if (values.help) return "help";
   const seconds = duration("--seconds", values.seconds ?? (values.quick ? "1" : "3"));
-  if (values.latency !== "0" && values.against !== undefined) {
-    throw new Error("--latency cannot be combined with --against");
-  }
   return {
     loads: values.load.split(",").map((name) => named(loads, name)),
     against: values.against?.split(",").map((text) => wanted(names, text)) ?? [],
@@ -113,6 +110,12 @@ export function clusterSizes(text: string): number[] {
 export function wanted(names: readonly string[], text: string): Wanted {
   const [name = "", ...path] = text.split("=");
   return { name: named(names, name), program: path.length === 0 ? null : path.join("=") };
+}
+
+/** A server with its path in `--against`, if it has one there. */
+export function serverIn(against: string | undefined, name: string): Wanted {
+  const paths = against?.split(",").map((text) => wanted(["etcd", "zookeeper"], text));
+  return paths?.find((path) => path.name === name) ?? { name, program: null };
 }
 
 export function named<Name extends string>(all: readonly Name[], name: string): Name {

@@ -1,7 +1,7 @@
 // The results as tables for the terminal.
 
 import type { Comparison, Row } from "./rounds.ts";
-import type { Ratio } from "./statistics.ts";
+import { median, type Ratio } from "./statistics.ts";
 
 /** The first row is the heading. */
 export type Table = readonly (readonly string[])[];
@@ -34,6 +34,15 @@ export const comparisonTable = (comparisons: readonly Comparison[]): Table => [
 export const ratioText = ({ ofMedians, lowest, highest }: Ratio): string =>
   `${short(ofMedians)} (${short(lowest)} – ${short(highest)})`;
 
+export const ratiosOf = (ours: readonly number[], theirs: readonly number[]): number[] =>
+  ours.map((own, round) => own / (theirs[round] ?? Number.NaN));
+
+/** The median of the ratios of the rounds, and their range. */
+export function roundsRatioText(ours: readonly number[], theirs: readonly number[]): string {
+  const ratios = ratiosOf(ours, theirs);
+  return `${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)} – ${Math.max(...ratios).toFixed(2)})`;
+}
+
 const short = (ratio: number): string => (ratio < 100 ? ratio.toFixed(ratio < 10 ? 2 : 1) : grouped(ratio));
 
 /** A text table. The first column is aligned to the left. */
@@ -42,6 +51,13 @@ export function textOf(table: Table): string {
   const cellOf = (cell: string, column: number) =>
     column === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[column] ?? 0);
   return table.map((cells) => cells.map(cellOf).join("  ").trimEnd()).join("\n");
+}
+
+/** The columns after the first `textColumns` are aligned to the right. */
+export function markdownOf([heading = [], ...rows]: Table, textColumns: number): string {
+  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
+  const rule = `|${heading.map((_, column) => (column < textColumns ? "---" : "--:")).join("|")}|`;
+  return [line(heading), rule, ...rows.map(line)].join("\n");
 }
 
 /** A whole number with spaces between thousands. There is no number if a measurement had no result. */

@@ -7,13 +7,15 @@ import { classpathGoal, dependenciesOf, javac, maven } from "../../test/interop/
 import { cachedFolder, emptyBuildFolder, installOnce } from "../../test/support/cache.ts";
 import { fetchStep } from "../../test/support/fetching.ts";
 import { Missing } from "../../test/support/needs.ts";
-import { type RunResult, root, run } from "../../test/support/run.ts";
+import { isInstalled, type RunResult, root, run } from "../../test/support/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../test/support/toolchains.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
 import { executable } from "../runtime.ts";
 import { jvmWarmUpSeconds } from "../system.ts";
+import { findPeers, type Wanted } from "../systems/peers.ts";
 
 export interface Language {
+  readonly name: string;
   readonly tools: readonly string[];
   /** The other libraries, by their servers. */
   readonly peers: Readonly<Record<string, string>>;
@@ -32,9 +34,23 @@ function check(problem: string | null): void {
   if (problem !== null) throw new Error(problem);
 }
 
+/** Ends this process if a tool of a language or the program of a server is missing. */
+export function exitIfMissing(languages: readonly Language[], servers: readonly Wanted[]): void {
+  const missing = [
+    ...languages
+      .flatMap(({ tools }) => tools.filter((tool) => !isInstalled(tool)))
+      .map((tool) => `${tool} is not in PATH. Install it, or choose other --rows.`),
+    ...findPeers(servers, []).missing,
+  ];
+  if (missing.length === 0) return;
+  console.error([...new Set(missing)].join("\n"));
+  process.exit(69);
+}
+
 export const go: Language = {
+  name: "Go",
   tools: ["go"],
-  peers: { etcd: "etcd's concurrency" },
+  peers: { etcd: "etcd" },
   warmUpSeconds: 10,
   build: async (release) => {
     const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
@@ -52,6 +68,7 @@ export const go: Language = {
 };
 
 export const python: Language = {
+  name: "Python",
   tools: ["python3"],
   peers: { etcd: "aetcd" },
   warmUpSeconds: 10,
@@ -59,7 +76,17 @@ export const python: Language = {
     const found = await pythonEnvironment("bench-python", requirementsIn(join(folder, "python", "requirements.txt")));
     if (found.folder === null) throw new Missing(found.reason);
     const path = `PYTHONPATH=${join(await sourcesOf(release), "clients", "python", "src")}`;
-    return ["env", path, "PYTHONDONTWRITEBYTECODE=1", join(found.folder, "python"), join(folder, "python", "pairs.py")];
+    // As after an installation, only the first start compiles the modules.
+    const cache = `PYTHONPYCACHEPREFIX=${emptyBuildFolder(`bench-python-${release ?? "checkout"}`)}`;
+    return [
+      "env",
+      "-u",
+      "PYTHONDONTWRITEBYTECODE",
+      path,
+      cache,
+      join(found.folder, "python"),
+      join(folder, "python", "pairs.py"),
+    ];
   },
 };
 
@@ -92,6 +119,7 @@ export async function pairsClasspath(modules: string): Promise<string> {
 }
 
 export const java: Language = {
+  name: "Java",
   tools: ["mvn", "java", "javac"],
   peers: { zookeeper: "Curator", redis: "Redisson" },
   warmUpSeconds: jvmWarmUpSeconds,
@@ -105,11 +133,12 @@ export const java: Language = {
 };
 
 export const typescript: Language = {
+  name: "TypeScript",
   tools: ["npm"],
-  peers: { redis: "redis-semaphore" },
+  peers: { etcd: "etcd3", redis: "redis-semaphore" },
   warmUpSeconds: 10,
   build: async (release) => {
-    const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0"];
+    const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0", "etcd3@1.1.2"];
     const peer = cachedFolder("bench-typescript", ...packages);
     check(
       await installOnce(peer, (target) =>

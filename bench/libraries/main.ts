@@ -3,7 +3,6 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../test/support/nodes/cluster.ts";
-import { isInstalled } from "../../test/support/run.ts";
 import { compatibleReleases } from "../../tools/releases.ts";
 import { parsed } from "../options.ts";
 import { prepareRuntime } from "../runtime.ts";
@@ -11,7 +10,7 @@ import type { System } from "../system.ts";
 import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
 import { findPeers } from "../systems/peers.ts";
 import { grouped, nodesText, textOf } from "../table.ts";
-import type { Language } from "./languages.ts";
+import { exitIfMissing, type Language } from "./languages.ts";
 import { help, ownLocks, type Row, readOptions } from "./options.ts";
 import { type Figures, type Load, type Program, startPairs } from "./program.ts";
 import { type Result, resultTable } from "./results.ts";
@@ -29,17 +28,7 @@ const languages = [...new Set(options.rows.map(({ language }) => language))];
 const neededBy = ({ peers }: Language) =>
   options.against.filter(({ name, program }) => name in peers || (name === "release" && program !== null));
 
-const missing = languages.flatMap((language) => [
-  ...language.tools
-    .filter((tool) => !isInstalled(tool))
-    .map((tool) => `${tool} is not in PATH. Install it, or choose other --rows.`),
-  ...findPeers(neededBy(language), []).missing,
-]);
-if (missing.length > 0) {
-  console.error([...new Set(missing)].join("\n"));
-  process.exit(69);
-}
-
+exitIfMissing(languages, languages.flatMap(neededBy));
 await prepareRuntime();
 for (const nodes of options.nodes) {
   const results: [string, Result[]][] = [];

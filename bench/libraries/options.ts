@@ -43,7 +43,7 @@ export const help = `npm run bench -- libraries [OPTIONS]
 
   --rows NAMES       language and number of tasks, or 64 tasks on one lock, comma-separated (default: all):
                      ${rowNames.join(", ")}
-  --against NAMES    comma-separated: etcd for Go and Python, zookeeper for Java, redis for Java and TypeScript, release
+  --against NAMES    comma-separated: etcd for all but Java, zookeeper for Java, redis for Java and TypeScript, release
                      for the library and the node of lockmgr's last release, shared for nodes with THREADS=shared.
                      NAME=PATH if a server is not in PATH (default: etcd,redis)
   --nodes NUMBERS    1, 3 or both, comma-separated (default: 1). Redis is measured only with 1

@@ -9,6 +9,11 @@ import { lockOf } from "../system.ts";
 
 interface Packages {
   lockmgr: typeof Sdk;
+  etcd3: {
+    Etcd3: new (options: {
+      hosts: string;
+    }) => { lock(name: string): { do(use: () => void): Promise<void> }; close(): void };
+  };
   ioredis: new (address: string) => { quit(): Promise<unknown> };
   "redis-semaphore": {
     Mutex: new (client: unknown, name: string) => Record<"acquire" | "release", () => Promise<void>>;
@@ -22,6 +27,10 @@ if (library === "lockmgr") {
   const client = await load("lockmgr").connect(address);
   await serve((name) => client.withLock(name, () => undefined));
   await client.close();
+} else if (library === "etcd") {
+  const client = new (load("etcd3").Etcd3)({ hosts: address });
+  await serve((name) => client.lock(name).do(() => undefined));
+  client.close();
 } else {
   const client = new (load("ioredis"))(`redis://${address}`);
   const { Mutex } = load("redis-semaphore");

@@ -22,6 +22,9 @@ export interface Load {
 }
 
 export interface Program {
+  /** From the start of the process to the end of its first pair. */
+  readonly firstPairMs: number;
+  readonly count: (load: Load, ms: number) => Promise<number>;
   readonly measure: (load: Load, seconds: number) => Promise<Figures>;
   readonly stop: () => Promise<void>;
 }
@@ -33,6 +36,7 @@ export async function startPairs(
   serverPids: readonly number[],
 ): Promise<Program> {
   const [executable = "", ...args] = command;
+  const spawnedAt = performance.now();
   const child = spawn(executable, args);
   children.add(child);
   let errors = "";
@@ -66,6 +70,7 @@ export async function startPairs(
   };
 
   await count({ tasks: 1, locks: 1 }, 0);
+  const firstPairMs = performance.now() - spawnedAt;
   const pid = child.pid ?? -1;
   // The keeper of the Python client is a child process.
   const pids = [pid, ...childrenOf(pid)];
@@ -79,5 +84,5 @@ export async function startPairs(
       serverCpu: (server().servers / pairs) * 1_000,
     };
   };
-  return { measure, stop };
+  return { firstPairMs, count, measure, stop };
 }

@@ -1,7 +1,7 @@
 // Sums up the rounds of the libraries in a table.
 
 import { median } from "../statistics.ts";
-import { grouped, type Table } from "../table.ts";
+import { grouped, roundsRatioText, type Table } from "../table.ts";
 import type { Figures } from "./program.ts";
 
 /** The rounds of one library in a row. */
@@ -16,13 +16,10 @@ export const resultTable = (rows: ReadonlyMap<string, readonly Result[]>): Table
   ...[...rows].flatMap(([row, results]) =>
     results.map(({ name, rounds }, place) => {
       const of = (figure: keyof Figures) => grouped(median(rounds.map((round) => round[figure])));
-      const ratio = place === 0 ? "" : ratioText(results[0]?.rounds ?? [], rounds);
+      const ratio = place === 0 ? "" : roundsRatioText(speedsOf(results[0]?.rounds ?? []), speedsOf(rounds));
       return [row, name, of("pairsPerSecond"), `${of("clientCpu")} µs`, `${of("serverCpu")} µs`, ratio];
     }),
   ),
 ];
 
-function ratioText(ours: readonly Figures[], theirs: readonly Figures[]): string {
-  const ratios = ours.map((own, round) => own.pairsPerSecond / (theirs[round]?.pairsPerSecond ?? Number.NaN));
-  return `${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)} – ${Math.max(...ratios).toFixed(2)})`;
-}
+const speedsOf = (rounds: readonly Figures[]): number[] => rounds.map(({ pairsPerSecond }) => pairsPerSecond);

@@ -5,6 +5,7 @@
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { at } from "../../test/support/nodes/cluster.ts";
 import { freePort } from "../../test/support/nodes/ports.ts";
+import { hostAt } from "../networks/delay.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
 import { type Connection, connectGrpc } from "./grpc.ts";
 import { ask, clusterOf, startProgram } from "./programs.ts";
@@ -26,8 +27,8 @@ function messageOf(fields: Readonly<Record<number, number | string | Uint8Array>
   return writer.finish();
 }
 
-export function etcd(program: string): System[] {
-  const start = shareNodes((nodes) => startNodes(program, nodes));
+export function etcd(program: string, latencyMs: number): System[] {
+  const start = shareNodes((nodes) => startNodes(program, nodes, nodes > 1 ? latencyMs : 0));
   return [
     { name: "etcd", nodesMax: 3, start, connect: openKeyClient },
     { name: "etcd, one lock", nodesMax: 3, start, connect: openLockClient },
@@ -76,10 +77,13 @@ async function openLockClient(address: string, number: number): Promise<Client> 
   };
 }
 
-async function startNodes(program: string, size: number): Promise<Running> {
+async function startNodes(program: string, size: number, latencyMs: number): Promise<Running> {
   const ports: { client: number; peer: number }[] = [];
   for (let node = 0; node < size; node += 1) ports.push({ client: await freePort(), peer: await freePort() });
-  const cluster = ports.map(({ peer }, node) => `n${node}=http://${host}:${peer}`).join(",");
+  const peerHost = hostAt(latencyMs);
+  const cluster = ports.map(({ peer }, node) => `n${node}=http://${peerHost}:${peer}`).join(",");
+  // The default, unless it is below the ten round trips that etcd's guide to tuning asks for. 50 s is its maximum.
+  const electionMs = Math.min(50_000, Math.max(1_000, 10 * latencyMs));
   const programs = await Promise.all(
     ports.map(({ client, peer }, node) =>
       startProgram(program, {
@@ -89,7 +93,8 @@ async function startNodes(program: string, size: number): Promise<Running> {
           ...["--listen-client-urls", `http://${host}:${client}`],
           ...["--advertise-client-urls", `http://${host}:${client}`],
           ...["--listen-peer-urls", `http://${host}:${peer}`],
-          ...["--initial-advertise-peer-urls", `http://${host}:${peer}`],
+          ...["--initial-advertise-peer-urls", `http://${peerHost}:${peer}`],
+          ...["--election-timeout", `${electionMs}`, "--heartbeat-interval", `${electionMs / 10}`],
         ],
         request: "GET /health HTTP/1.0\r\n\r\n",
         expected: '"health":"true"',

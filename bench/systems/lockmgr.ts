@@ -10,9 +10,10 @@ import {
   ReleaseRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
-import { at, leaderOf, startCluster } from "../../test/support/nodes/cluster.ts";
-import { startLinked } from "../../test/support/nodes/links.ts";
+import { at, leaderOf, startSites } from "../../test/support/nodes/cluster.ts";
+import { planSites, removeDirectory, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
+import { hostAt } from "../networks/delay.ts";
 import { executable } from "../runtime.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
 import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
@@ -25,8 +26,10 @@ const waitMs = 600_000;
 interface NodeOptions {
   /** Each thread of each node writes a CPU profile to this directory when the node stops. */
   readonly profile: string | null;
-  /** If it is above 0, every node is in a region of its own, and this is the added round trip time between them. */
+  /** The round trip between nodes, in the network of `enterNetwork`. */
   readonly latencyMs: number;
+  /** Default: with a latency, every node is in a region of its own. */
+  readonly isOneRegion?: boolean;
   /** The setting THREADS. */
   readonly threads: string;
   /** Runs a release with this Node.js. Default: the checkout. */
@@ -84,7 +87,7 @@ function openSessionClient(session: Session, lock: string): Client {
 
 const connection = shareConnections(connectGrpc);
 
-export async function openUnaryClient(address: string, number: number): Promise<Client> {
+async function openUnaryClient(address: string, number: number): Promise<Client> {
   const call = (method: string, request: Uint8Array) =>
     connection(address, number).call(`/lockmgr.v1.LockService/${method}`, request);
   const opening = { owner: `client-${number}`, ttlMs, metadata: "", requestId: "" };
@@ -102,17 +105,27 @@ export async function openUnaryClient(address: string, number: number): Promise<
   };
 }
 
-async function startNodes(size: number, { profile, latencyMs, threads, release }: NodeOptions): Promise<Running> {
+async function startNodes(size: number, nodeOptions: NodeOptions): Promise<Running> {
+  const { profile, latencyMs, isOneRegion = latencyMs === 0, threads, release } = nodeOptions;
   const nodeArgs = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`];
   const build = release && {
     program: join(await buildRelease(release.name), "dist/src/main.js"),
     executable: release.executable,
   };
-  const options = { executable, ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads } };
-  const isSpread = latencyMs > 0 && size > 1;
-  const cluster = isSpread
-    ? (await startLinked({ ...options, size: 1, regions: size, latencyMs })).cluster
-    : await startCluster({ ...options, size });
+  // Delayed addresses are not those of loopback, but nothing outside the namespace reaches them.
+  const access = latencyMs > 0 && size > 1 ? { OPEN_ACCESS: "true" } : {};
+  const options = { executable, ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads, ...access } };
+  const directory = temporaryDirectory();
+  const sites = await (isOneRegion ? planSites(size, directory) : planSites(1, directory, size));
+  // The only addresses in the settings are those of the other nodes.
+  const delayed = sites.map((site) => {
+    const settings = Object.entries(site.env).map(([name, text]) => [
+      name,
+      text.replaceAll(hostAt(0), hostAt(latencyMs)),
+    ]);
+    return { ...site, env: Object.fromEntries(settings) };
+  });
+  const cluster = await startSites(delayed, options);
   const nodes = cluster.nodes.map(({ site, pid, signal }) => ({
     address: site.grpc,
     pid,
@@ -128,6 +141,7 @@ async function startNodes(size: number, { profile, latencyMs, threads, release }
         await Promise.all(cluster.nodes.map((node) => node.ended));
       }
       await cluster.stop();
+      removeDirectory(directory);
     },
   };
 }

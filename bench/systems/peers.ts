@@ -4,23 +4,23 @@ import { compatibleReleases } from "../../tools/releases.ts";
 import { executable } from "../runtime.ts";
 import { isComparable, type System } from "../system.ts";
 import { etcd } from "./etcd.ts";
-import { grpcJs } from "./grpc-js.ts";
 import { defaultNodes, lockmgr } from "./lockmgr.ts";
 import { findProgram } from "./programs.ts";
 import { redis } from "./redis.ts";
 import { zookeeper } from "./zookeeper.ts";
 
 interface Peer {
-  readonly open: (program: string) => System | System[];
+  /** `latencyMs` is the round trip between its nodes, in the network of `enterNetwork`. */
+  readonly open: (program: string, latencyMs: number) => System | System[];
   /** Possible names of the program. */
   readonly programs: readonly string[];
   readonly install: string;
 }
 
-const lastRelease = (program: string): System[] =>
+const lastRelease = (program: string, latencyMs: number): System[] =>
   compatibleReleases
     .slice(-1)
-    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, release: { name, executable: program } })));
+    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, latencyMs, release: { name, executable: program } })));
 
 export const peers: Readonly<Record<string, Peer>> = {
   etcd: { open: etcd, programs: ["etcd"], install: "a release of etcd, or the package etcd of conda-forge" },
@@ -35,7 +35,6 @@ export const peers: Readonly<Record<string, Peer>> = {
     install: "Java and a release of ZooKeeper; zkServer.sh is in its folder bin",
   },
   release: { open: lastRelease, programs: [executable], install: "Node.js" },
-  "grpc-js": { open: grpcJs, programs: [executable], install: "Node.js" },
 };
 
 /** A system to compare with: a name, optionally with the path of its program. */
@@ -51,7 +50,11 @@ function comparable(kinds: System[], own: readonly System[]): System[] {
 }
 
 /** Finds the programs. `missing` has a line for each system whose program is not there. */
-export function findPeers(wanted: readonly Wanted[], own: readonly System[]): { found: System[]; missing: string[] } {
+export function findPeers(
+  wanted: readonly Wanted[],
+  own: readonly System[],
+  latencyMs = 0,
+): { found: System[]; missing: string[] } {
   const found: System[] = [];
   const missing: string[] = [];
   for (const { name, program } of wanted) {
@@ -60,7 +63,7 @@ export function findPeers(wanted: readonly Wanted[], own: readonly System[]): { 
       .flat()
       .map(findProgram)
       .find((each) => each !== null);
-    if (path) found.push(...comparable([peer.open(path)].flat(), own));
+    if (path) found.push(...comparable([peer.open(path, latencyMs)].flat(), own));
     else
       missing.push(
         `${name} is not compared: ${program ?? `${peer.programs[0]} in PATH`} was not found. Install ` +

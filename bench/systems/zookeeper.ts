@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { at } from "../../test/support/nodes/cluster.ts";
 import { freePort } from "../../test/support/nodes/ports.ts";
+import { hostAt } from "../networks/delay.ts";
 import { jvmWarmUpSeconds, lockOf, type Running, type System } from "../system.ts";
 import { ask, clusterOf, startProgram } from "./programs.ts";
 import { openSocket, shareConnections, splitPackets } from "./socket.ts";
@@ -52,13 +53,15 @@ function connectZookeeper(address: string): (operation: number, content: Buffer)
     });
 }
 
-async function startNodes(program: string, size: number): Promise<Running> {
+async function startNodes(program: string, size: number, latencyMs: number): Promise<Running> {
   const ports: number[] = [];
   const settings = ["clientPortAddress=127.0.0.1", "tickTime=2000", "initLimit=10", "syncLimit=5"];
   settings.push(`maxSessionTimeout=${sessionMs}`, "maxClientCnxns=0", "admin.enableServer=false");
+  // A node cannot listen on the address at which the others reach it.
+  if (latencyMs > 0) settings.push("quorumListenOnAllIPs=true");
   for (let id = 1; id <= size; id += 1) {
     ports.push(await freePort());
-    if (size > 1) settings.push(`server.${id}=127.0.0.1:${await freePort()}:${await freePort()}`);
+    if (size > 1) settings.push(`server.${id}=${hostAt(latencyMs)}:${await freePort()}:${await freePort()}`);
   }
   const programs = await Promise.all(
     ports.map((port, place) =>
@@ -78,14 +81,14 @@ async function startNodes(program: string, size: number): Promise<Running> {
   return clusterOf(programs, async (place) => /Mode: (leader|standalone)/.test(await ask(at(ports, place), "srvr")));
 }
 
-export const zookeeper = (program: string): System => {
+export const zookeeper = (program: string, latencyMs: number): System => {
   const connection = shareConnections(connectZookeeper);
   return {
     name: "ZooKeeper",
     nodesMax: 3,
     disconnectsAll: true,
     warmUpSeconds: jvmWarmUpSeconds,
-    start: (nodes) => startNodes(program, nodes),
+    start: (nodes) => startNodes(program, nodes, latencyMs),
     connect: async (address, number) => {
       const run = connection(address, number);
       const path = `/${lockOf(number)}`;

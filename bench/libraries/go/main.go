@@ -20,12 +20,17 @@ import (
 func main() {
 	ctx := context.Background()
 	library, address := os.Args[1], os.Args[2]
-	if library == "lockmgr" {
+	if library != "etcd" {
+		var options []lockmgr.Option
+		if library == "lockmgr-unawaited" {
+			options = append(options, lockmgr.ReleaseWithoutWaiting(check))
+		}
 		client, err := lockmgr.Connect(ctx, address, lockmgr.Config{})
 		check(err)
+		// Closing sends the last release.
 		defer client.Close()
 		serve(func(name string, _ int) func() {
-			return func() { check(client.WithLock(ctx, name, func(context.Context) error { return nil })) }
+			return func() { check(client.WithLock(ctx, name, func(context.Context) error { return nil }, options...)) }
 		})
 		return
 	}

@@ -34,10 +34,10 @@ test("clients of one lock are compared only with clients of one lock", () => {
   );
 });
 
-test("a release and grpc-js are compared only with the same kind of clients", () => {
+test("a release is compared only with the same kind of clients", () => {
   const own = ["lockmgr", "lockmgr, shared sessions", "lockmgr, one lock", "lockmgr, unary"];
   assert.equal(
-    ["release a", "release a, shared sessions", "grpc-js, unary"].map((other) =>
+    ["release a", "release a, shared sessions", "release a, unary"].map((other) =>
       own.filter((name) => isComparable(name, other)),
     ),
     [["lockmgr"], ["lockmgr, shared sessions"], ["lockmgr, unary"]],

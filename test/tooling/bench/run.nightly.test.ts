@@ -5,12 +5,11 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { usePrograms } from "../../deploy/tools.ts";
-import { findOrInstall, redis, zookeeper } from "../../support/debian.ts";
+import { findOrInstall, iproute, redis, zookeeper } from "../../support/debian.ts";
 import { type Lack, lacking, needing, skippedWithout } from "../../support/needs.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench");
-const program = fileURLToPath(new URL("../../../bench/main.js", import.meta.url));
 
 async function installPeers(): Promise<Lack> {
   const lack = lacking("micromamba", "Java");
@@ -25,15 +24,18 @@ async function installPeers(): Promise<Lack> {
 }
 const lackOfPeers = await installPeers();
 
-async function runBench(...options: readonly string[]): Promise<string> {
-  const load = ["--clients", "2", "--rounds", "1", "--seconds", "0.2"];
-  const { stdout } = await promisify(execFile)(process.execPath, [program, ...load, ...options]);
-  return stdout;
+async function runOnce(path: string, ...options: readonly string[]): Promise<string> {
+  const program = fileURLToPath(new URL(`../../../bench/${path}`, import.meta.url));
+  return (await promisify(execFile)(process.execPath, [program, "--rounds", "1", ...options])).stdout;
 }
 
+const runBench = (...options: readonly string[]) =>
+  runOnce("main.js", "--clients", "2", "--seconds", "0.2", ...options);
+const briefly = ["--seconds", "0.1", "--warm-up", "0.1"];
+
 skippedWithout(lackOfPeers, test)("a run measures every system", async () => {
-  const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
-  for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+", "grpc-js, unary"]) {
+  const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release");
+  for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
   for (const name of ["etcd", "Redis", "ZooKeeper"]) {
@@ -42,9 +44,9 @@ skippedWithout(lackOfPeers, test)("a run measures every system", async () => {
 });
 
 test("a run with three nodes measures the outage after the leader was killed", async () => {
-  const output = await runBench("--nodes", "3");
+  const output = await runBench("--nodes", "3", "--load", "session");
   const outages = [...output.matchAll(/no grant for ([\d. ]+) ms/g)].map(([, ms = ""]) => Number(ms.replace(" ", "")));
-  assert.is(outages.length, 3);
+  assert.is(outages.length, 1);
   assert.ok(
     outages.every((ms) => ms > 100 && ms < 60_000),
     output,
@@ -53,19 +55,43 @@ test("a run with three nodes measures the outage after the leader was killed", a
 
 const withAll = skippedWithout(lackOfPeers || lacking("Go", "Python"), test);
 
-withAll("libraries compares every row with the last release, shared threads, and the peers", async () => {
-  const libraries = fileURLToPath(new URL("../../../bench/libraries/main.js", import.meta.url));
-  const rows = { "release,shared": 18, etcd: 5, zookeeper: 3, redis: 4 };
-  const [against, ratios] = [Object.keys(rows), Object.values(rows).reduce((sum, count) => sum + count)];
-  const args = [libraries, "--against", against.join(), "--rounds", "1", "--seconds", "0.1", "--warm-up", "0.1"];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  assert.is(stdout.match(/ \(\d.* – \d.*\)$/gm)?.length, ratios, stdout);
+withAll("libraries compares each language with the last release, shared threads, and the peers", async () => {
+  const ratios = { "release,shared": 8, etcd: 3, zookeeper: 1, redis: 2 };
+  const rows = ["--rows", "go-64,java-64,python-64,typescript-64"];
+  const output = await runOnce("libraries/main.js", ...rows, "--against", Object.keys(ratios).join(), ...briefly);
+  const expected = Object.values(ratios).reduce((sum, count) => sum + count);
+  assert.is(output.match(/ \(\d.* – \d.*\)$/gm)?.length, expected, output);
+});
+
+withAll("startup measures the command and each library, beside a peer", async () => {
+  const output = await runOnce("libraries/startup.js");
+  assert.is(output.match(/\| [1-9][\d,]* ms \| [1-9][\d,]* ms \|$/gm)?.length, 5, output);
+});
+
+const withDelays = skippedWithout(
+  lackOfPeers || lacking("Go", "namespaces as root") || (await findOrInstall(iproute)).reason,
+  test,
+);
+
+withDelays("across regions, no system is faster than the round trip allows", async () => {
+  const cases = ["--places", "everywhere", "--rows", "go-one-lock,java-one-lock"];
+  const output = await runOnce("networks/main.js", ...cases, ...briefly);
+  assert.ok(Number(/takes ([\d.]+) ms between nodes/.exec(output)?.[1]) >= 30, output);
+  const speeds = [...output.matchAll(/\| (?:etcd|Curator) \| (\S+) \| (\S+) \|/g)].flatMap((row) => row.slice(1));
+  assert.is(speeds.filter((speed) => Number(speed) > 0 && Number(speed) < 1_000 / 30).length, 4, output);
+});
+
+withDelays("--latency delays the nodes of all systems", async () => {
+  const load = ["--load", "session", "--clients", "1", "--nodes", "3", "--keep-leader"];
+  const output = await runOnce("main.js", ...load, "--latency", "40", "--against", "etcd", ...briefly);
+  const medians = [...output.matchAll(/1 client: .* p50 ([\d. ]+) ms/g)].map(([, ms = ""]) =>
+    Number(ms.replace(" ", "")),
+  );
+  assert.is(medians.filter((ms) => ms >= 2 * 40).length, 2, output);
 });
 
 needing("Go", test)("crowd counts the clients that the death of the leader disconnects", async () => {
-  const crowd = fileURLToPath(new URL("../../../bench/crowd.js", import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, [crowd, "--clients", "60", "--rounds", "1"]);
-  assert.match(stdout, /^ +60 +\d+ +\d+ +[1-9]\d* +\d/m);
+  assert.match(await runOnce("crowd.js", "--clients", "60"), /^ +60 +\d+ +\d+ +[1-9]\d* +\d/m);
 });
 
 test.run();
