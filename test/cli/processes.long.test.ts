@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nowNs, toNs } from "../../src/cli/run/deadline.ts";
-import { type Guard, startGuard } from "../../src/cli/run/guard.ts";
+import { type GuardianLink, startGuardian } from "../../src/cli/run/guardian-link.ts";
 import { until } from "../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -20,7 +20,7 @@ const step = `trap 'echo >> signals' TERM; echo $$ > pid; while [ -e step ]; do 
 
 interface Scene {
   readonly folder: string;
-  readonly guard: Guard;
+  readonly guardian: GuardianLink;
   readonly read: (file: string) => string;
   /** Resolves with the pid in a file, once it is written. */
   readonly pidIn: (file: string) => Promise<number>;
@@ -35,11 +35,11 @@ async function begin(script: string, graceMs = patienceMs, leavesDaemons = false
   mkdirSync(folder);
   writeFileSync(join(folder, "step"), step);
   let lingering = "";
-  const guard = startGuard(patienceMs, (names) => {
+  const guardian = startGuardian(patienceMs, (names) => {
     lingering = names;
   });
-  await guard.ready;
-  guard.start({
+  await guardian.ready;
+  guardian.start({
     command: ["bash", "-c", `cd '${folder}'; exec 2> errors; ${script}`],
     env: { PATH: process.env.PATH ?? "" },
     deadlineNs: String(nowNs() + toNs(10 * patienceMs)),
@@ -52,7 +52,7 @@ async function begin(script: string, graceMs = patienceMs, leavesDaemons = false
     await until(`${file} is written`, () => read(file) !== "");
     return Number(read(file));
   };
-  return { folder, guard, read, pidIn, lingering: () => lingering };
+  return { folder, guardian, read, pidIn, lingering: () => lingering };
 }
 
 const test = suite("cli/run, processes");
@@ -69,58 +69,58 @@ const escapes = {
 
 for (const [how, script] of Object.entries(escapes)) {
   test(`a process ${how} gets SIGTERM, and is killed`, async () => {
-    const { guard, read, pidIn } = await begin(script);
+    const { guardian, read, pidIn } = await begin(script);
     const pid = await pidIn("pid");
-    guard.forward("SIGTERM");
+    guardian.forward("SIGTERM");
     await until("the signal has arrived", () => read("signals") !== "");
-    guard.terminate(0);
-    await guard.outcome;
+    guardian.terminate(0);
+    await guardian.outcome;
     assert.is(runs(pid), false);
   });
 }
 
 test("HUP, USR1 and USR2 reach only the group of the command, and a daemon once the command has ended", async () => {
   const traps = "for name in HUP USR1 USR2; do trap 'echo >> reloads' $name; done; echo $$ > command";
-  const { guard, read, pidIn, lingering } = await begin(`setsid -f sh step; ${traps}; while :; do sleep 0.1; done`);
+  const { guardian, read, pidIn, lingering } = await begin(`setsid -f sh step; ${traps}; while :; do sleep 0.1; done`);
   const [daemon, command] = await Promise.all([pidIn("pid"), pidIn("command")]);
   try {
     for (const [index, signal] of (["SIGHUP", "SIGUSR1", "SIGUSR2"] as const).entries()) {
-      guard.forward(signal);
+      guardian.forward(signal);
       await until(`the command has had ${signal}`, () => read("reloads").length > index);
     }
     assert.is(runs(daemon), true);
     process.kill(command, "SIGKILL");
     await until("the daemon is reported", () => lingering() !== "");
-    guard.forward("SIGHUP");
+    guardian.forward("SIGHUP");
     await until("the daemon has ended", () => !runs(daemon));
   } finally {
-    guard.terminate(0);
-    await guard.outcome;
+    guardian.terminate(0);
+    await guardian.outcome;
   }
 });
 
 test("the outcome waits for a daemon, which is named", async () => {
   // The daemon is named once, so it must have its final name when the command ends.
-  const { guard, pidIn, lingering } = await begin(
+  const { guardian, pidIn, lingering } = await begin(
     "env -i setsid -f sh step; until [ -s pid ]; do sleep 0.05; done; exit 3",
   );
   const pid = await pidIn("pid");
   await until("the daemon is reported", () => lingering() !== "");
   assert.match(lingering(), `${pid} (sh)`);
   process.kill(pid, "SIGKILL");
-  assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null });
+  assert.equal(await guardian.outcome, { type: "gone", code: 3, signal: null, stopReason: null });
 });
 
 test("a run that was suspended while its command ended does not kill a daemon that it leaves", async () => {
   // The guardian reaps the last process only after it has reported the end of the command.
   const last = "(while kill -0 $$; do sleep 0.05; done) & echo $! > last";
   const script = `setsid -f sh step; ${last}; until [ -e go ]; do sleep 0.05; done`;
-  const { folder, guard, read, pidIn } = await begin(script, patienceMs, true);
+  const { folder, guardian, read, pidIn } = await begin(script, patienceMs, true);
   const [daemon, lastPid] = await Promise.all([pidIn("pid"), pidIn("last")]);
   writeFileSync(join(folder, "go"), "");
   while (existsSync(`/proc/${lastPid}`)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
-  guard.kill();
-  await guard.outcome;
+  guardian.kill();
+  await guardian.outcome;
   spawnSync("sh", ["-c", `kill ${daemon}`]);
   await until("the daemon has answered or ended", () => read("signals") !== "" || !runs(daemon));
   assert.is(runs(daemon), true);
@@ -128,10 +128,10 @@ test("a run that was suspended while its command ended does not kill a daemon th
 });
 
 test("the pid of a daemon that has ended disappears while the command runs", async () => {
-  const { guard } = await begin(
+  const { guardian } = await begin(
     "pid=$(setsid -f sh -c 'echo $$; sleep 0.1'); while kill -0 $pid; do sleep 0.05; done; exit 4",
   );
-  assert.equal(await guard.outcome, { type: "gone", code: 4, signal: null, stopReason: null });
+  assert.equal(await guardian.outcome, { type: "gone", code: 4, signal: null, stopReason: null });
 });
 
 const forkers = {
@@ -142,13 +142,13 @@ const forkers = {
 for (const [what, script] of Object.entries(forkers)) {
   test(`processes that ${what} are all killed`, async () => {
     // All processes inherit the lock of the file, so it is free only when all have ended.
-    const { folder, guard, read } = await begin(`trap '' TERM; exec 9> held; flock 9; ${script}`, 100);
+    const { folder, guardian, read } = await begin(`trap '' TERM; exec 9> held; flock 9; ${script}`, 100);
     const isFree = () => spawnSync("flock", ["-n", join(folder, "held"), "true"]).status === 0;
     await until("processes are being started", () => read("pid") !== "");
     assert.is(isFree(), false);
     // After `terminate`, this process would kill a guardian that is late, and it cannot find daemons itself.
-    guard.disconnect();
-    await guard.outcome;
+    guardian.disconnect();
+    await guardian.outcome;
     assert.is(isFree(), true);
   });
 }
@@ -161,13 +161,13 @@ test("neither the command of another guardian nor a process with the same enviro
   const variables = stopped.read("environment").split("\0");
   const worker = spawn("env", ["-i", ...variables.filter(Boolean), "sleep", "600"], { detached: true });
   try {
-    stopped.guard.terminate(0);
-    await stopped.guard.outcome;
+    stopped.guardian.terminate(0);
+    await stopped.guardian.outcome;
     assert.equal([runs(siblingPid), runs(worker.pid ?? 0)], [true, true]);
   } finally {
     worker.kill();
-    sibling.guard.terminate(0);
-    await sibling.guard.outcome;
+    sibling.guardian.terminate(0);
+    await sibling.guardian.outcome;
   }
 });
 

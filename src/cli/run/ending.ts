@@ -4,7 +4,7 @@ import { constants } from "node:os";
 import type { Lock, LockError } from "../../client/index.ts";
 import { CommandError, exitCodes, failureOf, signalBase } from "../exit.ts";
 import { escaped } from "../output.ts";
-import type { Outcome } from "./guard.ts";
+import type { Outcome } from "./guardian-link.ts";
 import type { CommandEnd } from "./result.ts";
 
 interface Job {
@@ -69,7 +69,7 @@ export function exitCodeOf(
       );
     case "abandoned":
       throw stopped(lossMessage(lock));
-    case "unguarded":
+    case "guardianKilled":
       if (lock.state === "lost") throw stopped(lossMessage(lock));
       // This process kills a guardian that does not stop the command in time.
       if (stopCause !== null) throw stopped(stopCause);

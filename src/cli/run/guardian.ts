@@ -58,7 +58,7 @@ const subreaper = becomeSubreaper();
 /** The process group of `run`, if the command runs in it. */
 const sharedGroup = setup.sharesTerminal ? (readProcess(process.pid)?.group ?? null) : null;
 const sharedSession = setup.sharesTerminal ? (readProcess(process.pid)?.session ?? null) : null;
-const witness = sharedGroup === null ? null : startWitness(onGroupSignal, guard);
+const witness = sharedGroup === null ? null : startWitness(onGroupSignal, supervise);
 const witnessPid = (): number | null => witness?.pid() ?? null;
 const isOfCommand = ({ pid }: ProcessEntry): boolean => pid !== witnessPid();
 
@@ -78,8 +78,8 @@ type Stop =
   /** The processes that SIGKILL does not end have been reported. */
   | { readonly type: "failing"; readonly reason: StopReason };
 
-interface Guarding {
-  readonly type: "guarding";
+interface Supervising {
+  readonly type: "supervising";
   readonly options: StartOptions;
   /** Whether SIGHUP must be kept from a command that should ignore it, but does not. */
   readonly dropsHangup: boolean;
@@ -98,12 +98,12 @@ interface Guarding {
 }
 
 /** The guardian is idle before the command starts, and after its last message. */
-let state: { readonly type: "idle" } | Guarding = { type: "idle" };
+let state: { readonly type: "idle" } | Supervising = { type: "idle" };
 let timer: NodeJS.Timeout | undefined;
 let isConnected = true;
 
 const commandPid = (): number | null =>
-  state.type === "guarding" && state.command.type === "running" ? state.command.pid : null;
+  state.type === "supervising" && state.command.type === "running" ? state.command.pid : null;
 
 const msUntil = (timeNs: bigint): number => Math.max(0, Math.floor(Number(timeNs - nowNs()) / 1e6));
 
@@ -118,7 +118,7 @@ const terminateAtNs = (deadlineNs: bigint, { graceMs, marginMs }: StartOptions):
   deadlineNs - toNs(graceMs + marginMs);
 
 /** When to send the next signal: SIGTERM at first, and then SIGKILL. */
-function dueNs({ stop, deadlineNs, options }: Guarding): bigint {
+function dueNs({ stop, deadlineNs, options }: Supervising): bigint {
   if (stop.type === "none") return terminateAtNs(deadlineNs, options);
   return stop.type === "terminating" ? earlier(stop.graceEndNs, deadlineNs - toNs(options.marginMs)) : 0n;
 }
@@ -141,7 +141,7 @@ function start(options: StartOptions): void {
   const group = sharedGroup === null ? pid : null;
   const spawned = () => [commandPid(), witnessPid()];
   state = {
-    type: "guarding",
+    type: "supervising",
     options,
     dropsHangup,
     session: sharedSession ?? pid,
@@ -157,7 +157,7 @@ function start(options: StartOptions): void {
   // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
   if (typeof subreaper !== "string") process.on("SIGCHLD", () => subreaper.reap(spawned()));
   send({ type: "started", pid, blindSpot: typeof subreaper === "string" ? subreaper : null });
-  guard();
+  supervise();
 }
 
 function cannotStart(error: NodeJS.ErrnoException): void {
@@ -170,7 +170,7 @@ function onExit(exit: Exit): void {
   state.command = { type: "exited", exit, isStopped, reportAtNs: nowNs() + toNs(lingeringMs) };
   if (typeof subreaper !== "string") state.earlyFailures = subreaper.failures();
   witness?.dismiss();
-  guard();
+  supervise();
 }
 
 function onGroupSignal(signal: string): void {
@@ -184,13 +184,16 @@ function noteSignal(signal: string): void {
 }
 
 /** From now on, neither this process nor `run` waits for daemons or signals them. */
-function leaveDaemons(guarding: Guarding): void {
-  guarding.processes = withoutDaemons(guarding.processes, { session: guarding.session, guardian: process.pid });
-  send({ type: "daemonsLeft", session: guarding.session });
+function leaveDaemons(supervising: Supervising): void {
+  supervising.processes = withoutDaemons(supervising.processes, {
+    session: supervising.session,
+    guardian: process.pid,
+  });
+  send({ type: "daemonsLeft", session: supervising.session });
 }
 
 /** Stops the command when it is time to, and sets a timer for the next check. */
-function guard(): void {
+function supervise(): void {
   clearTimeout(timer);
   if (state.type === "idle") return;
   // The witness may end late, and is no process of the command.
@@ -218,31 +221,31 @@ function guard(): void {
     if (!isKilling) send({ type: "lingering", names: namesOf(processes.running()) });
   }
   const sleepMs = Math.min(msUntil(dueNs(state)), command.type === "running" ? sleepMsMax : pollMs);
-  timer = setTimeout(guard, state.stop.type === "failing" ? sleepMsMax : Math.max(sleepMs, killMs));
+  timer = setTimeout(supervise, state.stop.type === "failing" ? sleepMsMax : Math.max(sleepMs, killMs));
 }
 
 /** Sends SIGKILL if SIGTERM was sent, and reports once which processes it does not end. */
-function kill(guarding: Guarding): void {
-  const { stop, processes } = guarding;
+function kill(supervising: Supervising): void {
+  const { stop, processes } = supervising;
   if (stop.type === "none") return;
   processes.signal("SIGKILL");
   if (stop.type === "failing") return;
   const { reason } = stop;
   const sinceNs = stop.type === "killing" ? stop.sinceNs : nowNs();
   const names = survivorsOf(processes, Number(nowNs() - sinceNs) / 1e6);
-  guarding.stop = names === null ? { type: "killing", reason, sinceNs } : { type: "failing", reason };
+  supervising.stop = names === null ? { type: "killing", reason, sinceNs } : { type: "failing", reason };
   if (names === null) return;
   if (isConnected) send({ type: "survivors", names });
   else writeSync(2, `lockmgr: cannot stop ${escaped(names)}\n`);
 }
 
 /** Sends SIGTERM and sets the time of SIGKILL, which the deadline can move forward. */
-function terminate(guarding: Guarding, reason: StopReason, graceMs: number): void {
-  const { stop, processes } = guarding;
+function terminate(supervising: Supervising, reason: StopReason, graceMs: number): void {
+  const { stop, processes } = supervising;
   const graceEndNs = nowNs() + toNs(graceMs);
-  if (stop.type === "terminating") guarding.stop = { ...stop, graceEndNs: earlier(stop.graceEndNs, graceEndNs) };
+  if (stop.type === "terminating") supervising.stop = { ...stop, graceEndNs: earlier(stop.graceEndNs, graceEndNs) };
   if (stop.type !== "none") return;
-  guarding.stop = { type: "terminating", reason, graceEndNs };
+  supervising.stop = { type: "terminating", reason, graceEndNs };
   send({ type: "terminating", stopReason: reason });
   processes.signal("SIGTERM", isOfCommand);
   // A stopped process handles SIGTERM only after SIGCONT.
@@ -270,19 +273,19 @@ function receive(message: ToGuardian): void {
       return start(message.options);
     case "deadline": {
       const deadlineNs = BigInt(message.deadlineNs);
-      if (state.type === "guarding" && deadlineNs > state.deadlineNs) state.deadlineNs = deadlineNs;
-      return guard();
+      if (state.type === "supervising" && deadlineNs > state.deadlineNs) state.deadlineNs = deadlineNs;
+      return supervise();
     }
     case "signal":
       if (commandPid() !== null) noteSignal(message.signal);
-      else if (state.type === "guarding") state.lateSignal = message.signal;
+      else if (state.type === "supervising") state.lateSignal = message.signal;
       if (witness === null) return forward(message.signal, null);
       return void witness
         .hasSeen(message.signal)
         .then((hasSeen) => forward(message.signal, hasSeen && !message.isEarly ? sharedGroup : null));
     case "terminate":
-      if (state.type === "guarding") terminate(state, "request", message.graceMs);
-      return guard();
+      if (state.type === "supervising") terminate(state, "request", message.graceMs);
+      return supervise();
   }
 }
 
@@ -294,7 +297,7 @@ function onDisconnect(): void {
   // An outer `run` that cannot see this command kills only the inner `run`, and has then given its grace already.
   const isHiddenFromOuter = process.env.LOCK_NAME !== undefined && !hasProcessTable();
   terminate(state, "disconnect", isHiddenFromOuter ? 0 : state.options.graceMs);
-  guard();
+  supervise();
 }
 
 /**
@@ -309,7 +312,7 @@ function leave(message: FromGuardian): void {
 }
 
 process.on("uncaughtException", (error) => {
-  if (state.type === "guarding") state.processes.signal("SIGKILL");
+  if (state.type === "supervising") state.processes.signal("SIGKILL");
   writeSync(2, `lockmgr: the guardian process of the command failed: ${error.stack}\n`);
   process.exit(70);
 });

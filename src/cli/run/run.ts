@@ -13,7 +13,7 @@ import { escaped, reportQueued } from "../output.ts";
 import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
 import { commandEndOf, type Ending, exitCodeOf } from "./ending.ts";
-import { checkSurroundings, type Guard, interruptingSignals, startGuard } from "./guard.ts";
+import { checkSurroundings, type GuardianLink, interruptingSignals, startGuardian } from "./guardian-link.ts";
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
 import { releaseWithResult } from "./result.ts";
 import { becomeSubreaper } from "./subreaper.ts";
@@ -50,7 +50,7 @@ export async function run(call: Call): Promise<number> {
     );
   checkSurroundings();
   const interrupts = catchInterrupts(interruptingSignals(), (signal) => {
-    if (isStarted) guard.forward(signal);
+    if (isStarted) guardian.forward(signal);
   });
   // The thread of the client and the guardian start side by side. The thread takes longer, so it comes first.
   const connecting = connect(
@@ -62,9 +62,9 @@ export async function run(call: Call): Promise<number> {
       ...(owner === undefined ? {} : { owner }),
     }),
   );
-  const guard = startGuard(plan.graceMs, onLingering, becomeSubreaper());
+  const guardian = startGuardian(plan.graceMs, onLingering, becomeSubreaper());
   // The command would continue without renewals, until the guardian stops it.
-  if (!guard.sharesTerminal) {
+  if (!guardian.sharesTerminal) {
     process.on("SIGTSTP", () => call.output.note("ignoring SIGTSTP (Ctrl-Z): a suspended process would lose the lock"));
   }
   let client: Client | null = null;
@@ -72,11 +72,11 @@ export async function run(call: Call): Promise<number> {
     try {
       client = await connecting;
     } finally {
-      await guard.ready;
+      await guardian.ready;
     }
     const lock = await acquire(call, plan, client, interrupts);
     isStarted = true;
-    const ending = await hold(call, plan, client, lock, guard);
+    const ending = await hold(call, plan, client, lock, guardian);
     const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
     const isRecorded = await releaseWithResult(lock, commandEndOf(plan, ending, lock));
     // If this throws, its error is all that a program with --json expects.
@@ -90,7 +90,7 @@ export async function run(call: Call): Promise<number> {
     if (!isStarted && first !== null) return signalBase + signalNumbers[first];
     throw error;
   } finally {
-    guard.disconnect();
+    guardian.disconnect();
     isClosing = true;
     await client?.close();
   }
@@ -176,12 +176,12 @@ async function hold(
   { command, name, ttlMs, graceMs, delayMs, holdAtMostMs, leavesDaemons }: Plan,
   client: Client,
   lock: Lock,
-  guard: Guard,
+  guardian: GuardianLink,
 ): Promise<Ending> {
   const deadlineNs = () => nowNs() + toNs(lock.remainingMs);
   const margin = marginMs(ttlMs);
   const env = Object.entries(process.env).filter((entry): entry is [string, string] => entry[1] !== undefined);
-  guard.start({
+  guardian.start({
     command,
     env: {
       ...Object.fromEntries(env),
@@ -195,14 +195,14 @@ async function hold(
     leavesDaemons,
   });
   const heartbeat = setInterval(() => {
-    if (lock.state !== "lost") guard.setDeadline(deadlineNs());
+    if (lock.state !== "lost") guardian.setDeadline(deadlineNs());
   }, heartbeatMs(ttlMs));
   let survivors: string | null = null;
   let resolveLost = () => {};
   const lost = new Promise<void>((resolve) => {
     resolveLost = resolve;
   });
-  const abandoned = guard.survivors.then(async (names) => {
+  const abandoned = guardian.survivors.then(async (names) => {
     survivors = names;
     if (!lock.signal.aborted) call.output.note(`cannot stop ${escaped(names)}: waiting as long as the lock is held`);
     await lost;
@@ -212,14 +212,14 @@ async function hold(
   const fitGraceIntoDelay = async () => {
     const { delays } = await client.check(name);
     const remainingMs = delays.find(({ token }) => token === lock.token)?.remainingMs ?? 0;
-    guard.terminate(Math.min(graceMs, remainingMs - Math.min(margin, remainingMs / 2)));
+    guardian.terminate(Math.min(graceMs, remainingMs - Math.min(margin, remainingMs / 2)));
   };
   const onLost = () => {
     const isTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
     // A lock that was taken can go to another client at once, unless there is a lock delay. A lock that expired is
     // still free, and the guardian should have stopped the command already; if not, this is the last chance.
-    if (isTaken) guard.terminate(Math.min(graceMs, delayMs));
-    else guard.kill();
+    if (isTaken) guardian.terminate(Math.min(graceMs, delayMs));
+    else guardian.kill();
     // Without a response, the delay that was requested is the best knowledge.
     if (isTaken && delayMs > 0) fitGraceIntoDelay().catch(() => undefined);
     resolveLost();
@@ -230,7 +230,7 @@ async function hold(
   // Not the option of the SDK, which would release the lock even if a process of the command cannot be stopped.
   const onHeldTooLong = () => {
     stopCause ??= `${escaped(name)} was held for longer than --hold-at-most ${textOf(call, "holdAtMost")}`;
-    guard.terminate(graceMs);
+    guardian.terminate(graceMs);
   };
   const longestHold = holdAtMostMs === null ? undefined : setTimeout(onHeldTooLong, holdAtMostMs);
   const stopListening = lock.on("yield", (asked: YieldAsked) => {
@@ -238,11 +238,11 @@ async function hold(
       `stopping the command, because the release of ${escaped(asked.lock)} was requested: ${escaped(asked.reason)}`,
     );
     stopCause ??= `${escaped(name)} was released on request`;
-    guard.terminate(asked.graceMs > 0 ? Math.max(0, asked.graceMs - margin) : graceMs);
+    guardian.terminate(asked.graceMs > 0 ? Math.max(0, asked.graceMs - margin) : graceMs);
   });
   try {
-    const outcome = await Promise.race([guard.outcome, abandoned]);
-    return { outcome, stopCause, survivors, blindSpot: guard.blindSpot(), connectionError: client.connectionError };
+    const outcome = await Promise.race([guardian.outcome, abandoned]);
+    return { outcome, stopCause, survivors, blindSpot: guardian.blindSpot(), connectionError: client.connectionError };
   } finally {
     clearInterval(heartbeat);
     clearTimeout(longestHold);

@@ -33,9 +33,9 @@ export type Outcome =
   | { readonly type: "tooLate" }
   | { readonly type: "failed"; readonly code: string; readonly message: string }
   /** The guardian was killed, and this side stopped the command. */
-  | { readonly type: "unguarded" };
+  | { readonly type: "guardianKilled" };
 
-export interface Guard {
+export interface GuardianLink {
   /** Whether the command runs in the process group of this process, so that Ctrl-Z suspends both. */
   readonly sharesTerminal: boolean;
   /** Resolves when the guardian can start a command. */
@@ -83,11 +83,11 @@ export function checkSurroundings(): void {
  * `subreaper` is the result of `becomeSubreaper`. A subreaper inherits the processes of a killed guardian. It must
  * start no other child, because all its descendants count as processes of the command.
  */
-export function startGuard(
+export function startGuardian(
   graceMs: number,
   onLingering: (names: string) => void = () => undefined,
   subreaper: Subreaper | string = "this process is not a subreaper",
-): Guard {
+): GuardianLink {
   const setup = newSetup();
   const child = spawnGuardian(setup);
   const socket = child.stdio[setup.socket] as Socket;
@@ -157,7 +157,7 @@ export function startGuard(
     graceEndNs ??= nowNs() + toNs(graceMs);
     const isGraceOver = () => nowNs() >= (graceEndNs ?? 0n) || nowNs() >= deadlineNs - marginNs;
     await stop(inherited, isGraceOver, survivors.resolve);
-    finish({ type: "unguarded" });
+    finish({ type: "guardianKilled" });
   };
   // Prevents an unhandled rejection if the caller no longer waits for the guardian.
   ready.promise.catch(() => undefined);

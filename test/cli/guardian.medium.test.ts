@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nowNs } from "../../src/cli/run/deadline.ts";
-import { type Guard, type Outcome, startGuard } from "../../src/cli/run/guard.ts";
+import { type GuardianLink, type Outcome, startGuardian } from "../../src/cli/run/guardian-link.ts";
 import { type Setup, type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
 import { needing } from "../support/needs.ts";
 import { until } from "../support/nodes/cluster.ts";
@@ -42,11 +42,11 @@ const startOptions = (
   return { command, env, deadlineNs, graceMs: longMs, marginMs: 100, leavesDaemons: false, ...rest };
 };
 
-async function started(given: StartOptions, onLingering?: () => void): Promise<Guard> {
-  const guard = startGuard(given.graceMs, onLingering);
-  await guard.ready;
-  guard.start(given);
-  return guard;
+async function started(given: StartOptions, onLingering?: () => void): Promise<GuardianLink> {
+  const link = startGuardian(given.graceMs, onLingering);
+  await link.ready;
+  link.start(given);
+  return link;
 }
 
 interface Unrenewed {
@@ -60,32 +60,32 @@ interface Unrenewed {
 /** Runs a command without sending a new deadline. */
 async function unrenewed(ignores: string, graceMs: number): Promise<Unrenewed> {
   const log = newLog();
-  const guard = startGuard(graceMs);
-  await guard.ready;
+  const link = startGuardian(graceMs);
+  await link.ready;
   const deadline = inMs(startMs + graceMs + longMs);
   const given = startOptions(log.command(), { deadline, graceMs, marginMs: longMs });
-  guard.start({ ...given, env: { ...given.env, IGNORES: ignores } });
-  const outcome = await guard.outcome;
+  link.start({ ...given, env: { ...given.env, IGNORES: ignores } });
+  const outcome = await link.outcome;
   return { log, deadline, outcome, endNs: now() };
 }
 
 /** Sends a later and then an earlier deadline, and returns whether the command still runs after the first one. */
 async function renewed(): Promise<{ readonly ran: boolean; readonly outcome: Outcome }> {
   const log = newLog();
-  const guard = startGuard(shortMs);
-  await guard.ready;
+  const link = startGuardian(shortMs);
+  await link.ready;
   const first = inMs(startMs);
-  guard.start(startOptions(log.command(), { deadline: first, graceMs: shortMs }));
-  guard.setDeadline(forGuardian(inMs(10 * longMs)));
-  guard.setDeadline(forGuardian(inMs(startMs / 2)));
+  link.start(startOptions(log.command(), { deadline: first, graceMs: shortMs }));
+  link.setDeadline(forGuardian(inMs(10 * longMs)));
+  link.setDeadline(forGuardian(inMs(startMs / 2)));
   await until("the first deadline has passed", () => now() > first);
   await log.untilStarted();
   const ran = runs(log.pid());
-  guard.forward("SIGINT");
-  return { ran, outcome: await guard.outcome };
+  link.forward("SIGINT");
+  return { ran, outcome: await link.outcome };
 }
 
-const tests = suite("cli/guard");
+const tests = suite("cli/guardian");
 const test = needing("/proc", tests);
 
 /** Slow scenarios, which run at the same time as the other tests. */
@@ -103,26 +103,26 @@ tests.after(() => removeDirectory(directory));
 test("the outcome of a command is its exit code, and the command gets its environment", async () => {
   const log = newLog();
   const given = startOptions(log.command(50));
-  const guard = await started({ ...given, env: { ...given.env, ENDS_WITH: "5" } });
-  assert.equal(await guard.outcome, { type: "gone", code: 5, signal: null, stopReason: null });
+  const link = await started({ ...given, env: { ...given.env, ENDS_WITH: "5" } });
+  assert.equal(await link.outcome, { type: "gone", code: 5, signal: null, stopReason: null });
   assert.is(log.lockName(), "jobs");
   assert.is(log.token(), 7);
 });
 
 test("the outcome of a command that a signal ended is the signal", async () => {
-  const guard = await started(startOptions(["sh", "-c", "kill -TERM $$"]));
-  assert.equal(await guard.outcome, { type: "gone", code: null, signal: "SIGTERM", stopReason: null });
+  const link = await started(startOptions(["sh", "-c", "kill -TERM $$"]));
+  assert.equal(await link.outcome, { type: "gone", code: null, signal: "SIGTERM", stopReason: null });
 });
 
 test("the outcome arrives even if a new deadline is sent after the command has ended", async () => {
   const others = childrenOf(process.pid);
-  const guard = await started(startOptions(["true"]));
+  const link = await started(startOptions(["true"]));
   const [guardian = 0] = childrenOf(process.pid).filter((pid) => !others.includes(pid));
   // A guardian that exits too early would do so now.
   const endNs = inMs(2_000);
   while (runs(guardian) && now() < endNs) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
-  guard.setDeadline(inMs(longMs));
-  assert.equal(await guard.outcome, { type: "gone", code: 0, signal: null, stopReason: null });
+  link.setDeadline(inMs(longMs));
+  assert.equal(await link.outcome, { type: "gone", code: 0, signal: null, stopReason: null });
 });
 
 test("the outcome of a command that cannot be started is the error", async () => {
@@ -134,15 +134,15 @@ test("the outcome of a command that cannot be started is the error", async () =>
 
 test("a command that could not be stopped before the deadline is not started", async () => {
   const log = newLog();
-  const guard = await started(startOptions(log.command(), { deadline: inMs(shortMs + 90 - skewMs), graceMs: shortMs }));
-  assert.equal(await guard.outcome, { type: "tooLate" });
+  const link = await started(startOptions(log.command(), { deadline: inMs(shortMs + 90 - skewMs), graceMs: shortMs }));
+  assert.equal(await link.outcome, { type: "tooLate" });
   assert.is(log.hasStarted(), false);
 });
 
 test("the outcome arrives when the whole process group has ended, not only the command", async () => {
   const pids = join(directory, "pids");
   let isLingering = false;
-  const guard = await started(startOptions(["sh", "-c", `sleep 60 & echo $$ $! > ${pids}; exit 3`]), () => {
+  const link = await started(startOptions(["sh", "-c", `sleep 60 & echo $$ $! > ${pids}; exit 3`]), () => {
     isLingering = true;
   });
   await until("the command has written", () => readPids(pids).length === 2);
@@ -151,19 +151,19 @@ test("the outcome arrives when the whole process group has ended, not only the c
   assert.is(runs(sleeper), true);
   await until("the remaining processes are reported", () => isLingering);
   // Only works if the guardian still runs.
-  guard.forward("SIGUSR1");
-  assert.equal(await guard.outcome, { type: "gone", code: 3, signal: null, stopReason: null, lateSignal: "SIGUSR1" });
+  link.forward("SIGUSR1");
+  assert.equal(await link.outcome, { type: "gone", code: 3, signal: null, stopReason: null, lateSignal: "SIGUSR1" });
   assert.is(runs(sleeper), false);
 });
 
 test("a signal reaches all processes of the group", async () => {
   const [one, other] = [newLog(), newLog()];
   const shell = (parts: readonly string[]) => parts.map((part) => `'${part}'`).join(" ");
-  const guard = await started(startOptions(["sh", "-c", `${shell(one.command())} & ${shell(other.command())} & wait`]));
+  const link = await started(startOptions(["sh", "-c", `${shell(one.command())} & ${shell(other.command())} & wait`]));
   await one.untilStarted();
   await other.untilStarted();
-  guard.forward("SIGTERM");
-  await guard.outcome;
+  link.forward("SIGTERM");
+  await link.outcome;
   assert.equal([one.hasReceived("SIGTERM"), other.hasReceived("SIGTERM")], [true, true]);
 });
 
@@ -182,26 +182,26 @@ test("if `run` is killed, the group is stopped after its grace", async () => {
 test("a guardian ignores signals, and if it is killed its command is still stopped", async () => {
   const log = newLog();
   const given = startOptions(log.command());
-  const guard = await started({ ...given, env: { ...given.env, IGNORES: "SIGUSR1" } });
+  const link = await started({ ...given, env: { ...given.env, IGNORES: "SIGUSR1" } });
   await log.untilStarted();
   const guardian = parentOf(log.pid());
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.kill(guardian, signal);
-  guard.forward("SIGUSR1");
+  link.forward("SIGUSR1");
   await until("the guardian has forwarded a signal", () => log.hasReceived("SIGUSR1"));
   process.kill(guardian, "SIGKILL");
-  assert.equal(await guard.outcome, { type: "unguarded" });
+  assert.equal(await link.outcome, { type: "guardianKilled" });
   assert.is(log.hasReceived("SIGTERM"), true);
   assert.is(runs(log.pid()), false);
 });
 
 test("a group is stopped even if its guardian is suspended", async () => {
   const log = newLog();
-  const guard = await started(startOptions(log.command()));
+  const link = await started(startOptions(log.command()));
   await log.untilStarted();
   const guardian = parentOf(log.pid());
   process.kill(guardian, "SIGSTOP");
-  guard.terminate(0);
-  assert.is((await guard.outcome).type, "unguarded");
+  link.terminate(0);
+  assert.is((await link.outcome).type, "guardianKilled");
   assert.is(runs(log.pid()), false);
 });
 
@@ -231,8 +231,8 @@ test("a command whose deadline has passed while the machine was suspended is kil
 
 test("a command does not inherit the socket of the guardian", async () => {
   const list = join(directory, "descriptors");
-  const guard = await started(startOptions(["sh", "-c", `ls -l /proc/self/fd > ${list}`]));
-  await guard.outcome;
+  const link = await started(startOptions(["sh", "-c", `ls -l /proc/self/fd > ${list}`]));
+  await link.outcome;
   // The first three are inherited from this test.
   const others = readFileSync(list, "utf8")
     .split("\n")
@@ -289,10 +289,10 @@ test("a later deadline keeps a command alive, and an earlier one is ignored", as
  * done.
  */
 function startElsewhere(given: StartOptions | null) {
-  const guard = new URL("../../src/cli/run/guard.js", import.meta.url).href;
-  const script = `import { startGuard } from ${JSON.stringify(guard)};
-    const guard = startGuard(300); await guard.ready; process.stdout.write("ready");
-    const order = ${JSON.stringify(given)}; if (order !== null) guard.start(order); setInterval(() => {}, 1000);`;
+  const link = new URL("../../src/cli/run/guardian-link.js", import.meta.url).href;
+  const script = `import { startGuardian } from ${JSON.stringify(link)};
+    const link = startGuardian(300); await link.ready; process.stdout.write("ready");
+    const order = ${JSON.stringify(given)}; if (order !== null) link.start(order); setInterval(() => {}, 1000);`;
   return spawn(process.execPath, ["--input-type=module", "-e", script], { stdio: ["ignore", "pipe", "inherit"] });
 }
 

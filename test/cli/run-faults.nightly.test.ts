@@ -110,7 +110,7 @@ const scenes = new Map<Scenario, Scene & { readonly faultInjected: Promise<void>
 const cables: TcpProxy[] = [];
 
 async function begin({ ignores, grace = "500ms" }: Scenario, leaderPort: number): Promise<Scene> {
-  const name = `guarded-${cables.length}`;
+  const name = `faults-${cables.length}`;
   const log = newCommandLog(directory, name);
   const cable = await startProxy(leaderPort);
   cables.push(cable);
@@ -132,7 +132,7 @@ async function begin({ ignores, grace = "500ms" }: Scenario, leaderPort: number)
   return { log, running, cable, granted };
 }
 
-const test = suite("cli/run, guarded");
+const test = suite("cli/run-faults");
 
 test.before(async () => {
   cluster = await startCluster({
