@@ -156,6 +156,26 @@ test("the outcome arrives when the whole process group has ended, not only the c
   assert.is(runs(sleeper), false);
 });
 
+for (const [code, late] of [
+  [1, { lateSignal: "SIGTERM" }],
+  [0, {}],
+] as const) {
+  test(`a signal that the guardian gets too late ${code ? "counts if the rest failed" : "leaves a good end"}`, async () => {
+    const pids = join(directory, `late-${code}`);
+    const script = `(trap 'exit ${code}' TERM; while :; do sleep 0.05; done) & echo $! > ${pids}`;
+    let isLingering = false;
+    const link = await started(startOptions(["sh", "-c", script]), () => {
+      isLingering = true;
+    });
+    await until("the remaining processes are reported", () => isLingering);
+    process.kill(readPids(pids)[0] ?? Number.NaN, "SIGTERM");
+    // Without a turn of the event loop, the last message of the guardian stays unread.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+    link.forward("SIGTERM");
+    assert.equal(await link.outcome, { type: "gone", code: 0, signal: null, stopReason: null, ...late });
+  });
+}
+
 test("a signal reaches all processes of the group", async () => {
   const [one, other] = [newLog(), newLog()];
   const shell = (parts: readonly string[]) => parts.map((part) => `'${part}'`).join(" ");

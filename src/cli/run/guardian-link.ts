@@ -3,7 +3,7 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { setTimeout as pause } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { usageError } from "../exit.ts";
 import { escaped } from "../output.ts";
@@ -107,10 +107,14 @@ export function startGuardian(
   let deadlineNs = 0n;
   let marginNs = 0n;
   const lastResorts: NodeJS.Timeout[] = [];
+  const forwarded: ForwardedSignal[] = [];
+  /** Null unless a process that the command has left may have failed. */
+  let signalsRead: number | null = null;
   const finish = (result: Outcome) => {
     isFinished = true;
     lastResorts.forEach(clearTimeout);
-    outcome.resolve(result);
+    if (result.type !== "gone" || signalsRead === null) outcome.resolve(result);
+    else void withUnreadSignal(result, forwarded, signalsRead).then(outcome.resolve);
   };
   onMessages<FromGuardian>(socket, (message) => {
     if (message.type === "ready") ready.resolve();
@@ -121,6 +125,7 @@ export function startGuardian(
     } else if (message.type === "interrupted") passOnInterrupt();
     else if (message.type === "groupEnded") group = null;
     else if (message.type === "daemonsLeft") session = message.session;
+    else if (message.type === "othersFailed") signalsRead = message.signalsRead;
     else if (message.type === "lingering") onLingering(message.names);
     else if (message.type === "survivors") {
       // The guardian is not late: it does all that can be done.
@@ -165,10 +170,11 @@ export function startGuardian(
   // All messages have been read then, and the children of the guardian have their new parent.
   child.once("close", () => void onGuardianExit());
   child.once("error", (error) => void onGuardianExit(error));
-  const forward = (signal: ForwardedSignal) =>
-    inherited === null || isFinished
-      ? send({ type: "signal", signal, isEarly: command === null })
-      : inherited.signal(signal);
+  const forward = (signal: ForwardedSignal) => {
+    forwarded.push(signal);
+    if (inherited === null || isFinished) send({ type: "signal", signal, isEarly: command === null });
+    else inherited.signal(signal);
+  };
   // Under nohup, a command can still install a handler, for example for a reload.
   if (setup.ignoresHangup) process.on("SIGHUP", () => forward("SIGHUP"));
   return {
@@ -195,6 +201,15 @@ export function startGuardian(
     blindSpot: () => blindSpot,
     disconnect: () => void socket.destroy(),
   };
+}
+
+/** A signal to this process and to those of the command can end them before the guardian hears of it. */
+async function withUnreadSignal(gone: Gone, forwarded: readonly ForwardedSignal[], signalsRead: number): Promise<Gone> {
+  // A signal that this process has had reaches its listeners in this turn of the event loop, or in the next.
+  await nextTurn();
+  await nextTurn();
+  const lateSignal = forwarded.slice(signalsRead).at(-1);
+  return lateSignal === undefined ? gone : { ...gone, lateSignal };
 }
 
 interface Deferred<Value> {

@@ -58,7 +58,7 @@ export interface Gone {
   readonly signal: NodeJS.Signals | null;
   /** Null if the command ended by itself. */
   readonly stopReason: StopReason | null;
-  /** The signal that was forwarded after the end of the command, unless its other processes have ended well. */
+  /** The last signal that arrived after the end of the command, unless its other processes have ended well. */
   readonly lateSignal?: NodeJS.Signals;
 }
 
@@ -80,6 +80,11 @@ export type FromGuardian =
   | { readonly type: "lingering"; readonly names: string }
   /** SIGKILL does not end these processes. The guardian keeps trying. */
   | { readonly type: "survivors"; readonly names: string }
+  /**
+   * Precedes `gone`, unless the processes that the command has left have ended well. A signal that was sent to them and
+   * to `run` can end them before `run` forwards it. `signalsRead` counts the `signal` messages that came in time.
+   */
+  | { readonly type: "othersFailed"; readonly signalsRead: number }
   | Gone;
 
 export const toLine = (message: ToGuardian | FromGuardian): string => `${JSON.stringify(message)}\n`;

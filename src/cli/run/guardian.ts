@@ -45,9 +45,9 @@ const sleepMsMax = 100;
 /** How long after the end of the command its other processes may run before the user is notified. */
 const lingeringMs = 1_000;
 
-/** A terminal or a service manager may signal all processes. The guardian ignores that and outlives its command. */
-for (const signal of [...forwardedSignals, "SIGTSTP", "SIGTTIN", "SIGTTOU"] as const)
-  process.on(signal, () => undefined);
+/** A terminal or a service manager may signal all processes. The guardian only notes that, and outlives its command. */
+for (const signal of forwardedSignals) process.on(signal, () => noteIfLate(signal));
+for (const signal of ["SIGTSTP", "SIGTTIN", "SIGTTOU"] as const) process.on(signal, () => undefined);
 keepTerminalModes();
 
 const setup = JSON.parse(process.argv[2] ?? "") as Setup;
@@ -101,6 +101,7 @@ interface Supervising {
 let state: { readonly type: "idle" } | Supervising = { type: "idle" };
 let timer: NodeJS.Timeout | undefined;
 let isConnected = true;
+let signalsRead = 0;
 
 const commandPid = (): number | null =>
   state.type === "supervising" && state.command.type === "running" ? state.command.pid : null;
@@ -169,18 +170,35 @@ function onExit(exit: Exit): void {
   const isStopped = state.command.isStopped || exit.signal !== null;
   state.command = { type: "exited", exit, isStopped, reportAtNs: nowNs() + toNs(lingeringMs) };
   if (typeof subreaper !== "string") state.earlyFailures = subreaper.failures();
-  witness?.dismiss();
+  if (witness === null) return beginLingering();
+  void witness.catchUp().then(beginLingering);
   supervise();
 }
 
-function onGroupSignal(signal: string): void {
+function beginLingering(): void {
+  if (state.type === "idle" || state.command.type !== "exited") return;
+  const { exit, isStopped, reportAtNs } = state.command;
+  state.command = { type: "lingering", exit, reportAtNs };
+  if (state.options.leavesDaemons && !isStopped && state.stop.type === "none") leaveDaemons(state);
+  supervise();
+}
+
+function onGroupSignal(signal: NodeJS.Signals): void {
   if (signal === "SIGINT") send({ type: "interrupted" });
   noteSignal(signal);
 }
 
-function noteSignal(signal: string): void {
+function noteSignal(signal: NodeJS.Signals): void {
+  noteIfLate(signal);
   if (state.type === "idle" || state.command.type === "lingering" || groupSignals.includes(signal)) return;
   state.command = { ...state.command, isStopped: true };
+}
+
+function noteIfLate(signal: NodeJS.Signals): void {
+  if (state.type === "idle") return;
+  const { command } = state;
+  // The exit of the command may be the next event.
+  if (command.type !== "running" || readProcess(command.pid)?.isRunning === false) state.lateSignal = signal;
 }
 
 /** From now on, neither this process nor `run` waits for daemons or signals them. */
@@ -196,17 +214,17 @@ function leaveDaemons(supervising: Supervising): void {
 function supervise(): void {
   clearTimeout(timer);
   if (state.type === "idle") return;
-  // The witness may end late, and is no process of the command.
-  if (state.command.type === "exited" && witnessPid() === null) {
-    const { exit, isStopped, reportAtNs } = state.command;
-    state.command = { type: "lingering", exit, reportAtNs };
-    if (state.options.leavesDaemons && !isStopped && state.stop.type === "none") leaveDaemons(state);
-  }
   const { command, processes } = state;
-  if (command.type === "lingering" && processes.isGone()) {
+  const others = () => processes.running().filter(isOfCommand);
+  // The witness outlives the other processes, so that it reports a signal that has ended them. The second search finds
+  // the child of a process that has forked and ended during the first.
+  if (command.type === "lingering" && witnessPid() !== null) {
+    if (others().length === 0 && others().length === 0) witness?.dismiss();
+  } else if (command.type === "lingering" && processes.isGone()) {
     const { stop, lateSignal, earlyFailures } = state;
     const haveEndedWell = typeof subreaper !== "string" && subreaper.failures() === earlyFailures;
     const stopReason = stop.type === "none" ? null : stop.reason;
+    if (!haveEndedWell) send({ type: "othersFailed", signalsRead });
     return leave({ type: "gone", ...command.exit, stopReason, ...(lateSignal && !haveEndedWell && { lateSignal }) });
   }
   if (state.stop.type === "none" && nowNs() >= dueNs(state)) terminate(state, "deadline", state.options.graceMs);
@@ -218,7 +236,7 @@ function supervise(): void {
   if (command.type === "lingering" && command.reportAtNs !== null && nowNs() >= command.reportAtNs) {
     state.command = { ...command, reportAtNs: null };
     const isKilling = state.stop.type === "killing" || state.stop.type === "failing";
-    if (!isKilling) send({ type: "lingering", names: namesOf(processes.running()) });
+    if (!isKilling) send({ type: "lingering", names: namesOf(others()) });
   }
   const sleepMs = Math.min(msUntil(dueNs(state)), command.type === "running" ? sleepMsMax : pollMs);
   timer = setTimeout(supervise, state.stop.type === "failing" ? sleepMsMax : Math.max(sleepMs, killMs));
@@ -277,8 +295,8 @@ function receive(message: ToGuardian): void {
       return supervise();
     }
     case "signal":
-      if (commandPid() !== null) noteSignal(message.signal);
-      else if (state.type === "supervising") state.lateSignal = message.signal;
+      signalsRead += 1;
+      noteSignal(message.signal);
       if (witness === null) return forward(message.signal, null);
       return void witness
         .hasSeen(message.signal)

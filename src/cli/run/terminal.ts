@@ -49,6 +49,8 @@ export interface Witness {
   readonly pid: () => number | null;
   /** Whether the group has had this signal since the last question about it. Answers come in the order of questions. */
   readonly hasSeen: (signal: NodeJS.Signals) => Promise<boolean>;
+  /** Resolves when all signals so far have been reported. */
+  readonly catchUp: () => Promise<void>;
   readonly dismiss: () => void;
 }
 
@@ -57,7 +59,7 @@ const witnessScript = `trap '' TSTP TTIN TTOU
 for name in ${forwardedSignals.map((signal) => signal.slice(3)).join(" ")}; do trap "echo SIG$name; again=1" $name; done
 while again=; do if read -r line; then echo; elif [ -z "$again" ]; then exit; fi; done`;
 
-export function startWitness(onSignal: (signal: string) => void, onEnd: () => void): Witness {
+export function startWitness(onSignal: (signal: NodeJS.Signals) => void, onEnd: () => void): Witness {
   const child = spawn(shell, ["-c", witnessScript], { env: {}, stdio: ["pipe", "pipe", "ignore"] });
   const seen = new Set<string>();
   const questions: (() => void)[] = [];
@@ -65,7 +67,7 @@ export function startWitness(onSignal: (signal: string) => void, onEnd: () => vo
   createInterface({ input: child.stdout }).on("line", (line) => {
     if (line === "") return questions.shift()?.();
     seen.add(line);
-    onSignal(line);
+    onSignal(line as NodeJS.Signals);
   });
   child.stdin.on("error", () => undefined);
   child.once("close", () => {
@@ -73,15 +75,18 @@ export function startWitness(onSignal: (signal: string) => void, onEnd: () => vo
     for (const answer of questions.splice(0)) answer();
     onEnd();
   });
+  const ask = (answer: () => void) => {
+    if (pid === null) return answer();
+    questions.push(answer);
+    if (child.stdin.writable) child.stdin.write("\n");
+  };
   return {
     pid: () => pid,
-    hasSeen: (signal) =>
-      new Promise((resolve) => {
-        const answer = () => resolve(seen.delete(signal));
-        if (pid === null) return answer();
-        questions.push(answer);
-        if (child.stdin.writable) child.stdin.write("\n");
-      }),
+    hasSeen: (signal) => new Promise((resolve) => ask(() => resolve(seen.delete(signal)))),
+    catchUp: () => {
+      child.kill("SIGCONT");
+      return new Promise(ask);
+    },
     dismiss: () => {
       child.stdin.end();
       child.kill("SIGCONT");
