@@ -27,7 +27,7 @@ import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { thrown } from "./locks/results.ts";
-import { finishWork, resultSoFar } from "./locks/returned-work.ts";
+import { finishWork, resultOfValue } from "./locks/returned-work.ts";
 import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
@@ -162,6 +162,7 @@ function lockMethods(parts: Parts): LockMethods {
   const acquireWith = async (names: Names, options: GivenOptions) =>
     (await acquireLock(parts, requestFor(parts, names, options), options)).lock;
   const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
+  let hasWarnedOfOpaque = false;
   return {
     acquire: acquireAny,
     acquireMany: acquireAny,
@@ -185,6 +186,15 @@ function lockMethods(parts: Parts): LockMethods {
       const scope = await acquireLock(parts, request, options);
       const { lock, grant } = scope;
       const isRecorded = () => grant.spec.recordResult === true && !scope.isReleased;
+      const warnOfOpaque = (part: string) => {
+        if (hasWarnedOfOpaque || request.spec !== grant.spec) return;
+        hasWarnedOfOpaque = true;
+        parts.warn(
+          `the result for ${JSON.stringify(lock.names[0])} is not recorded: the function returns ${part}, which may ` +
+            "be work that has yet to run. Finish the work inside the function, and return nothing or plain data. " +
+            "This warning appears once per client.",
+        );
+      };
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {
           span?.setAttribute("lockmgr.token", lock.token);
@@ -192,8 +202,11 @@ function lockMethods(parts: Parts): LockMethods {
             tasks.inside(scope, async () => {
               try {
                 const result = await use(held);
-                const ofWork = coversWork && (await finishWork(result, { lock, warn: parts.warn }));
-                if (isRecorded()) grant.noteResult(request.spec, ofWork === false ? resultSoFar(result) : ofWork);
+                const cover = coversWork ? { lock, warn: parts.warn } : null;
+                if (isRecorded()) {
+                  const ofValue = await resultOfValue(result, cover, warnOfOpaque);
+                  if (isRecorded()) grant.noteResult(request.spec, ofValue);
+                } else if (cover) await finishWork(result, cover);
                 return result;
               } catch (error) {
                 if (isRecorded()) grant.noteResult(request.spec, thrown(error));

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { PassThrough, Readable, Writable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
+import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
 import { connect, type Held } from "../../src/client/index.ts";
@@ -133,6 +134,8 @@ test("a recorded result is that of the function and of all the work that it retu
         [() => cutOff(new PassThrough().pause().end("unread")), undefined],
         [() => new Worker("", { eval: true }), undefined],
         [rows, undefined],
+        [() => [sleep(1, [new URL("a:b")])], undefined],
+        [() => [new URL("a:b"), spawn("false")], "ChildProcess"],
         [({ lock }) => lock.release(), undefined],
         [() => Promise.reject("secret"), "string"],
         [() => Promise.reject(null), "object"],
@@ -168,6 +171,46 @@ test("work that the lock does not cover has a result only if it has ended", () =
       assert.is(node.values("release").at(-1)?.result?.outcome?.value, result, String(use));
     }
   }, patient));
+
+test("only plain data is a success, and the first other value causes a warning", async () => {
+  const circle: unknown[] = [];
+  circle.push(circle);
+  const start = () => assert.unreachable("the check has run code of the value");
+  const deep = (value: unknown) => Array.from({ length: 20 }).reduce((inner) => [inner], value);
+  const data = [
+    ...[undefined, null, "a", 1n, circle, deep(1), Object.create(null), runInNewContext("[{ a: new Map() }]")],
+    { at: new Date(), bytes: Buffer.from("a"), rows: new Map([[{}, new Set([1])]]) },
+  ];
+  const opaque = [
+    new (class Job {})(),
+    new (class Rows extends Array {})(),
+    start,
+    { subscribe: start },
+    { [Symbol.asyncIterator]: start },
+    Object.create({ start }),
+    Object.defineProperty({}, "rows", { get: start }),
+    Object.assign([], { start }),
+    new Proxy({}, {}),
+    new Map([[1, new Set([start])]]),
+    [1].values(),
+    deep(Promise.resolve()),
+  ];
+  for (const coverReturnedWork of [true, false]) {
+    const warnings: string[] = [];
+    await withClient(
+      async (client, node) => {
+        for (const value of [...data, ...opaque]) await client.withLock("a", { recordResult: true }, () => value);
+        assert.equal(
+          node.values("release").map(({ result }) => result?.outcome?.value),
+          [...data.map(() => true), ...opaque.map(() => undefined)],
+        );
+      },
+      { ...patient, coverReturnedWork, logger: { warn: (message) => void warnings.push(message) } },
+    );
+    assert.is(warnings.length, 1);
+    assert.match(warnings[0] ?? "", 'the result for "a" is not recorded: the function returns an instance of Job,');
+  }
+});
 
 test("an entry that outlives the first block and releases itself leaves no result", () =>
   withClient(async (client, node) => {

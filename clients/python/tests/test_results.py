@@ -8,8 +8,10 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass, make_dataclass
+from datetime import date
 from multiprocessing.pool import ThreadPool
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.request import ProxyHandler, build_opener
 
 from test_client import Case, until
@@ -71,6 +73,39 @@ class Results(Case):
         asyncio.run(locked(asyncio.sleep)(0, Future[None]()))
         gate.set()
         self.assert_results(*(result for _, _, result in cases), None)
+
+    def test_only_plain_data_is_a_success_and_the_first_other_value_causes_a_warning(self) -> None:
+        @dataclass(slots=True)
+        class Row:
+            cell: object = None
+
+        class Pair(NamedTuple):
+            cell: object
+
+        class Deferred:
+            pass
+
+        class Signature(dict[str, int]):
+            pass
+
+        def done(value: object) -> Future[object]:
+            future: Future[object] = Future()
+            future.set_result(value)
+            return future
+
+        circle: list[object] = []
+        circle.append(circle)
+        data = [None, circle, {"a": [Row(Pair(date.min))]}, make_dataclass("Open", ["cell"])(1), done(Row())]
+        lazy = [make_dataclass("Job", [], namespace={name: print})() for name in ("run", "__await__")]
+        opaque = [Deferred(), Signature(), *lazy, iter([1]), Pair(print), Row(Future()), {1: print}, done(Deferred())]
+        for covers in (True, False):
+            locked = self.connect().lock(self.name, record_result=True, cover_returned_work=covers)(lambda it: it)
+            with self.assertLogs("lockmgr") as logs:
+                for value in [*data, *opaque]:
+                    locked(value)
+            self.assertEqual(len(logs.output), 1)
+            self.assertIn("is not recorded: the function returns an instance of Deferred,", logs.output[0])
+        self.assert_results(*([True] * len(data) + [None] * len(opaque)) * 2)
 
     def test_an_entry_that_outlives_the_first_block_and_releases_itself_leaves_no_result(self) -> None:
         client = self.connect()

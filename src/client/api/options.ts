@@ -215,7 +215,7 @@ export type WithLockOptions = LockOptions & {
   readonly waitForRelease?: boolean;
   /**
    * True: the history of the first lock records whether the function has returned or thrown, with the class of the error
-   * but not its message. Default: false.
+   * but not its message. A value that is neither plain data nor finished work leaves no result. Default: false.
    */
   readonly recordResult?: boolean;
 };

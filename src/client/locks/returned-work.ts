@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import type { Lock } from "../api/interface.ts";
 import { onAbort } from "./abort.ts";
+import { opaquePartOf } from "./plain-data.ts";
 import { combined, returned, thrown, type WorkResult } from "./results.ts";
 import { searchLimits, type Work, workIn } from "./returned-values.ts";
 
@@ -35,9 +36,16 @@ type Late = keyof typeof lateWork;
 
 let hasWarnedOfLateWork = false;
 
+export interface Findings {
+  readonly work: Work[];
+  readonly values: unknown[];
+}
+
 export interface Cover {
   readonly lock: Pick<Lock, "names" | "signal">;
   readonly warn: (message: string) => void;
+  /** Gets the work that was found, and the value of each promise in it. */
+  readonly findings?: Findings;
   /** Returns a function that cancels the timer. */
   readonly startTimer?: (ms: number, expire: () => void) => () => void;
 }
@@ -50,7 +58,7 @@ function startRealTimer(ms: number, expire: () => void): () => void {
 /** Waits for all work that has started, and returns how it has ended. Its values and errors are left to the caller. */
 export async function finishWork(
   result: unknown,
-  { lock, warn, startTimer = startRealTimer }: Cover,
+  { lock, warn, findings, startTimer = startRealTimer }: Cover,
 ): Promise<WorkResult> {
   if (typeof result !== "object" || result === null) return returned;
   const seen = new Set<object>();
@@ -72,11 +80,14 @@ export async function finishWork(
 
   async function finish(work: Work): Promise<void> {
     pending.add(work);
+    findings?.work.push(work);
     if (work.kind === "promise") {
       const [outcome] = await Promise.allSettled([work.promise]);
       pending.delete(work);
-      if (outcome.status === "fulfilled") await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
-      else ofAll = combined(ofAll, thrown(outcome.reason));
+      if (outcome.status === "fulfilled") {
+        findings?.values.push(outcome.value);
+        await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
+      } else ofAll = combined(ofAll, thrown(outcome.reason));
     } else {
       const late = await finishOther(work, lock.signal);
       pending.delete(work);
@@ -100,9 +111,32 @@ export async function finishWork(
   }
 }
 
-/** The result of work that the lock does not cover, without waiting for it. */
-export const resultSoFar = (result: unknown): WorkResult =>
-  workIn(result, 0, new Set()).map(resultOf).reduce(combined, returned);
+/**
+ * The result to record for the value of a function (G7). It waits for the work in the value if the lock covers that.
+ * `onOpaque` gets the part that leaves the result unknown because it is neither data nor known work.
+ */
+export async function resultOfValue(
+  value: unknown,
+  cover: Cover | null,
+  onOpaque: (part: string) => void,
+): Promise<WorkResult> {
+  const findings: Findings = { work: cover ? [] : workIn(value, 0, new Set()), values: [value] };
+  const ofWork = cover
+    ? await finishWork(value, { ...cover, findings })
+    : findings.work.map(resultOf).reduce(combined, returned);
+  if (ofWork !== returned) return ofWork;
+  const opaque = opaquePartOf(findings.values, findings.work.flatMap(objectOf));
+  if (opaque === undefined) return returned;
+  onOpaque(opaque);
+  return null;
+}
+
+function objectOf(work: Work): object[] {
+  if (work.kind === "promise") return [work.promise];
+  if (work.kind === "stream") return [work.stream];
+  if (work.kind === "source") return [work.source];
+  return work.kind === "task" ? [work.task] : [];
+}
 
 /** Unknown for work that has not ended or was cut off. A promise or a `Worker` does not show how it has ended. */
 function resultOf(work: Work): WorkResult {

@@ -14,12 +14,14 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
+from weakref import WeakSet
 
 from ._blocks import current_task
 from ._clock import now
 from ._lock import BaseLock, Lock
 from ._options import require
-from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work, result_so_far
+from ._results import RETURNED
+from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work, work_so_far
 from ._stage import Stage
 
 Arguments = ParamSpec("Arguments")
@@ -43,6 +45,7 @@ _LATE_WORK: dict[Late, tuple[str, str]] = {
 _logger = logging.getLogger("lockmgr")
 _warned: dict[int, object] = {}
 """Has the pid of each process that has warned of late work. Unlike a mutex, `setdefault` is safe after a fork."""
+_warned_of_opaque: WeakSet[object] = WeakSet()
 
 
 class OnlyAsyncWith:
@@ -102,7 +105,7 @@ class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lo
                 if self._covers_returned_work:
                     _finish(result, lock)
                 elif lock._call.terms["record_result"]:
-                    lock._entry.work_result = result_so_far(result)
+                    _note_result(work_so_far(result), lock)
                 return result
 
         return locked
@@ -139,7 +142,7 @@ class AsyncLocking(
                 if self._covers_returned_work:
                     await _finish_async(result, lock)
                 elif lock._call.terms["record_result"]:
-                    lock._entry.work_result = result_so_far(result)
+                    _note_result(work_so_far(result), lock)
                 return cast(Result, result)
 
         return locked
@@ -164,7 +167,7 @@ def _finish(result: object, lock: BaseLock) -> None:
             work.search(future.result(), depth + 1)
     while work.is_running():
         pause()
-    lock._entry.work_result = work.result()
+    _note_result(work, lock)
     _warn_of_late_work(work, lock)
 
 
@@ -191,8 +194,25 @@ async def _finish_async(result: object, lock: BaseLock) -> None:
         raise
     finally:
         timer.cancel()
-    lock._entry.work_result = work.result()
+    _note_result(work, lock)
     _warn_of_late_work(work, lock)
+
+
+def _note_result(work: Work, lock: BaseLock) -> None:
+    if not lock._call.terms["record_result"]:
+        return
+    result = work.result()
+    opaque = work.opaque_type() if result is RETURNED else None
+    lock._entry.work_result = result if opaque is None else None
+    if opaque is not None and lock._entry.records_result and lock._call.link not in _warned_of_opaque:
+        _warned_of_opaque.add(lock._call.link)
+        _logger.warning(
+            "the result for %r is not recorded: the function returns an instance of %s, which may be work that has "
+            "yet to run. Finish the work inside the function, and return nothing or plain data. "
+            "This warning appears once per client.",
+            lock.names[0],
+            opaque.__name__,
+        )
 
 
 def _warn_of_wait(work: Work, lock: BaseLock) -> None:

@@ -16,6 +16,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Literal
 
 from ._green import current_greenlet, library_of
+from ._plain_data import opaque_type_in
 from ._results import RETURNED, WorkResult, combined, raised
 
 # Limits of one search. A larger result is data, so that a function may return any number of rows.
@@ -52,10 +53,14 @@ class Work:
     """The work that the lock cannot cover."""
     _of_pools: WorkResult = field(default_factory=lambda: RETURNED)
     """The result of the jobs of a `multiprocessing` pool, for which nothing waits."""
+    _jobs: list[object] = field(default_factory=list)
+    _values: list[object] = field(default_factory=list)
+    """The value of the function, and those of its futures and jobs."""
     _seen: dict[int, object] = field(default_factory=dict)
 
     def search(self, result: object, start: int = 0) -> None:
         """Adds the work in `result`, which is at the depth `start`, breadth first."""
+        self._values.append(result)
         level: list[Iterable[object]] = [[result]]
         containers = values = 0
         for depth in range(start, DEPTH_MAX + 1):
@@ -93,6 +98,10 @@ class Work:
             result = combined(result, None if code is None else raised(type(part)) if code else RETURNED)
         return result
 
+    def opaque_type(self) -> type | None:
+        """The type of a part that is neither plain data nor work that the search has found."""
+        return opaque_type_in(self._values, [*self._jobs, *(part for part, _ in [*self.futures, *self.running])])
+
     def _add(self, part: Any, depth: int, level: list[Iterable[object]]) -> None:
         self._seen[id(part)] = part
         kind = type(part)  # `isinstance` would read `__class__`, which evaluates a lazy proxy.
@@ -120,7 +129,11 @@ class Work:
             kind,
             (getattr(pool, "AsyncResult", ()), getattr(pool, "IMapIterator", ())),  # Its import may be under way.
         ):
-            self._of_pools = combined(self._of_pools, _result_of_job(part, level))
+            values: list[object] = []
+            self._of_pools = combined(self._of_pools, _result_of_job(part, values))
+            self._jobs.append(part)
+            self._values += values
+            level.append(values)
         elif issubclass(kind, Coroutine):
             self.late.append("coroutine")
         elif issubclass(kind, (Generator, AsyncGenerator, map, filter, itertools.starmap)):
@@ -131,18 +144,18 @@ class Work:
             level.append(gc.get_referents(part))  # The sources of `enumerate`, `zip`, `chain` and the like.
 
 
-def _result_of_job(job: Any, level: list[Iterable[object]]) -> WorkResult:
+def _result_of_job(job: Any, values: list[object]) -> WorkResult:
     if isinstance(job, Iterator) or not job.ready():
         return None
     try:
-        level.append([job.get()])
+        values.append(job.get())
     except Exception as error:
         return raised(type(error))
     return RETURNED
 
 
-def result_so_far(returned: object) -> WorkResult:
-    """The result of work that the lock does not cover, without waiting for it."""
+def work_so_far(returned: object) -> Work:
+    """Searches work that the lock does not cover, without waiting for it."""
     work = Work(can_await=True)
     work.search(returned)
     for future, depth in work.futures:  # The list grows with the work in their results.
@@ -150,4 +163,4 @@ def result_so_far(returned: object) -> WorkResult:
             work.late.append("task")  # It may end in a moment, with work that this search has missed.
         elif not future.cancelled() and future.exception() is None:
             work.search(future.result(), depth + 1)
-    return work.result()
+    return work

@@ -234,8 +234,8 @@ public final class LockRequest {
    * Sets whether the history of the first lock shows that the function of {@code withLock}, {@code
    * callWithLock} or {@code withLockAsync} has returned or thrown. For a stage, its completion
    * counts. The history has the class of an exception, and never its message. A lock that is lost,
-   * or that the function releases itself, has no result. The default is false. Other methods reject
-   * true.
+   * or that the function releases itself, has no result. Nor has a function whose value is neither
+   * plain data nor finished work. The default is false. Other methods reject true.
    */
   public LockRequest recordResult(boolean records) {
     return withTerm("recordResult", records ? true : null);

@@ -4,10 +4,14 @@ import static lockmgr.NodeTestBase.assertFails;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import com.google.common.collect.Lists;
 import io.grpc.Status;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.FutureTask;
@@ -21,11 +25,20 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 
 /** The results of the blocks that the shared scripts cannot express. */
 @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class BlockResultTest {
   private static final LockRequest REQUEST = LockRequest.of("a").recordResult(true);
+
+  private record Row(Object cell) {}
+
+  private record Job() implements Runnable {
+    @Override
+    public void run() {}
+  }
 
   private FakeService service;
   private LockClient client;
@@ -97,7 +110,15 @@ class BlockResultTest {
             Map.entry(CompletableFuture.completedFuture(pending), "none"),
             Map.entry(new Thread(() -> {}), "none"),
             Map.entry(running, "none"),
-            Map.entry(Stream.of(1), "none"));
+            Map.entry(Stream.of(1), "none"),
+            Map.entry(Mono.error(new IOException("secret")), "none"),
+            Map.entry(Optional.of(new Row(Flux.just(1))), "none"),
+            Map.entry((Callable<Integer>) () -> 1, "none"),
+            Map.entry(new Job(), "none"),
+            Map.entry(Lists.transform(List.of(1), row -> row), "none"),
+            Map.entry(List.of(Mono.empty(), new Row(failed)), "java.io.IOException"),
+            Map.entry(Mono.just(1).toFuture(), "returned"),
+            Map.entry(Map.of(Code.LOST, new Row(Instant.EPOCH), "a", new int[1]), "returned"));
     int releases = 0;
     try {
       for (var each : cases) {
