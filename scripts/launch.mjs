@@ -12,6 +12,8 @@ const benchmarks = new Map([
   ["busy", "bench/busy.js"],
   ["crowd", "bench/crowd.js"],
   ["libraries", "bench/libraries/main.js"],
+  ["networks", "bench/networks/main.js"],
+  ["startup", "bench/libraries/startup.js"],
   ["waiting", "bench/waiting.js"],
 ]);
 
