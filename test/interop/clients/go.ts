@@ -148,11 +148,13 @@ async function runExamples(programs: readonly { readonly text: string }[]): Prom
     writeFileSync(join(cwd, `example${index}`, "main.go"), text);
   }
   await installThenUpgrade(/^\$ go (mod edit .*)$/m.exec(page)?.[1] ?? assert.fail("the page installs nothing"), cwd);
+  await go("build", ["-mod=readonly", "-o", "bin/", "./..."], { cwd });
   for (const [index, text] of fragmentsOf(page + readFileSync(join(root, pages.reference), "utf8")).entries()) {
     mkdirSync(join(cwd, `fragment${index}`));
     writeFileSync(join(cwd, `fragment${index}`, "fragment.go"), text);
   }
-  await go("build", ["-mod=readonly", "-o", "bin/", "./..."], { cwd });
+  // With -o, Go builds only programs.
+  await go("build", ["-mod=readonly", "./fragment..."], { cwd });
   for (const [index, { text }] of programs.entries()) {
     const printed = stdoutOf(await run(join(cwd, "bin", `example${index}`), []));
     assert.ok(isShown(printed, printsOf(text)), `expected\n${printsOf(text)}\nprinted\n${printed}`);
