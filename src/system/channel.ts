@@ -4,7 +4,7 @@
 
 import { once } from "node:events";
 import { isIP, type Socket } from "node:net";
-import { connect, type SecureContext } from "node:tls";
+import { checkServerIdentity, connect, type SecureContext } from "node:tls";
 import { CallCredentials, ChannelCredentials, Client, type ClientOptions, type experimental } from "@grpc/grpc-js";
 import { authorityOf, familyOf, type HostAndPort } from "./hosts.ts";
 import { type HttpProxy, openTunnel } from "./proxy.ts";
@@ -79,11 +79,16 @@ async function shakeHands(socket: Socket, { server, proxy, secureContext }: Chan
   if (proxy !== null) await openTunnel(socket, server, proxy);
   if (secureContext === null) return socket;
   const { host } = server;
-  const servername = isIP(host) === 0 ? host : "";
-  const secure = connect({ socket, host, servername, secureContext, ALPNProtocols: ["h2"], rejectUnauthorized: true });
+  // Deno takes an empty server name for the host.
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  const secure = connect({ socket, host, ...name, secureContext, ALPNProtocols: ["h2"], rejectUnauthorized: true });
   await once(
     secure.on("error", () => undefined),
     "secureConnect",
   );
-  return secure;
+  // On an existing socket, Bun checks who has signed the certificate, but not for which host.
+  const mismatch = checkServerIdentity(host, secure.getPeerCertificate());
+  if (mismatch === undefined) return secure;
+  secure.destroy();
+  throw mismatch;
 }

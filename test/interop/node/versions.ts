@@ -1,12 +1,9 @@
 // The nodes, the SDK and the command line under the later versions of Node.js, which come from conda-forge. All
 // connections use TLS to an IP address, which these versions treat differently. Also the SDK under Bun and Deno.
 
-import { existsSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { cachedFolder, installOnce } from "../../support/cache.ts";
-import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
-import { has } from "../../support/needs.ts";
 import { at, startCluster } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
@@ -23,6 +20,8 @@ import { protect } from "../../support/protection.ts";
 import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
 import { despiteStalls } from "../../support/stalls.ts";
+import { checkProfiles, type RunProgram } from "./profiles.ts";
+import { installedRuntime } from "./runtimes.ts";
 
 const versions = ["22.22.3", "24.16.0", "26.10.0"];
 const token = "a-secret";
@@ -44,11 +43,11 @@ const otherRuntimes = { "bun=1.3.11": ["--no-install"], "deno=2.8.0": ["run", "-
  * The program seems an hour old when it connects, unlike its worker threads. No thread may take that for a suspension,
  * or have a clock that is ahead of the program's.
  */
-const oldProgram = (sdk: string): string => `
+const oldProgram = (sdk: string, endpoint: string): string => `
   const uptime = process.uptime.bind(process);
   process.uptime = () => uptime() + 3600;
   const { connect } = await import(${JSON.stringify(sdk)});
-  const open = () => connect(process.env.LOCKMGR_ENDPOINTS, { ttlMs: 300_000, connectTimeoutMs: ${patienceMs} });
+  const open = () => connect("${endpoint}", { ttlMs: 300_000, connectTimeoutMs: ${patienceMs} });
   const first = await open();
   const lock = await first.acquire("a");
   const second = await open();
@@ -65,40 +64,40 @@ export async function runNodeVersions(report: Report, word: string): Promise<voi
   async function withRuntime(spec: string, rule: string, use: (executable: string) => Promise<void>): Promise<void> {
     const [name = "", version = ""] = spec.split("=");
     if (!version.startsWith(word) && name !== word) return;
-    const program = name === "nodejs" ? "node" : name;
-    const folder = cachedFolder(name, version);
-    if (!existsSync(folder) && !has("micromamba")) return report.skip(rule, "micromamba");
-    throwIfFailed(await installOnce(folder, (target) => install(spec, join(target, program))));
-    await report.rule(rule, () => use(join(folder, program, "bin", program)));
+    const title = `${name === "nodejs" ? "Node.js" : name} ${version}: ${rule}`;
+    const executable = await installedRuntime(spec);
+    if (executable === null) return report.skip(title, "micromamba");
+    await report.rule(title, () => use(executable));
   }
+  const profiles = "a profile with an IP address connects, and only to a server with a certificate for that address";
   for (const version of versions) {
-    const rule = `Node.js ${version}: two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings`;
+    const rule = "two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings";
     await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
+    await withRuntime(`nodejs=${version}`, profiles, (executable) => checkProfiles(runnerOf(executable, [])));
   }
   for (const [spec, args] of Object.entries(otherRuntimes)) {
-    const rule = `${spec.replace("=", " ")}: a program that has run for long holds a lock beside a second client, and learns of its loss`;
-    await withRuntime(spec, rule, (executable) => checkOther(executable, args));
+    const rule = "a program that has run for long holds a lock beside a second client, and learns of its loss";
+    await withRuntime(spec, rule, (executable) => checkOther(runnerOf(executable, args)));
+    await withRuntime(spec, profiles, (executable) => checkProfiles(runnerOf(executable, args)));
   }
 }
 
-function install(spec: string, prefix: string): Promise<string | null> {
-  const channel = ["--override-channels", "--channel", "conda-forge"];
-  return fetchStep("micromamba", ["create", "--yes", "--quiet", "--prefix", prefix, ...channel, spec]);
-}
+const runnerOf =
+  (executable: string, args: readonly string[]): RunProgram =>
+  async (cwd, source) => {
+    writeFileSync(join(cwd, "program.mjs"), source);
+    const env = { NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1", DENO_DIR: cwd };
+    const { code, output } = await run(executable, [...args, "program.mjs"], { cwd, env, withinMs: 2 * patienceMs });
+    assert.is(code, 0, `exit code ${code}:\n${output}`);
+    return output;
+  };
 
-async function checkOther(executable: string, args: readonly string[]): Promise<void> {
+async function checkOther(runProgram: RunProgram): Promise<void> {
   const directory = temporaryDirectory();
   const cluster = await startCluster({ size: 1 });
   try {
-    writeFileSync(join(directory, "program.mjs"), oldProgram(import.meta.resolve("lockmgr")));
-    const quiet = { NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1", DENO_DIR: directory };
-    const env = { ...quiet, LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc };
-    const { code, output } = await run(executable, [...args, "program.mjs"], {
-      cwd: directory,
-      env,
-      withinMs: 2 * patienceMs,
-    });
-    assert.ok(code === 0 && output === "held true false\ntrue forced\n", `exit code ${code}:\n${output}`);
+    const output = await runProgram(directory, oldProgram(import.meta.resolve("lockmgr"), at(cluster.sites, 0).grpc));
+    assert.is(output, "held true false\ntrue forced\n", output);
   } finally {
     await cluster.stop();
     removeDirectory(directory);
