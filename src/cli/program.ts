@@ -1,4 +1,4 @@
-// The definition of the command line: all commands, in the order of the help text.
+// The definition of the command line: all commands, and their groups in the help text.
 
 import type { Command } from "commander";
 import { addLockCommands } from "./commands/locks.ts";
@@ -17,6 +17,39 @@ import { addInitCommands } from "./init/definition.ts";
 import { newRoot } from "./root.ts";
 import { addRunCommand } from "./run/definition.ts";
 import { addTopCommand } from "./top/top.ts";
+
+/** The headings of the help text with their commands, in the order in which it lists them. */
+export const commandGroups: Readonly<Record<string, readonly string[]>> = {
+  "Take locks": ["run", "acquire", "release", "elect"],
+  "Inspect locks": ["ls", "check", "verify", "waiters", "watch", "top", "history"],
+  Intervene: ["yield", "force-release", "cancel", "lease"],
+  "Run and monitor nodes": ["serve", "health", "status", "usage", "log-level"],
+  "Set up and change a cluster": ["init", "add-node", "remove-node", "member", "leader"],
+  "Back up and restore": ["snapshot", "restore-cluster"],
+  "Manage access": [
+    "add-principal",
+    "remove-principal",
+    "replace-token",
+    "confirm-tokens",
+    "token",
+    "renew-certificates",
+    "replace-ca",
+  ],
+  "Set up your shell": ["completion"],
+};
+
+/** Throws for a command without a group, so that no test of the command line passes until it has one. */
+export function groupCommands(program: Command): Command {
+  for (const command of program.commands) {
+    const heading = Object.keys(commandGroups).find((each) => commandGroups[each]?.includes(command.name()));
+    if (heading === undefined) throw new Error(`the command ${command.name()} is missing in commandGroups`);
+    command.helpGroup(`${heading}:`);
+  }
+  // The parser takes the order of both groups and commands from this list.
+  const order = Object.values(commandGroups).flat();
+  (program.commands as Command[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
+  return program;
+}
 
 export function newProgram(): Command {
   const program = newRoot();
@@ -43,5 +76,5 @@ export function newProgram(): Command {
   addLogLevelCommand(program);
   addTokenCommand(program);
   addCompletionCommand(program);
-  return program;
+  return groupCommands(program);
 }

@@ -19,7 +19,7 @@ async function completionsOf(...words: string[]): Promise<string[]> {
 }
 
 test("bash completes commands, subcommands and options", async () => {
-  assert.equal(await completionsOf("lockmgr", "rep"), ["replace-ca", "replace-token"]);
+  assert.equal(await completionsOf("lockmgr", "rep"), ["replace-token", "replace-ca"]);
   assert.equal(await completionsOf("lockmgr", "lease", ""), [
     "ls",
     "revoke",

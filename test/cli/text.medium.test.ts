@@ -6,6 +6,7 @@ import { type Call, waitOf } from "../../src/cli/command.ts";
 import { optionDuration, parseDuration } from "../../src/cli/durations.ts";
 import { failureOf, usageError } from "../../src/cli/exit.ts";
 import { escaped, jsonText, type Output, reportQueued } from "../../src/cli/output.ts";
+import { commandGroups, groupCommands, newProgram } from "../../src/cli/program.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, reserveMs, ttlMsMin } from "../../src/cli/run/deadline.ts";
 import { tableLines } from "../../src/cli/tables.ts";
 import { defaultView, type View, viewAfter } from "../../src/cli/top/keys.ts";
@@ -284,6 +285,23 @@ test("--help and --version exit with 0", async () => {
     assert.equal([code, stderr], [0, ""]);
     assert.ok(stdout.length > 0);
   }
+});
+
+test("--help lists each command in its group, and begins with locks", async () => {
+  const { stdout } = await command(["--help"]);
+  const sections = [...stdout.matchAll(/^(\S.*):\n((?: .*\n)+)/gm)].map(([, heading, text = ""]) => [
+    heading,
+    text.match(/(?<=^ {2})\S+/gm),
+  ]);
+  // The options come before the commands, and the exit codes after them.
+  assert.equal(sections.slice(1, -1), Object.entries(commandGroups));
+  assert.match(stdout, /\n\nTake locks:\n {2}run /);
+});
+
+test("a command without a group is refused", () => {
+  const program = newProgram();
+  program.command("new");
+  assert.throws(() => groupCommands(program), /the command new is missing in commandGroups/);
 });
 
 test("a standard error that cannot be written does not change the exit code", async () => {

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
 import * as assert from "uvu/assert";
+import { commandGroups } from "../../../src/cli/program.ts";
 import { isSince, type Release } from "../../../tools/releases.ts";
 import { type NodeProcess, spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { freePort } from "../../support/nodes/ports.ts";
@@ -42,7 +43,7 @@ async function factsOf(help: Help, command: readonly string[] = []): Promise<str
     const values = entry.match(/default: "[^"]*"|env: \w+/g) ?? [];
     return [...flags, ...values.map((value) => `${flags.at(-1)} ${value}`)].map((fact) => [...command, fact].join(" "));
   });
-  for (const entry of entriesOf("Commands")) {
+  for (const entry of ["Commands", ...Object.keys(commandGroups)].flatMap(entriesOf)) {
     const [name = "", ...rest] = entry.split("  ")[0]?.split(" ") ?? [];
     const kinds = rest.filter((word) => word !== "[options]").map((word) => word.replace(/[\w-]+/, ""));
     facts.push([...command, name].join(" "), ...kinds.map((kind, index) => [...command, name, index, kind].join(" ")));
