@@ -1,17 +1,19 @@
 // Every way to install lockmgr gives a node that serves, a command that takes a lock, and a client that a program can
 // import. Each is tried in an empty project outside the checkout. The tests download dependencies.
 
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
+import { installedRuntime } from "../interop/node/runtimes.ts";
+import { needing } from "../support/needs.ts";
 import { until } from "../support/nodes/cluster.ts";
 import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { patienceMs } from "../support/patience.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
-import { linkedProject, loaders } from "./loaders.ts";
-import { bytesUnder, checkTypes, freshClone, must, projectWith } from "./projects.ts";
+import { installed, linkedProject, loaders } from "./loaders.ts";
+import { bytesUnder, checkTypes, commitAll, freshClone, must, projectWith } from "./projects.ts";
 
 const test = suite("packages/installing");
 
@@ -21,6 +23,35 @@ let address: string;
 test.before(async () => {
   address = `git+${pathToFileURL(await freshClone())}`;
 });
+
+const readme = readFileSync(join(root, "README.md"), "utf8");
+/** The commands in the README that the pattern finds, for the repository at this address. */
+function documented(pattern: RegExp, repository: string): string {
+  const commands = readme.match(pattern) ?? [];
+  assert.match(commands.join(), "git+file:///path/to/lockmgr", `the README has no command for ${pattern}`);
+  return commands.join(" && ").replace("git+file:///path/to/lockmgr", `"${repository}"`);
+}
+const installCommands = (repository: string): string => documented(/(?<=^\$ )(echo|npm install) [^#\n]*/gm, repository);
+const npxCommand = (repository: string): string => documented(/(?<=`)npx [^`]*git\+[^`]*/g, repository);
+
+/** 11.10 is one of the versions that refuse every git address with `allow-git=root`. */
+const npmVersions = { oldest: "10.9.11", faulty: "11.10.0", former: "11.21.3", newest: "12.2.3" };
+const testWithNpm = needing("micromamba", test);
+
+/** The environment of a user with this npm, and with a Node.js that all those versions support. */
+async function withNpm(npmVersion: string): Promise<Record<string, string>> {
+  const [modules, node] = [await installed("npm", `npm@${npmVersion}`), await installedRuntime("nodejs=24.16.0")];
+  const PATH = [join(modules, ".bin"), dirname(node as string), process.env.PATH].join(":");
+  const env = { PATH, npm_config_audit: "false", npm_config_prefer_offline: "true", npm_config_yes: "true" };
+  assert.is(await must(root, "npm --version", env), npmVersion);
+  return env;
+}
+
+function emptyProject(): string {
+  const project = temporaryDirectory();
+  writeFileSync(join(project, "package.json"), "{}");
+  return project;
+}
 
 /** Starts a node with a shell command, as a user does, and checks that it serves all its files. */
 async function withNode(project: string, command: string, env: object, use: (site: Site) => Promise<void>) {
@@ -97,8 +128,35 @@ test("from the packed packages", async () => {
   await checkProject(project);
 });
 
-test("with `npm install` from a git address", async () => {
-  const project = await projectWith(`"${address}" ${compiler}`);
+// Each installation of lockmgr from git compiles it. So the versions of npm get a small package that is built in the
+// same way, by `prepare` and with the same settings.
+for (const npmVersion of Object.values(npmVersions)) {
+  testWithNpm(
+    `npm ${npmVersion} builds from git with the commands of the README, and in a later \`npm ci\``,
+    async () => {
+      const repository = temporaryDirectory();
+      const scripts = { prepare: "cp source.sh built.sh" };
+      const manifest = { name: "small", version: "1.0.0", private: true, bin: "built.sh", scripts };
+      writeFileSync(join(repository, "package.json"), JSON.stringify(manifest));
+      writeFileSync(join(repository, "source.sh"), "#!/bin/sh\necho built\n");
+      copyFileSync(join(root, ".npmrc"), join(repository, ".npmrc"));
+      await commitAll(repository);
+      const small = `git+${pathToFileURL(repository)}`;
+
+      const [project, npm] = [emptyProject(), await withNpm(npmVersion)];
+      const withEmptyCache = () => ({ ...npm, npm_config_cache: temporaryDirectory() });
+      for (const command of [installCommands(small), "rm -r node_modules && npm ci"]) {
+        await must(project, command, withEmptyCache());
+        assert.is(await must(project, "node_modules/.bin/small"), "built", command);
+      }
+      assert.is(await must(temporaryDirectory(), npxCommand(small), withEmptyCache()), "built");
+    },
+  );
+}
+
+testWithNpm("with `npm install` from a git address, in the newest npm", async () => {
+  const project = emptyProject();
+  await must(project, `${installCommands(address)} ${compiler}`, await withNpm(npmVersions.newest));
   await checkProject(project);
   await checkLoaders(project);
 });
@@ -108,10 +166,10 @@ test("as a link to a checkout, in test runners and bundlers", () => checkLoaders
 test("with `npx` from a git address", async () => {
   const project = temporaryDirectory();
   // npx installs into the cache of npm. This one shares only the downloads with that of the user.
-  const env = { npm_config_cache: join(project, "cache"), npm_config_prefer_offline: "true" };
+  const env = { npm_config_cache: join(project, "cache"), npm_config_prefer_offline: "true", npm_config_yes: "true" };
   mkdirSync(env.npm_config_cache);
   await must(project, 'mkdir -p "$(npm config get cache)/_cacache" && ln -s "$(npm config get cache)/_cacache" cache/');
-  const command = `npx --yes "${address}"`;
+  const command = npxCommand(address);
   assert.match(await must(project, `${command} --version`, env), new RegExp(`^${version}\\+[0-9a-f]{8}$`));
   await withNode(project, `${command} serve`, env, async (site) => {
     assert.is(await tokenOfCommand(project, command, site, env), "1");

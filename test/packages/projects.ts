@@ -37,10 +37,15 @@ export async function freshClone(): Promise<string> {
   }
   // Directly after a release, the real changelog has no unreleased changes.
   writeFileSync(join(clone, "CHANGELOG.md"), "## [Unreleased]\n\n### Added\n\n- Locks.\n");
-  await must(clone, "git init && git config user.name test && git config user.email test@example.com");
-  await must(clone, "git config commit.gpgSign false && git config tag.gpgSign false");
-  await must(clone, "git add . && git commit -m first");
+  await commitAll(clone);
   return clone;
+}
+
+/** Turns a folder into a repository with one commit. */
+export async function commitAll(folder: string): Promise<void> {
+  await must(folder, "git init && git config user.name test && git config user.email test@example.com");
+  await must(folder, "git config commit.gpgSign false && git config tag.gpgSign false");
+  await must(folder, "git add . && git commit -m first");
 }
 
 export const bytesUnder = (folder: string): number =>
