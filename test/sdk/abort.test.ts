@@ -5,7 +5,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { onAbort } from "../../src/client/locks/abort.ts";
 
-const test = suite("client/abort");
+const test = suite("sdk/abort");
 
 test("calls share one listener, the last call removes it, and a later call adds it again", () => {
   const controller = new AbortController();

@@ -15,7 +15,7 @@ import { patienceMs } from "../support/patience.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 
-const test = suite("testing/kit");
+const test = suite("sdk/kit");
 const patient = { ttlMs: 600_000, requestTimeoutMs: patienceMs };
 const lasting = { lockDelayMs: 600_000, holdAtLeastMs: 600_000 };
 const failureOf = (work: Promise<unknown>): Promise<string> =>

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { openApi } from "../../src/transport/api/http/openapi.ts";
 import { settings } from "./transport/api/scripted-gateway.ts";
 
-const test = suite("interop/openapi");
+const test = suite("server/openapi");
 
 /**
  * The schemas of requests declare themselves whether unknown fields are allowed. Parts of them describe only some

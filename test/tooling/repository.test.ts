@@ -23,13 +23,26 @@ test("the diagram in docs/internals/ARCHITECTURE.md shows the channels of the to
 
 const testWithGit = needing("a git checkout", test);
 
-testWithGit("no tracked file contains the address of a package registry or a path of a developer's machine", () => {
-  const forbidden = [/registry\.[a-z]+(js)?\.(org|com)/, /\/(home|Users)\/\w+/, /(^|[\s"'`(=:])\/(root|work)\//m];
-  const tracked = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "-z"], { cwd: root })
+const trackedFiles = (): string[] =>
+  execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "-z"], { cwd: root })
     .toString()
     .split("\0")
     .filter((path) => path !== "" && existsSync(join(root, path)));
-  const strays = tracked.flatMap((path) => {
+
+testWithGit("a suite that is named by a path names only folders that contain its file", () => {
+  const misnamed = trackedFiles()
+    .filter((path) => /^test\/.*\.test\.ts$/.test(path))
+    .flatMap((path) =>
+      [...read(path).matchAll(/\bsuite(?:<.*>)?\(\s*"([\w/-]+)\/[^"]*"/g)]
+        .filter(([, folders]) => !path.includes(`/${folders}/`))
+        .map(([, folders]) => `${path} is not in ${folders}`),
+    );
+  assert.equal(misnamed, []);
+});
+
+testWithGit("no tracked file contains the address of a package registry or a path of a developer's machine", () => {
+  const forbidden = [/registry\.[a-z]+(js)?\.(org|com)/, /\/(home|Users)\/\w+/, /(^|[\s"'`(=:])\/(root|work)\//m];
+  const strays = trackedFiles().flatMap((path) => {
     const text = read(path);
     return forbidden.flatMap((pattern) => {
       const found = pattern.exec(text);

@@ -11,7 +11,7 @@ interface Guards {
   readonly fencedRedisCommands: (client: unknown, options: unknown) => Promise<unknown>;
 }
 
-const test = suite("client/guards/package");
+const test = suite("sdk/guards/package");
 
 test("`import` and `require` return the same guards, with the error class of the SDK", async () => {
   const required = createRequire(import.meta.url)(guards) as Guards;

@@ -40,7 +40,7 @@ function poolOf(connection: ReturnType<typeof scripted>) {
   return { ...scripted({}), releases, totalCount: 1, connect: async () => ({ ...connection, release }) };
 }
 
-const test = suite("client/guards/postgres");
+const test = suite("sdk/guards/postgres");
 
 test("the token is recorded before the change, in the same transaction", async () => {
   const connection = scripted({ "INSERT INTO lock_fences": raised, "SELECT txid": inside });

@@ -15,7 +15,7 @@ function replying(result: unknown) {
   };
 }
 
-const test = suite("client/guards/redis");
+const test = suite("sdk/guards/redis");
 
 test("keys are passed to the script only as keys, and every command with its layout", async () => {
   const client = replying([1, "OK", 2]);

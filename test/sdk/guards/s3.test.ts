@@ -49,7 +49,7 @@ function memoryStore({ ignores = [] as readonly string[] } = {}) {
 
 const append = (word: string) => (words: readonly string[] | undefined) => [...(words ?? []), word];
 
-const test = suite("client/guards/s3");
+const test = suite("sdk/guards/s3");
 
 test("the first write creates the document, and later ones replace only the version that they read", async () => {
   const store = memoryStore();

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { accessWarnings } from "../../../src/config/addresses.ts";
 import { type Environment, problemsOf, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings addresses");
+const test = suite("config/addresses");
 
 const access = { ACCESS_FILE: "/access.json" };
 const tls = { TLS_CERT: "/cert", TLS_KEY: "/key" };

@@ -6,7 +6,7 @@ import { nearMisses } from "../../../src/config/near-misses.ts";
 import { flagOf, variables } from "../../../src/config/table.ts";
 import { type Environment, problemsOf, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings near misses");
+const test = suite("config/near-misses");
 
 const meantBy = (name: string, text = "x"): string | undefined =>
   /did you mean (\S+)\?/.exec(nearMisses({ [name]: text }).join())?.[1];

@@ -9,7 +9,7 @@ import { addressFlags, flagOf, otherFlags, table, variables } from "../../../src
 import { fc } from "../../support/fast-check.ts";
 import { type Environment, problemsOf, readAs, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings problems");
+const test = suite("config/problems");
 
 /** See addresses.test.ts for what is wrong without it. */
 const open = { OPEN_ACCESS: "true" };

@@ -8,7 +8,7 @@ import type { Settings } from "../../../src/config/settings.ts";
 import { flagOf, type Variable, variables } from "../../../src/config/table.ts";
 import { type Environment, problemsOf, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings");
+const test = suite("config/settings");
 
 const defaults = {
   nodeName: "node-1",

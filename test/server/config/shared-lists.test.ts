@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Environment, problemsOf, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings shared lists");
+const test = suite("config/shared-lists");
 
 const node = { OPEN_ACCESS: "true", NODE_ID: "a", REGION_ID: "eu" };
 const RAFT_PEERS = "a:a:9091,b:b:9091,c:c:9091";

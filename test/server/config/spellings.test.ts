@@ -6,7 +6,7 @@ import { path } from "../../../src/config/kinds.ts";
 import { flagOf, table, type Variable, variables } from "../../../src/config/table.ts";
 import { type Environment, problemsOf, settingsOf } from "./builders.ts";
 
-const test = suite("transport/settings spellings");
+const test = suite("config/spellings");
 
 function assertSame(variable: Variable, typed: string, plain: string, env: Environment = {}): void {
   const expected = settingsOf([], { ...env, [variable]: plain });

@@ -7,7 +7,7 @@ import { threadsOf } from "../../../src/host/placement.ts";
 import { connectThreads } from "../../../src/host/spawn.ts";
 import type { ChannelEnd } from "../../../src/host/thread.ts";
 
-const test = suite("transport/spawn");
+const test = suite("host/spawn");
 
 const separate = threadsOf({ threads: "separate", ioThreads: 1 });
 const shared = threadsOf({ threads: "shared", ioThreads: 1 });

@@ -68,7 +68,7 @@ const timeouts = (node: ToyNode): string[] =>
     .map(({ msg }) => msg)
     .filter((message) => /timed out|still in progress/.test(message));
 
-const test = suite("transport/supervisor");
+const test = suite("host/supervisor");
 test.after(() => {
   for (const child of children) child.kill("SIGKILL");
 });

@@ -35,7 +35,7 @@ import { startStorage } from "../../../src/storage/start.ts";
 import { acquire, nextEntry, receive, replica, snapshotOf, stateOf, writeCommand } from "../actors/lock/build.ts";
 import { freshDirectory, settingsOf, testContext } from "../transport/actor-context.ts";
 
-const test = suite("transport/backup");
+const test = suite("storage/backup");
 
 const header: BackupHeader = { id: "id", clusterId: "test", restoreId: null, savedAt: wallTime(1_800_000_000_000) };
 const first = counterAt(header.savedAt) + 1;

@@ -23,7 +23,7 @@ import { createLog, openLog, readLog } from "../../../src/storage/write-ahead-lo
 import { patienceMs } from "../../support/patience.ts";
 import { freshDirectory } from "../transport/actor-context.ts";
 
-const test = suite("transport/data-directory");
+const test = suite("storage/data-directory");
 
 const region = regionId("default");
 const ours: DirectoryIdentity = { clusterId: "test", regionId: region, nodeId: "a", restoreId: null };

@@ -8,7 +8,7 @@ import { openDataDirectory } from "../../../src/storage/data-directory.ts";
 import { openDatabase } from "../../../src/storage/database.ts";
 import { freshDirectory, settingsOf } from "../transport/actor-context.ts";
 
-const test = suite("transport/storage-database");
+const test = suite("storage/database");
 
 /** The native part of lmdb, which its types do not contain. */
 interface Lmdb {

@@ -6,7 +6,7 @@ import { Presence } from "../../../src/storage/history/presence.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { suite } from "../../support/suite.ts";
 
-const test = suite("storage/history/presence");
+const test = suite("storage/history-presence");
 
 /** Each character is a second: `.` with a leader, `F` with one whose disk is full, and a space without any. */
 const cases: Readonly<Record<string, readonly [seconds: string, absences: string, rejections: string, spans: string]>> =

@@ -16,7 +16,7 @@ import * as build from "../actors/raft/build.ts";
 import { sentTo } from "../actors/raft/members.ts";
 import { freshDirectory } from "../transport/actor-context.ts";
 
-const test = suite("transport/snapshot transfer");
+const test = suite("storage/snapshot-transfer");
 
 /** From the view of each node, its own id is "a" and the other node is "b". */
 interface Node {

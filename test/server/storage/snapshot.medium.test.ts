@@ -11,7 +11,7 @@ import { openCompressor } from "../../../src/storage/snapshot/compression.ts";
 import { startStorage } from "../../../src/storage/start.ts";
 import { freshDirectory, settingsOf, type TestContext, testContext } from "../transport/actor-context.ts";
 
-const test = suite("transport/snapshot");
+const test = suite("storage/snapshot");
 
 const at = (index: number) => ({ index: logIndex(index), term: term(1) });
 

@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Call, type Hold, type SoakRecord, ttlMs, violationsOf } from "./record.ts";
 
-const test = suite("interop/soak/record");
+const test = suite("interop/clients/soak/record");
 
 const first: Hold = { client: "go", lock: "a", isShared: true, token: 5, from: 0, to: 10 };
 const hold = (change: Partial<Hold>) => ({

@@ -18,7 +18,7 @@ import {
 import { fc } from "../../../support/fast-check.ts";
 import { worksOf } from "../../../support/work.ts";
 
-const test = suite("actors/lock/sorted-list");
+const test = suite("actors/collections/sorted-list");
 
 const compare = (a: number, b: number): number => a - b;
 

@@ -18,7 +18,7 @@ import { callUnary, startServer, type TestServer } from "./scripted-gateway.ts";
 import { event, lockView } from "./v1/context.ts";
 import { hello, opened } from "./v1/session-builders.ts";
 
-const test = suite<{ server: TestServer; ends: (() => void)[] }>("transport/clients/slow-clients");
+const test = suite<{ server: TestServer; ends: (() => void)[] }>("transport/api/slow-clients");
 
 const { runningMax, responseBytes } = pages;
 /** Only a few responses fit. */
