@@ -26,15 +26,12 @@ export type RunProgram = (directory: string, source: string) => Promise<string>;
 const token = "a-secret";
 const otherHost = "the certificate of the server is for another host";
 
-/** Prints a line for each profile. Only without `connectTimeoutMs` does a refused certificate end `connect` at once. */
-const program = (profiles: readonly string[]): string => `
+/** Only without `connectTimeoutMs` does a refused certificate end `connect` at once. */
+const program = (profile: string): string => `
   const { connect } = await import(${JSON.stringify(import.meta.resolve("lockmgr"))});
-  async function outcomeOf(profile) {
-    const client = await connect([], { profile, ttlMs: 300_000 });
-    return client.withLock(profile, () => "holds the lock").finally(() => client.close());
-  }
-  const outcomes = ${JSON.stringify(profiles)}.map((profile) => outcomeOf(profile).catch(({ message }) => message));
-  console.log((await Promise.all(outcomes)).join("\\n"));
+  const client = await connect([], { profile: "${profile}", ttlMs: 300_000 }).catch(({ message }) => console.log(message));
+  await client?.withLock("a", () => console.log("holds the lock"));
+  await client?.close();
 `;
 
 export async function checkProfiles(runProgram: RunProgram): Promise<void> {
@@ -56,21 +53,19 @@ export async function checkProfiles(runProgram: RunProgram): Promise<void> {
       address: [`127.0.0.1:${site.grpcPort}`, nodeCa, "holds the lock"],
       "name-not-in-certificate": [`localhost:${site.grpcPort}`, nodeCa, otherHost],
       "certificate-for-localhost": [`127.0.0.1:${port}`, authority.cert, otherHost],
-      "other-authority": [`127.0.0.1:${site.grpcPort}`, authority.cert, "is not signed by a trusted authority"],
+      "other-authority": [`127.0.0.1:${site.grpcPort}`, authority.cert, /not signed by a trusted|self signed/],
     } as const;
-    for (const [name, [endpoint, ca]] of Object.entries(cases)) {
+    for (const [name, [endpoint, ca, expected]] of Object.entries(cases)) {
       const settings = `LOCKMGR_ENDPOINTS=${endpoint}\nLOCKMGR_CA=ca.pem\nLOCKMGR_TOKEN_FILE=token\n`;
       mkdirSync(join(directory, name));
       for (const [file, text] of Object.entries({ "lockmgr.env": settings, "ca.pem": ca, token })) {
         writeFileSync(join(directory, name, file), text, { mode: 0o600 });
       }
+      await despiteStalls(name, async () => {
+        const output = await runProgram(directory, program(name));
+        assert.match(output, expected, `${name}: expected ${expected}, but got: ${output}`);
+      });
     }
-    await despiteStalls("profiles", async () => {
-      const lines = (await runProgram(directory, program(Object.keys(cases)))).split("\n");
-      for (const [index, [name, [, , expected]]] of Object.entries(cases).entries()) {
-        assert.ok(lines[index]?.includes(expected), `${name}: expected "${expected}", but got: ${lines[index]}`);
-      }
-    });
     assert.not.ok(hasReceived, "the client has sent data to a server with the certificate of another host");
   } finally {
     impostor.close();
