@@ -160,12 +160,16 @@ async function testVirtualThreads(endpoint: string): Promise<void> {
   assertTested(await maven(args, { env: { LOCKMGR_TEST_ENDPOINT: endpoint } }));
 }
 
+/** This example needs a library, so reactor.ts runs it. */
+export const usesReactor = ({ text }: Block): boolean => text.includes("\nimport reactor.");
+
 const pages = {
   paths: ["docs/use/JAVA.md"],
   reference: "docs/use/JAVA-REFERENCE.md",
   readme: "clients/java/README.md",
   older: { "9e4d005c": [] },
-  examplesIn: (page: string) => blocksOf(page).filter(({ language }) => ["java", "java fragment"].includes(language)),
+  examplesIn: (page: string) =>
+    blocksOf(page).filter((block) => ["java", "java fragment"].includes(block.language) && !usesReactor(block)),
 };
 
 /** Makes new projects with the dependency of the page. */

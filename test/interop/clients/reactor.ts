@@ -8,7 +8,7 @@ import { cachedFolder } from "../../support/cache.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { root, run } from "../../support/run.ts";
-import { clientClasspath } from "./java.ts";
+import { clientClasspath, usesReactor } from "./java.ts";
 import { coordinatesOf, downloadLibraries, javac, pomOf, quickStart } from "./java-build.ts";
 
 const artifact = "io.projectreactor:reactor-core:3.8.5";
@@ -86,7 +86,7 @@ const programWith = (endpoint: string): string => `
 
 async function runExample(endpoint: string): Promise<void> {
   const blocks = blocksOf(readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"));
-  const { text } = blocks.find(({ language }) => language === "java reactor") ?? assert.fail("no Reactor is shown");
+  const { text } = blocks.find(usesReactor) ?? assert.fail("no Reactor is shown");
   const example = text.replace('LockClient.connect("localhost:9090")', connectTo(endpoint));
   assert.notEqual(example, text, "the example connects in another way");
   const cwd = temporaryDirectory();
