@@ -76,20 +76,19 @@ export async function* measureNetwork(network: Network, options: Options, comman
   await Promise.all(clusters.map(({ stop }) => stop()));
 }
 
-/** Starts the programs that are missing. Node 0 is the current leader. */
+/** Starts missing programs one by one, because several new JVMs starve each other. Node 0 is the current leader. */
 async function programsAt(side: Side, nodes: readonly number[], clientMs: number): Promise<Program[]> {
   const { cluster, command, programs } = side;
   const leader = await cluster.leader();
   const ordered = [leader, ...cluster.nodes.filter((node) => node !== leader)];
-  return Promise.all(
-    nodes.map(async (number) => {
-      const node = at(ordered, number);
-      const address = addressAt(clientMs, node.address);
-      const program = programs.get(node) ?? (await startPairs(`${command.at(-1)}`, [...command, address], []));
-      programs.set(node, program);
-      return program;
-    }),
-  );
+  const found: Program[] = [];
+  for (const node of nodes.map((number) => at(ordered, number))) {
+    const address = addressAt(clientMs, node.address);
+    const program = programs.get(node) ?? (await startPairs(`${command.at(-1)}`, [...command, address], []));
+    programs.set(node, program);
+    found.push(program);
+  }
+  return found;
 }
 
 /** The speeds of each side in each round, or null if a leader has changed. */
