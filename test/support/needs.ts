@@ -43,7 +43,9 @@ const conditions = {
   IPv6: () => unless(addresses().includes("::1"), "ipv6"),
   Go: () => unless(isInstalled("go"), "go"),
   Java: () => unless(["mvn", "java", "javac", "jar"].every(isInstalled), "java"),
-  Python: () => unless(succeeds("python3", "-c", "import sys; sys.exit(sys.version_info < (3, 11))"), "python"),
+  // Without ensurepip, which Debian packages apart, Python creates no environment.
+  Python: () =>
+    unless(succeeds("python3", "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))"), "python"),
   micromamba: () => unless(isInstalled("micromamba"), "micromamba"),
   "OpenSSL 3": () => unless(/^OpenSSL [3-9]/.test(opensslVersion()), "openssl"),
   "script of util-linux": () => unless(succeeds("script", "--version"), "script"),

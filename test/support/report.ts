@@ -45,17 +45,17 @@ export function newReport(): Report {
     },
     program: (name, { code, output }) => {
       const rest: string[] = [];
-      let reported = 0;
+      const [passedBefore, failedBefore] = [passed, failed];
       for (const line of output.split("\n")) {
         if (line.startsWith("again ")) noteRepeat(line);
         // A rule begins with the name of its program and a colon.
         const [, verdict, rule = "", why = ""] = /^(ok|FAIL) (\w+: [^:]*)(?:: (.*))?$/.exec(line) ?? [];
         if (verdict === "ok") report.pass(rule);
         else if (verdict === "FAIL") report.fail(rule, `${name}: ${why}`);
+        else if (line.startsWith("FAIL ")) report.fail(name, line);
         else rest.push(line);
-        if (verdict !== undefined) reported += 1;
       }
-      if (reported === 0 || (code !== 0 && !output.includes("FAIL "))) {
+      if (failed === failedBefore && (code !== 0 || passed === passedBefore)) {
         report.fail(`${name} runs completely`, `exit code ${code}\n${rest.join("\n")}`);
       }
     },

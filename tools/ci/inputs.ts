@@ -57,11 +57,12 @@ export const fingerprintOf = (part: Part, table: readonly Part[], files: Files):
 
 /** The test files of the other languages, and the places where their runners find them. */
 const foreignTests: readonly (readonly [file: RegExp, place: RegExp])[] = [
-  [/_test\.go$/, /^(clients|test\/interop\/guards\/postgres)\/go\//],
-  [/Tests?\.java$/, /^clients\/java\/[\w-]+\/src\/test\/java\//],
+  // The pattern ./... leaves out testdata, and all that begins with "." or "_".
+  [/_test\.go$/, /^(clients|test\/interop\/guards\/postgres)\/go(?!.*\/([._]|testdata\/))\//],
+  [/(Tests?|TestCase|IT)\.java$/, /^clients\/java\/[\w-]+\/src\/test\/java\//],
   [
     /((^|\/)test_[^/]+|_test)\.py$/,
-    /^(clients\/python\/tests\/test_\w+\.py$|test\/interop\/guards\/postgres\/python\/|packages\/wheel\/test_installed)/,
+    /^(clients\/python\/tests\/test_\w+\.py$|test\/interop\/guards\/postgres\/python\/|packages\/wheel\/test_installed\.py$)/,
   ],
 ];
 

@@ -27,8 +27,13 @@ export interface Run {
 const usualLanes = { least: 2, most: 4, hasSpareTime };
 /** It only ends commands that hang. */
 const commandMsMax = 3_600_000;
-/** These change what a part tests. */
-const clearedVariables = { PAGES: undefined, RELEASES: undefined, TEST_THREADS: undefined, UPDATE_GOLDENS: undefined };
+/** These change what a part tests, or let it rewrite what it expects. */
+const clearedVariables = Object.fromEntries(
+  ["PAGES", "RELEASES", "TEST_THREADS", "UPDATE_FORMATS", "UPDATE_GOLDENS", "UPDATE_TRACES"].map((name) => [
+    name,
+    undefined,
+  ]),
+);
 
 /** Returns whether all has passed. */
 export async function runParts({ root, table, selected, usesPasses, allowed, passesFolder, limitMs, print }: Run) {

@@ -69,10 +69,14 @@ test("a test in Python, Go or Java is stray unless it is where the runner of its
     "clients/python/tests/new_test.py": true,
     "clients/python/tests/runtimes/test_new.py": true,
     "packages/wheel/test_new.py": true,
+    "packages/wheel/test_installed_too.py": true,
     "clients/go/guards/new_test.go": false,
+    "clients/go/_new_test.go": true,
+    "clients/go/guards/testdata/new_test.go": true,
     "examples/fenced-write/new_test.go": true,
     "clients/java/client/src/test/java/lockmgr/NewTest.java": false,
     "test/interop/spring/NewTest.java": true,
+    "clients/java/client/src/it/java/NewIT.java": true,
   };
   for (const [path, is] of Object.entries(isStray))
     assert.deepEqual(strayTests(parts, withFile(path)), is ? [path] : []);

@@ -85,6 +85,18 @@ test("another version of a tool runs the parts that use it", async () => {
   }
 });
 
+test("no variable of the caller lets a test rewrite what it expects", async () => {
+  const { write, run } = newCheckout([part("a")]);
+  write("a/script", "env | grep ^UPDATE_ || echo 1 passed, 0 failed");
+  const names = ["UPDATE_FORMATS", "UPDATE_GOLDENS", "UPDATE_TRACES"];
+  for (const name of names) process.env[name] = "1";
+  try {
+    assert.equal((await run()).last, "1 passed, 0 failed");
+  } finally {
+    for (const name of names) delete process.env[name];
+  }
+});
+
 const skipping = (needs: readonly string[], count = needs.length): string =>
   [
     ...needs.map((need) => `echo '${skipLine(need as Need, "a rule")}'`),
