@@ -13,6 +13,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
@@ -102,6 +103,10 @@ async function build() {
   const from = fingerprint();
   say("compiling");
   rmSync(builtStamp, { force: true });
+  // tsc reads only files that are newer than its records. A file that was saved during the last build is not.
+  for (const name of readdirSync(inRoot("dist"))) {
+    if (name.startsWith(".tsbuildinfo")) utimesSync(inRoot("dist", name), 1, 1);
+  }
   const tried = await attempt(process.execPath, [inRoot("node_modules", "typescript", "bin", "tsc"), "-b"]);
   if (tried.status !== 0) giveUp("tsc -b", tried);
   for (const bundler of bundlers) {
