@@ -11,7 +11,9 @@ import { released, today, withNode } from "./builds.ts";
 
 const test = suite("released/programs/own-releases");
 
-const pairs = Object.entries(released).flatMap(([name, build]) => [
+// The node of 9e4d005c tells no holder of a release, and its SDK ignores that event.
+const builds = Object.entries(released).filter(([name]) => name !== "9e4d005c");
+const pairs = builds.flatMap(([name, build]) => [
   [`the SDK of ${name} at today's node`, build, today] as const,
   [`today's SDK at a node of ${name}`, today, build] as const,
 ]);
