@@ -1,11 +1,12 @@
-// Tests the fencing guards with real servers, and runs the programs of the recipes. The word is a language. Redis, S3
-// and most recipes exist only in TypeScript.
+// Tests the fencing guards with real servers, and runs the programs of the recipes. The word is a language. Redis and
+// S3 exist in TypeScript and Go, and most recipes only in TypeScript.
 
 import { findOrInstall, redis } from "../../support/debian.ts";
 import type { Report } from "../../support/report.ts";
 import { type Server, startRedis, startS3 } from "../../support/servers.ts";
 import { installExamples, installS3Server } from "../../support/toolchains.ts";
 import { migration, otherExamples, storeExample } from "./examples.ts";
+import { buildGoStores, goStoreRules, type Programs } from "./go-stores/rules.ts";
 import type { Environment } from "./packages.ts";
 import { type Language, libraries } from "./postgres/languages.ts";
 import { contained, runPostgres } from "./postgres/main.ts";
@@ -20,10 +21,11 @@ export async function runGuards(report: Report, endpoint: string, word: string):
   if (languages.length === 0) throw new Error(`unknown language ${word}; use one of ${all.join(", ")}`);
   await installExamples();
   const hasTypeScript = languages.includes("typescript");
+  const hasStores = hasTypeScript || languages.includes("go");
   const withNode = (env: Environment) => ({ ...env, LOCKMGR_ENDPOINTS: endpoint });
 
   // Two installations of Debian packages cannot run at the same time.
-  if (hasTypeScript) await findOrInstall(redis);
+  if (hasStores) await findOrInstall(redis);
   const postgres = withDatabase(report, async (database) => {
     const env = withNode(database.env);
     await Promise.all([
@@ -31,12 +33,20 @@ export async function runGuards(report: Report, endpoint: string, word: string):
       ...(hasTypeScript ? [storeExample(report, "postgres", env), migration(report, env)] : []),
     ]);
   });
+  let goPrograms: Promise<Programs> | undefined;
+  const inGo = async (name: "redis" | "s3", env: Environment) => {
+    goPrograms ??= buildGoStores(report);
+    await goStoreRules(report, name, await goPrograms, env);
+  };
   const useStore = async (name: "redis" | "s3", server: Server, rules: typeof redisRules) => {
-    const checks = [rules(report, server.env), storeExample(report, name, withNode(server.env))];
+    const checks = [
+      ...(hasTypeScript ? [rules(report, server.env), storeExample(report, name, withNode(server.env))] : []),
+      ...(languages.includes("go") ? [inGo(name, withNode(server.env))] : []),
+    ];
     await Promise.all(checks.map((check) => contained(report, `the check of ${name}`, check)));
     await server.stop();
   };
-  const typescriptOnly = [
+  const stores = [
     async () => {
       const { folder, reason } = await findOrInstall(redis);
       if (folder === null) report.skip("the guard for redis works with a real server", reason);
@@ -47,9 +57,12 @@ export async function runGuards(report: Report, endpoint: string, word: string):
       if (command === null) report.skip("the guard for s3 works with a real server", reason);
       else await useStore("s3", await startS3(command[0] ?? ""), s3Rules);
     },
-    () => otherExamples(report, endpoint),
   ];
   // The examples mostly wait for leases to expire, so everything runs at the same time.
-  const parts = [postgres, ...(hasTypeScript ? typescriptOnly.map((start) => start()) : [])];
+  const parts = [
+    postgres,
+    ...(hasStores ? stores.map((start) => start()) : []),
+    ...(hasTypeScript ? [otherExamples(report, endpoint)] : []),
+  ];
   await Promise.all(parts.map((part) => contained(report, "the part guards", part)));
 }

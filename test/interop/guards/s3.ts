@@ -6,13 +6,16 @@ import { createServer, request } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { checkS3Conditions, fencedS3Update, readFencedS3 } from "../../../src/client/guards/index.cts";
+import { checkS3Conditions, fencedS3Update, readFencedS3, type S3Store } from "../../../src/client/guards/index.cts";
 import { buildRelease } from "../../../tools/releases.ts";
 import type { Report } from "../../support/report.ts";
 import { type Environment, errorCodeOf, load } from "./packages.ts";
 
 /** A proxy that drops the response to the first PUT, after the server has applied it and `between` has run. */
-async function startLosingProxy(target: string, between: () => Promise<unknown>) {
+export async function startLosingProxy(
+  target: string,
+  between: () => Promise<unknown>,
+): Promise<{ readonly endpoint: string; puts(): number; close(): void }> {
   let puts = 0;
   const proxy = createServer((incoming, outgoing) => {
     const { method, headers, url = "" } = incoming;
@@ -32,15 +35,16 @@ async function startLosingProxy(target: string, between: () => Promise<unknown>)
   };
 }
 
+export const s3At = (env: Environment, endpoint: string): S3Store =>
+  new (load("@aws-sdk/client-s3").S3)({
+    endpoint,
+    region: env.AWS_REGION ?? "",
+    forcePathStyle: true,
+    credentials: { accessKeyId: env.AWS_ACCESS_KEY_ID ?? "", secretAccessKey: env.AWS_SECRET_ACCESS_KEY ?? "" },
+  });
+
 export async function s3Rules(report: Report, env: Environment): Promise<void> {
-  const storeAt = (endpoint: string) =>
-    new (load("@aws-sdk/client-s3").S3)({
-      endpoint,
-      region: env.AWS_REGION ?? "",
-      forcePathStyle: true,
-      credentials: { accessKeyId: env.AWS_ACCESS_KEY_ID ?? "", secretAccessKey: env.AWS_SECRET_ACCESS_KEY ?? "" },
-    });
-  const store = storeAt(env.AWS_ENDPOINT_URL ?? "");
+  const store = s3At(env, env.AWS_ENDPOINT_URL ?? "");
   const at = (key: string) => ({ bucket: env.BUCKET ?? "", key });
   const append =
     (word: string) =>
@@ -109,7 +113,7 @@ export async function s3Rules(report: Report, env: Environment): Promise<void> {
       const proxy = await startLosingProxy(env.AWS_ENDPOINT_URL ?? "", () =>
         update(store, { ...place, token }, append("B")),
       );
-      const code = await errorCodeOf(fencedS3Update(storeAt(proxy.endpoint), { ...place, token: 1 }, append("A")));
+      const code = await errorCodeOf(fencedS3Update(s3At(env, proxy.endpoint), { ...place, token: 1 }, append("A")));
       proxy.close();
       deepEqual([code, proxy.puts(), (await readFencedS3(store, place))?.value], [expected, 2, ["A", "B"]]);
     });
