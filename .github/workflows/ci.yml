@@ -55,19 +55,24 @@ jobs:
   test:
     name: tests (Node.js ${{ matrix.node }})
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
         node: [22, 24, 26]
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/tools
+        with:
+          part: node-${{ matrix.node }}
       - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      - run: .ci/run lint types test typescript-protocol
-      - run: npm test -- --medium
+      - run: .ci/run lint types test typescript-protocol server cluster sdk
+      - run: .github/as-root .ci/run cli
 
   macos:
     name: quick tests (macOS)
@@ -79,4 +84,4 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      - run: npm test
+      - run: .ci/run test --allow-missing linux,namespaces
