@@ -78,7 +78,7 @@ export const comparisonScripts: readonly Script[] = [
       await node.until("three locks are verified", () => node.all("verify").length >= 3);
       await Promise.all([assertKept(unlisted), assertKept(listed)]);
       assert.deepEqual(new Set(node.all("verify").map(({ value }) => value.lock)), new Set("abc"));
-      assert.equal(node.all("release").length, 0);
+      assertSafe(node.all("release").length === 0, "a lock was released before its block has ended");
     },
   },
   {

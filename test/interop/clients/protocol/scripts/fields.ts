@@ -10,6 +10,7 @@ import type { AcquireRequest } from "../../../../../src/transport/generated/lock
 import { Mode } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
 import { root } from "../../../../support/run.ts";
+import { assertSafe } from "../../../../support/stalls.ts";
 import type { LockFields } from "../../driver.ts";
 import { expect } from "../../scenario.ts";
 import type { Context, Script } from "../script.ts";
@@ -75,7 +76,8 @@ async function fateIn(use: Use, { options, has }: Row, context: Context): Promis
   const lock = use === "detach" ? undefined : request(use === "entry" ? "a" : "b", fields);
   const { error, token } = await (lock ?? detach("b", fields)).response;
   const [message, ...more] = messages().slice(before);
-  if (token !== undefined) assert.equal(token === (await outer.token()), message === undefined);
+  const isEntry = token === (await outer.token());
+  assertSafe(token === undefined || isEntry === (message === undefined), "only an entry has the outer token");
   if (token !== undefined && lock !== undefined) await expect(lock.unlock());
   await expect(outer.unlock());
   assert.deepEqual(more, []);
