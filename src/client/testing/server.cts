@@ -64,7 +64,9 @@ function start(program: string): Promise<Server> {
       reject(new Error(`\`${program} serve --dev\` ${problem}\n${errors}`.trim()));
     };
     const timer = setTimeout(fail, patienceMs, `was not ready within ${patienceMs} ms`);
-    const remedy = "run `npm install git+file:///path/to/lockmgr`, or set LOCKMGR_SERVER to the path of `lockmgr`";
+    const remedy =
+      "run `echo allow-git=all >> .npmrc` and `npm install git+file:///path/to/lockmgr`, " +
+      "or set LOCKMGR_SERVER to the path of `lockmgr`";
     child.on("error", ({ message }) => fail(`cannot be started (${message}): ${remedy}`));
     child.on("close", (code, signal) => fail(`ended with ${signal ?? `exit code ${code}`}`));
     child.stdout.setEncoding("utf8").on("data", (chunk) => {
