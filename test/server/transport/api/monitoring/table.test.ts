@@ -38,7 +38,9 @@ test("the dashboard, the alerts and the guides use only metrics of the table", (
   const names = metrics.flatMap(({ name, type }) =>
     type === "histogram" ? [name, `${name}_bucket`, `${name}_count`, `${name}_sum`] : [name],
   );
-  const guides = ["MONITORING", "OPERATIONS", "CONFIGURATION", "DEPLOYMENT"].map((name) => `docs/operate/${name}.md`);
+  const guides = ["MONITORING", "OPERATIONS", "RUNBOOK", "CONFIGURATION", "DEPLOYMENT"].map(
+    (name) => `docs/operate/${name}.md`,
+  );
   for (const path of ["deploy/grafana/dashboards/lockmgr.json", "deploy/prometheus/rules.yml", ...guides]) {
     const unknown = matches(read(path), /\b(lockmgr_[a-z_]*[a-z])\b/g).filter((name) => !names.includes(name));
     assert.equal(unknown, [], path);
