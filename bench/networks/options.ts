@@ -12,10 +12,12 @@ export interface Network {
   /** Between a program and the node that it uses. */
   readonly clientMs: number;
   readonly isOneRegion: boolean;
+  /** The share of the warm-up that each row gets again with its own load. It matters where CPU time sets the speed. */
+  readonly rowWarmUp: number;
 }
 
-const zones: Network = { nodesMs: 1, clientMs: 1, isOneRegion: true };
-const regions: Network = { nodesMs: 30, clientMs: 0, isOneRegion: false };
+const zones: Network = { nodesMs: 1, clientMs: 1, isOneRegion: true, rowWarmUp: 1 / 2 };
+const regions: Network = { nodesMs: 30, clientMs: 0, isOneRegion: false, rowWarmUp: 1 / 30 };
 
 export interface Place {
   readonly title: string;

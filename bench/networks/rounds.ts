@@ -92,13 +92,14 @@ async function programsAt(side: Side, nodes: readonly number[], clientMs: number
 }
 
 /** The speeds of each side in each round, or null if a leader has changed. */
-async function measureCase({ place, row }: Case, sides: readonly Side[], { rounds, seconds }: Options) {
+async function measureCase({ place, row }: Case, sides: readonly Side[], options: Options) {
+  const { rounds, seconds, warmUpSeconds } = options;
   const subjects = [];
   for (const side of sides) {
     const leader = await side.cluster.leader();
     const programs = await programsAt(side, place.nodes, place.network.clientMs);
-    // Sessions, threads and parent nodes are made at their first use.
-    await speedOf(programs, row.load, Math.min(seconds, 0.3));
+    // Sessions, threads and parent nodes are made at their first use, and another load runs other code.
+    await speedOf(programs, row.load, (warmUpSeconds ?? row.language.warmUpSeconds) * place.network.rowWarmUp);
     subjects.push({ cluster: side.cluster, leader, programs, speeds: [] as number[] });
   }
   for (let round = 0; round < rounds; round += 1) {
