@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 import threading
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
@@ -79,6 +80,13 @@ class Results(Case):
         class Row:
             cell: object = None
 
+        @dataclass
+        class Wide(Row):
+            other: int = 0
+
+        class Fetching(Row):
+            cell = property(print, lambda *_: None)
+
         class Pair(NamedTuple):
             cell: object
 
@@ -97,6 +105,8 @@ class Results(Case):
         circle.append(circle)
         data = [None, circle, {"a": [Row(Pair(date.min))]}, make_dataclass("Open", ["cell"])(1), done(Row())]
         lazy = [make_dataclass("Job", [], namespace={name: print})() for name in ("run", "__await__")]
+        data.append(Wide())
+        lazy.append(Fetching())
         opaque = [Deferred(), Signature(), *lazy, iter([1]), Pair(print), Row(Future()), {1: print}, done(Deferred())]
         for covers in (True, False):
             locked = self.connect().lock(self.name, record_result=True, cover_returned_work=covers)(lambda it: it)
@@ -106,6 +116,20 @@ class Results(Case):
             self.assertEqual(len(logs.output), 1)
             self.assertIn("is not recorded: the function returns an instance of Deferred,", logs.output[0])
         self.assert_results(*([True] * len(data) + [None] * len(opaque)) * 2)
+
+    def test_another_thread_can_change_a_returned_collection(self) -> None:
+        queue, stop = deque([1]), threading.Event()
+
+        def rotate() -> None:
+            while not stop.is_set():
+                queue.append(queue.popleft())
+
+        pool = self.enterContext(ThreadPoolExecutor(1))
+        self.addCleanup(stop.set)
+        pool.submit(rotate)
+        value = [queue, *([row] for row in range(9_000))]  # The rows give the other thread time to run.
+        self.assertIs(self.connect().lock(self.name, record_result=True)(lambda: value)(), value)
+        self.assert_results(True)
 
     def test_an_entry_that_outlives_the_first_block_and_releases_itself_leaves_no_result(self) -> None:
         client = self.connect()

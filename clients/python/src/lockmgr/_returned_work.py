@@ -110,7 +110,8 @@ class Work:
         if issubclass(kind, dict):
             level.append(itertools.chain(dict.keys(part), dict.values(part)))
         elif base := next((each for each in _COLLECTIONS if issubclass(kind, each)), None):
-            level.append(base.__iter__(part))
+            # The iterator is made and read in one step, in which no other thread can change the collection.
+            level.append(itertools.chain.from_iterable(map(base.__iter__, [part])))
         elif issubclass(kind, asyncio.Future) and not (self.can_await or part.done()):
             self.late.append("task")
         elif issubclass(kind, concurrent.futures.Future | asyncio.Future):
