@@ -11,6 +11,7 @@ import java.util.Collection;
 import java.util.Collections;
 import java.util.Date;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.Map;
@@ -21,6 +22,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -30,6 +32,12 @@ import java.util.stream.Stream;
  * has yet to run, such as a {@code Mono}, and nothing tells that from an entity.
  */
 final class ReturnedWork {
+  /** The classes of the JDK that wrap any other collection, and do not show which. */
+  private static final Pattern VIEWS =
+      Pattern.compile(
+          "java\\.util\\.(Collections\\$(?!Empty|Singleton|Copies)|Abstract|ReverseOrder|Sequenced)");
+
+  private final Map<Class<?>, Boolean> readable = new HashMap<>();
   private final Set<Object> seen = Collections.newSetFromMap(new IdentityHashMap<>());
   private final Set<Class<?>> plainRecords = new HashSet<>();
   private final Deque<Object> left = new ArrayDeque<>();
@@ -89,10 +97,14 @@ final class ReturnedWork {
     return type.getClassLoader() == null || "java.sql".equals(type.getModule().getName());
   }
 
+  /** A collection of a library may be lazy, and reading it would run its work. */
+  private boolean canRead(Class<?> collection) {
+    return readable.computeIfAbsent(
+        collection, type -> isOfJdk(type) && !VIEWS.matcher(type.getName()).lookingAt());
+  }
+
   private void search(Object value) throws ReflectiveOperationException {
     var type = value.getClass();
-    // A collection of a library may be lazy, and reading it would run its work.
-    boolean isOfJdk = isOfJdk(type);
     if (value instanceof CompletionStage<?> stage) {
       searchFuture(stage.toCompletableFuture());
     } else if (value instanceof Future<?> future) {
@@ -107,9 +119,9 @@ final class ReturnedWork {
       Arrays.asList(array).forEach(this::add);
     } else if (value instanceof Optional<?> optional) {
       optional.ifPresent(this::add);
-    } else if (isOfJdk && value instanceof Collection<?> parts) {
+    } else if (value instanceof Collection<?> parts && canRead(type)) {
       parts.forEach(this::add);
-    } else if (isOfJdk && value instanceof Map<?, ?> map) {
+    } else if (value instanceof Map<?, ?> map && canRead(type)) {
       map.keySet().forEach(this::add);
       map.values().forEach(this::add);
     } else if (plainRecords.contains(type) || isPlainRecord(type)) {

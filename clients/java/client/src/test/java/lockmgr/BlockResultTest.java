@@ -8,6 +8,7 @@ import com.google.common.collect.Lists;
 import io.grpc.Status;
 import java.io.IOException;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -99,6 +100,7 @@ class BlockResultTest {
     var pending = new CompletableFuture<Object>();
     var failed = CompletableFuture.failedFuture(new IOException("secret"));
     var running = new ProcessBuilder("cat").start();
+    var lazy = Lists.transform(List.of(1), row -> row);
     List<Map.Entry<Object, String>> cases =
         List.of(
             Map.entry(List.of(1, CompletableFuture.completedStage(1)), "returned"),
@@ -115,7 +117,10 @@ class BlockResultTest {
             Map.entry(Optional.of(new Row(Flux.just(1))), "none"),
             Map.entry((Callable<Integer>) () -> 1, "none"),
             Map.entry(new Job(), "none"),
-            Map.entry(Lists.transform(List.of(1), row -> row), "none"),
+            Map.entry(lazy, "none"),
+            Map.entry(Collections.unmodifiableList(lazy), "none"),
+            Map.entry(lazy.subList(0, 1), "none"),
+            Map.entry(Collections.singletonMap(1, Collections.emptyList()), "returned"),
             Map.entry(List.of(Mono.empty(), new Row(failed)), "java.io.IOException"),
             Map.entry(Mono.just(1).toFuture(), "returned"),
             Map.entry(Map.of(Code.LOST, new Row(Instant.EPOCH), "a", new int[1]), "returned"));
