@@ -177,6 +177,8 @@ test("only plain data is a success, and the first other value causes a warning",
   circle.push(circle);
   const start = () => assert.unreachable("the check has run code of the value");
   const deep = (value: unknown) => Array.from({ length: 20 }).reduce((inner) => [inner], value);
+  const revoked = Proxy.revocable({}, {});
+  revoked.revoke();
   const data = [
     ...[undefined, null, "a", 1n, circle, deep(1), Object.create(null), runInNewContext("[{ a: new Map() }]")],
     { at: new Date(), bytes: Buffer.from("a"), rows: new Map([[{}, new Set([1])]]) },
@@ -194,6 +196,7 @@ test("only plain data is a success, and the first other value causes a warning",
     new Map([[1, new Set([start])]]),
     [1].values(),
     deep(Promise.resolve()),
+    deep(Object.create(revoked.proxy)),
   ];
   for (const coverReturnedWork of [true, false]) {
     const warnings: string[] = [];

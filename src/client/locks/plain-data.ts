@@ -39,6 +39,15 @@ function describe(value: object): string {
 
 /** Describes the first part of the values that is neither plain data nor in `work`. */
 export function opaquePartOf(values: readonly unknown[], work: Iterable<object>): string | undefined {
+  try {
+    return search(values, work);
+  } catch (error) {
+    // For example, the engine lists only some million keys. That is no failure of the function.
+    return `a value that cannot be read (${error instanceof Error ? error.name : typeof error})`;
+  }
+}
+
+function search(values: readonly unknown[], work: Iterable<object>): string | undefined {
   const seen = new Set(work);
   const left = [...values];
   while (left.length > 0) {
