@@ -196,6 +196,7 @@ test("only plain data is a success, and the first other value causes a warning",
     new Map([[1, new Set([start])]]),
     [1].values(),
     deep(Promise.resolve()),
+    deep(new Array(1_000_001)),
     deep(Object.create(revoked.proxy)),
   ];
   for (const coverReturnedWork of [true, false]) {

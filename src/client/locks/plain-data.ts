@@ -30,6 +30,12 @@ function partsOf(value: object): unknown[] | null {
   return types.isSet(value) ? [...parts, ...Set.prototype.values.call(value)] : parts;
 }
 
+/** Listing the keys of an array needs ten times its memory, which could end the process. */
+const lengthMax = 1_000_000;
+
+const isLongArray = (value: object): boolean =>
+  !types.isProxy(value) && Array.isArray(value) && value.length > lengthMax;
+
 function describe(value: object): string {
   if (types.isProxy(value)) return "a Proxy";
   const own = (owner: unknown, key: string): unknown => Object.getOwnPropertyDescriptor(owner ?? {}, key)?.value;
@@ -55,6 +61,7 @@ function search(values: readonly unknown[], work: Iterable<object>): string | un
     if (typeof value === "function") return "a function or a getter";
     if (typeof value !== "object" || value === null || seen.has(value)) continue;
     seen.add(value);
+    if (isLongArray(value)) return `an array of more than ${lengthMax} elements`;
     const parts = partsOf(value);
     if (parts === null) return describe(value);
     for (const part of parts) left.push(part);
