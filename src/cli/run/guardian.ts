@@ -198,7 +198,7 @@ function noteIfLate(signal: NodeJS.Signals): void {
   if (state.type === "idle") return;
   const { command } = state;
   // The exit of the command may be the next event.
-  if (command.type !== "running" || readProcess(command.pid)?.isRunning === false) state.lateSignal = signal;
+  if (command.type !== "running" || readProcess(command.pid)?.isExiting) state.lateSignal = signal;
 }
 
 /** From now on, neither this process nor `run` waits for daemons or signals them. */
@@ -276,6 +276,8 @@ const groupSignals: readonly string[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"];
 /** `reachedGroup` is a process group that has had the signal already. */
 function forward(signal: NodeJS.Signals, reachedGroup: number | null): void {
   if (state.type === "idle" || (signal === "SIGHUP" && state.dropsHangup)) return;
+  // The command may have ended while the witness was asked.
+  if (reachedGroup === null) noteIfLate(signal);
   const { command, processes, group } = state;
   const isDue = (entry: ProcessEntry) => isOfCommand(entry) && entry.group !== reachedGroup;
   if (command.type !== "running" || !groupSignals.includes(signal)) return processes.signal(signal, isDue);

@@ -13,7 +13,12 @@ export interface ProcessEntry {
   readonly startTicks: number;
   /** False for a zombie, which only waits for its parent to reap it. */
   readonly isRunning: boolean;
+  /** Whether its main thread has begun to exit. A large process then takes a while to return its memory. */
+  readonly isExiting: boolean;
 }
+
+/** From <linux/sched.h>. */
+const PF_EXITING = 0x4;
 
 /** Whether /proc exists and shows the pids that this process uses. It can belong to another pid namespace. */
 export const hasProcessTable = (): boolean =>
@@ -37,6 +42,7 @@ export function readProcess(pid: number): ProcessEntry | null {
     startTicks: Number(fields[19]),
     // A process whose main thread has ended looks like a zombie while its other threads run.
     isRunning: (state !== "Z" && state !== "X") || Number(fields[17]) > 1,
+    isExiting: state === "Z" || (Number(fields[6]) & PF_EXITING) !== 0,
   };
 }
 
