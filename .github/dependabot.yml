@@ -10,7 +10,14 @@ updates:
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: gomod
-    directories: [/clients/go, /examples/fenced-stores, /examples/fenced-write, /test/interop/foreign/go, /test/interop/guards/postgres/go]
+    directories:
+      [
+        /clients/go,
+        /examples/fenced-stores,
+        /examples/fenced-write,
+        /test/interop/foreign/go,
+        /test/interop/guards/postgres/go,
+      ]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: maven
