@@ -31,7 +31,8 @@ function documented(pattern: RegExp, repository: string): string {
   assert.match(commands.join(), "git+file:///path/to/lockmgr", `the README has no command for ${pattern}`);
   return commands.join(" && ").replace("git+file:///path/to/lockmgr", `"${repository}"`);
 }
-const installCommands = (repository: string): string => documented(/(?<=^\$ )(echo|npm install) [^#\n]*/gm, repository);
+const installCommands = (repository: string): string =>
+  documented(/(?<=^\$ )(printf|npm install) [^#\n]*/gm, repository);
 const npxCommand = (repository: string): string => documented(/(?<=`)npx [^`]*git\+[^`]*/g, repository);
 
 /** 11.10 is one of the versions that refuse every git address with `allow-git=root`. */

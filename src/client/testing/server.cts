@@ -65,7 +65,7 @@ function start(program: string): Promise<Server> {
     };
     const timer = setTimeout(fail, patienceMs, `was not ready within ${patienceMs} ms`);
     const remedy =
-      "run `echo allow-git=all >> .npmrc` and `npm install git+file:///path/to/lockmgr`, " +
+      "add `allow-git=all` to .npmrc and run `npm install git+file:///path/to/lockmgr`, " +
       "or set LOCKMGR_SERVER to the path of `lockmgr`";
     child.on("error", ({ message }) => fail(`cannot be started (${message}): ${remedy}`));
     child.on("close", (code, signal) => fail(`ended with ${signal ?? `exit code ${code}`}`));
