@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
+import { build, transform } from "esbuild";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const client = "dist/src/client";
@@ -50,8 +50,9 @@ async function bundleThread() {
     write: false,
     metafile: true,
   });
-  const module = `exports.threadSource = ${JSON.stringify(outputFiles[0].text)};\n`;
-  writeFileSync(join(root, client, "host", "thread.bundle.cjs"), module);
+  // esbuild chooses the quotes that need the fewest escapes.
+  const { code } = await transform(`exports.threadSource = ${JSON.stringify(outputFiles[0].text)};`);
+  writeFileSync(join(root, client, "host", "thread.bundle.cjs"), code);
 
   const inputs = Object.keys(metafile.inputs).sort();
   const libraries = new Set(matches(inputs.join("\n"), /^(.*node_modules\/(?:@.+?\/)?.+?\/)/gm));
