@@ -166,24 +166,23 @@ export async function rollBack(client: NodePostgresClient): Promise<void> {
 
 /**
  * For a wrapper that the guard cannot close. A slow connection would acknowledge later writes in the open transaction,
- * so this only gives up when the driver refuses without any waiting, as it does once the connection is gone.
+ * so this only gives up when the driver says that the connection is gone, or refuses faster than any timeout.
  */
 async function insistOnRollback(client: PostgresConnection): Promise<unknown> {
   for (;;) {
-    let hasWaited = false;
-    // Two turns, because a wrapper may defer its statements by one.
-    setImmediate(() =>
-      setImmediate(() => {
-        hasWaited = true;
-      }),
-    );
+    const sentAt = performance.now();
     try {
       return await client.query("ROLLBACK");
     } catch (failure) {
-      if (!hasWaited) throw failure;
+      if (performance.now() - sentAt < 1 || isGone(failure)) throw failure;
     }
   }
 }
+
+/** The error of node-postgres has no code. A wrapper may quote it, or give it as a cause. */
+const isGone = (failure: unknown, depth = 0): boolean =>
+  /is not queryable|CONNECTION_(CLOSED|ENDED)/.test(String((failure as Error | null)?.message)) ||
+  (depth < 4 && isGone((failure as Error | null)?.cause, depth + 1));
 
 async function close(client: NodePostgresClient): Promise<void> {
   if (typeof client.end !== "function") throw new TypeError("it has no method end");

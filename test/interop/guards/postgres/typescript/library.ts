@@ -1,7 +1,7 @@
 // What concerns only TypeScript's guard and node-postgres. ../scripts.ts has the rules of all languages.
 
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import {
   checkFencedPostgresUpdate,
   fencedPostgresTransaction,
@@ -87,9 +87,16 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     deepEqual([inside, outside], ["INVALID", "no error"]);
   });
 
-  for (const [fate, expected] of [
-    ["only slow", 1],
-    ["gone", 0],
+  /** On a busy machine, a timeout can expire in the turn of the event loop that has set it. */
+  const pausing = <Sent>(sent: Sent): Sent => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
+    return sent;
+  };
+  for (const [fate, expected, isLazy] of [
+    ["only slow", 1, false],
+    ["gone", 0, false],
+    ["only slow, and it delays and wraps errors", 1, true],
+    ["gone, and it delays and wraps errors", 0, true],
   ] as const) {
     await report.rule(`typescript: a wrapper without end loses no later write if it is ${fate}`, async () => {
       const own = new Client(postgresUrl(env));
@@ -98,11 +105,17 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
       let rollbacks = 0;
       const query: PostgresConnection["query"] = async (text, values) => {
         if (text === "ROLLBACK" && ++rollbacks === 3) {
-          if (fate === "gone") await own.end();
+          if (expected === 0) await own.end();
           else await client.query("SELECT pg_advisory_unlock(8)");
         }
         const isHasty = text.includes("advisory") || (text === "ROLLBACK" && rollbacks < 3);
-        return own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
+        const send = () => own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
+        // This ends a guard that would never give up.
+        if (rollbacks > 9) throw new Error("too many rollbacks");
+        if (!isLazy) return pausing(send());
+        return setTimeout(10)
+          .then(send)
+          .catch((cause) => Promise.reject(new Error("timeout or other trouble", { cause })));
       };
       const change = () => query("SELECT pg_advisory_xact_lock(8)");
       await rejects(fencedPostgresTransaction({ query }, { resource: fate, token: 1 }, change), /timeout/);
@@ -112,7 +125,7 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
         () => 0,
       );
       await own.end();
-      deepEqual([acknowledged, await writesOf(fate)], [expected, expected]);
+      deepEqual([acknowledged, await writesOf(fate), rollbacks], [expected, expected, 3]);
     });
   }
 
