@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,8 @@ import * as assert from "uvu/assert";
 import { nowNs } from "../../src/cli/run/deadline.ts";
 import { type GuardianLink, type Outcome, startGuardian } from "../../src/cli/run/guardian-link.ts";
 import { type Setup, type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
-import { needing } from "../support/needs.ts";
+import { readProcess } from "../../src/cli/run/process-table.ts";
+import { lacking, needing, skippedWithout } from "../support/needs.ts";
 import { until } from "../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -172,6 +173,40 @@ for (const [code, late] of [
     // Without a turn of the event loop, the last message of the guardian stays unread.
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
     link.forward("SIGTERM");
+    assert.equal(await link.outcome, { type: "gone", code: 0, signal: null, stopReason: null, ...late });
+  });
+}
+
+/** Leaves an orphan. Then only its main thread ends, so it is exiting for as long as the test needs, like a large process. */
+const exitsSlowly = `import ctypes, os, signal, sys, threading, time
+def wait(step):
+    while not os.path.exists(sys.argv[1] + step): time.sleep(0.02)
+os.system(f"sleep 600 & echo {os.getpid()} $! > {sys.argv[1]}")
+signal.signal(signal.SIGTERM, signal.SIG_IGN)
+threading.Thread(target=lambda: (wait(".end"), os._exit(0))).start()
+wait(".begin")
+ctypes.CDLL(None).pthread_exit(None)`;
+
+for (const [name, late] of [
+  ["counts if it kills an orphan", { lateSignal: "SIGTERM" }],
+  ["leaves a good end if the orphan had failed before", {}],
+] as const) {
+  skippedWithout(lacking("/proc", "Python"), tests)(`a signal during the exit of the command ${name}`, async () => {
+    const pids = join(directory, `exiting-${name.length}`);
+    writeFileSync(pids, "");
+    const link = await started(startOptions(["python3", "-c", exitsSlowly, pids]));
+    await until("the orphan runs", () => readFileSync(pids, "utf8").endsWith("\n"));
+    const [command = Number.NaN, orphan = Number.NaN] = readFileSync(pids, "utf8").split(" ").map(Number);
+    const untilReaped = () => until("the guardian has reaped the orphan", () => readProcess(orphan) === null);
+    if (!("lateSignal" in late)) {
+      process.kill(orphan, "SIGKILL");
+      await untilReaped();
+    }
+    writeFileSync(`${pids}.begin`, "");
+    await until("the command is exiting", () => readProcess(command)?.isExiting === true);
+    link.forward("SIGTERM");
+    await untilReaped();
+    writeFileSync(`${pids}.end`, "");
     assert.equal(await link.outcome, { type: "gone", code: 0, signal: null, stopReason: null, ...late });
   });
 }

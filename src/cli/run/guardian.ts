@@ -30,7 +30,7 @@ import {
   visibleProcesses,
   withoutDaemons,
 } from "./processes.ts";
-import { becomeSubreaper } from "./subreaper.ts";
+import { becomeSubreaper, type Subreaper } from "./subreaper.ts";
 import { keepTerminalModes, startWitness } from "./terminal.ts";
 
 /** How often to check whether processes still run, once the command is ending. */
@@ -93,8 +93,8 @@ interface Supervising {
   stop: Stop;
   /** The last signal that has arrived after the end of the command. */
   lateSignal?: NodeJS.Signals;
-  /** How many adopted processes had failed by the end of the command. */
-  earlyFailures?: number;
+  /** How many adopted processes had failed before the command began to exit. */
+  earlyFailures: number;
 }
 
 /** The guardian is idle before the command starts, and after its last message. */
@@ -105,6 +105,12 @@ let signalsRead = 0;
 
 const commandPid = (): number | null =>
   state.type === "supervising" && state.command.type === "running" ? state.command.pid : null;
+
+const spawned = (): (number | null)[] => [commandPid(), witnessPid()];
+
+/** The exit of the command may be the next event. */
+const hasBegunToExit = (command: Command): boolean =>
+  command.type !== "running" || readProcess(command.pid)?.isExiting === true;
 
 const msUntil = (timeNs: bigint): number => Math.max(0, Math.floor(Number(timeNs - nowNs()) / 1e6));
 
@@ -140,7 +146,6 @@ function start(options: StartOptions): void {
   }
   if (pid === null) return;
   const group = sharedGroup === null ? pid : null;
-  const spawned = () => [commandPid(), witnessPid()];
   state = {
     type: "supervising",
     options,
@@ -154,11 +159,17 @@ function start(options: StartOptions): void {
     deadlineNs,
     command: { type: "running", pid, isStopped: false },
     stop: { type: "none" },
+    earlyFailures: 0,
   };
-  // Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone.
-  if (typeof subreaper !== "string") process.on("SIGCHLD", () => subreaper.reap(spawned()));
+  if (typeof subreaper !== "string") process.on("SIGCHLD", () => reapAdopted(subreaper));
   send({ type: "started", pid, blindSpot: typeof subreaper === "string" ? subreaper : null });
   supervise();
+}
+
+/** Reaps adopted processes at once, as init would: a script may wait until the pid of its daemon is gone. */
+function reapAdopted({ reap, failures }: Subreaper): void {
+  reap(spawned());
+  if (state.type === "supervising" && !hasBegunToExit(state.command)) state.earlyFailures = failures();
 }
 
 function cannotStart(error: NodeJS.ErrnoException): void {
@@ -169,7 +180,6 @@ function onExit(exit: Exit): void {
   if (state.type === "idle" || state.command.type !== "running") return;
   const isStopped = state.command.isStopped || exit.signal !== null;
   state.command = { type: "exited", exit, isStopped, reportAtNs: nowNs() + toNs(lingeringMs) };
-  if (typeof subreaper !== "string") state.earlyFailures = subreaper.failures();
   if (witness === null) return beginLingering();
   void witness.catchUp().then(beginLingering);
   supervise();
@@ -195,10 +205,7 @@ function noteSignal(signal: NodeJS.Signals): void {
 }
 
 function noteIfLate(signal: NodeJS.Signals): void {
-  if (state.type === "idle") return;
-  const { command } = state;
-  // The exit of the command may be the next event.
-  if (command.type !== "running" || readProcess(command.pid)?.isExiting) state.lateSignal = signal;
+  if (state.type === "supervising" && hasBegunToExit(state.command)) state.lateSignal = signal;
 }
 
 /** From now on, neither this process nor `run` waits for daemons or signals them. */
