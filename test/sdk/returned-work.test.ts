@@ -2,6 +2,8 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { createServer, get, request, type ServerResponse } from "node:http";
+import { type AddressInfo, connect as connectSocket } from "node:net";
 import { PassThrough, Readable, Writable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -137,6 +139,7 @@ test("a recorded result is that of the function and of all the work that it retu
         [() => [sleep(1, [new URL("a:b")])], undefined],
         [() => [new URL("a:b"), spawn("false")], "ChildProcess"],
         [({ lock }) => lock.release(), undefined],
+        [() => [Promise.reject(new Proxy({}, { get: () => assert.unreachable() }))], "object"],
         [() => Promise.reject("secret"), "string"],
         [() => Promise.reject(null), "object"],
         [() => Promise.reject({ constructor: { name: longName } }), longName.slice(0, 64)],
@@ -146,6 +149,41 @@ test("a recorded result is that of the function and of all the work that it retu
         assert.is(node.values("release").at(-1)?.result?.outcome?.value, result, String(use));
       }
       assert.is(node.all("release").length, cases.length);
+    },
+    { ...patient, logger: { warn: () => undefined } },
+  ));
+
+test("a request, a response or a connection leaves no result, although all its bytes are written", () =>
+  withClient(
+    async (client, node) => {
+      const server = createServer().listen(0, "127.0.0.1");
+      await once(server, "listening");
+      const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+      const unanswered = () => get(address).on("error", () => undefined);
+      const aborted = async () => {
+        const sent = get({ ...address, path: "/aborted" }, () => sent.destroy()).on("error", () => undefined);
+        const [, response] = await once(server, "request");
+        return (response as ServerResponse).end(Buffer.alloc(40_000_000));
+      };
+      const upload = () => Readable.from("a").pipe(request({ ...address, method: "PUT" }).on("error", () => undefined));
+      const overSocket = () => Readable.from("G").pipe(connectSocket(address).on("error", () => undefined));
+      try {
+        for (const [index, use] of [aborted, unanswered, upload, overSocket].entries()) {
+          await client.withLock("a", { recordResult: true }, use as () => unknown);
+          assert.is(node.values("release").length, index + 1);
+          assert.is(node.values("release").at(-1)?.result, undefined, use.name);
+        }
+        const fresh: { finishWork: typeof finishWork } = await import(
+          `${urlOf(`locks/returned-work.${extension}`)}?request`
+        );
+        const { cover, warnings } = newCover();
+        await fresh.finishWork(unanswered().destroy(), cover);
+        assert.equal(warnings, []);
+        await fresh.finishWork(unanswered(), cover);
+        assert.match(warnings.join(), "an HTTP request");
+      } finally {
+        server.close().closeAllConnections();
+      }
     },
     { ...patient, logger: { warn: () => undefined } },
   ));

@@ -11,11 +11,19 @@ const typeBytesMax = 128;
 
 /** Takes only the name of the class, because all else in an error may be a secret. */
 export function thrown(error: unknown): WorkResult {
-  const name: unknown = typeof error === "object" ? error?.constructor?.name : undefined;
+  const name = classNameOf(error);
   const bytes = Buffer.alloc(typeBytesMax);
   // `write` leaves out a character that does not fit.
   const size = bytes.write(typeof name === "string" && name !== "" ? name : typeof error);
   return { $case: "errorType", value: bytes.toString("utf8", 0, size) };
+}
+
+function classNameOf(error: unknown): unknown {
+  try {
+    return typeof error === "object" ? error?.constructor?.name : undefined;
+  } catch {
+    return undefined; // A proxy or a getter must not replace the error.
+  }
 }
 
 /** The result of two parts of some work. The first failure counts, and an unknown part is no success. */

@@ -26,6 +26,8 @@ const lateWork = {
     remedy: "await it inside the function, for example with Promise.all",
   },
   transform: { what: "a pipe into a stream that nothing reads yet", remedy: "await pipeline(…) inside the function" },
+  // Waiting is no way to cover it: the caller would miss the response.
+  request: { what: "an HTTP request", remedy: "await its response inside the function" },
   excess: {
     what: `work beyond the first ${searchLimits.containers} collections or ${searchLimits.values} values`,
     remedy: "await it inside the function",
@@ -146,9 +148,12 @@ function resultOf(work: Work): WorkResult {
   }
   if (work.kind === "source") return resultOfStream(work.source, work.source.readableEnded);
   if (work.kind !== "stream") return null;
-  const isUnread = "_transform" in work.stream && !(work.stream as Transform).readableEnded;
-  return resultOfStream(work.stream, work.stream.writableFinished && !isUnread);
+  return resultOfStream(work.stream, work.stream.writableFinished && isDelivered(work.stream));
 }
+
+/** A connection or an HTTP message is "finished" when its buffers are empty, even if the other end has got nothing. */
+const isDelivered = (stream: Writable): boolean =>
+  "_transform" in stream ? (stream as Transform).readableEnded : "_write" in stream && !("_read" in stream);
 
 function resultOfStream({ errored }: Readable | Writable, isComplete: boolean): WorkResult {
   if (errored) return thrown(errored);
@@ -164,10 +169,14 @@ function describe(work: Work): string {
 }
 
 async function finishOther(work: Exclude<Work, { kind: "promise" }>, lost: AbortSignal): Promise<Late | undefined> {
-  if (work.kind === "stream") return finishWriting(work.stream, lost);
+  if (work.kind === "stream") return (await finishWriting(work.stream, lost)) ?? openRequest(work.stream);
   if (work.kind === "source") return finishReading(work.source, lost);
   return work.kind === "task" ? finishRunning(work.task, lost) : work.kind;
 }
+
+/** Only a `ClientRequest` has `reusedSocket`. Loading node:http for `instanceof` would slow every start. */
+const openRequest = (stream: Writable): Late | undefined =>
+  "reusedSocket" in stream && !stream.destroyed ? "request" : undefined;
 
 /** No event says that a stream which stays open has written everything, and a listener would hide its errors. */
 const pollMs = 5;
