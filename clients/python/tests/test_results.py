@@ -55,12 +55,16 @@ class Results(Case):
         client, pool, gate = self.connect(), self.enterContext(ThreadPool(1)), threading.Event()
         self.addCleanup(gate.set)
         good, bad = pool.apply_async(int), pool.apply_async(int, ["secret"])
-        bad.wait()
+        thread = threading.Thread(target=gate.wait)
+        thread.start()
+        with_thread = pool.apply_async(lambda: thread)
+        with_thread.wait()
         nested: Future[object] = Future()
         nested.set_result([Future()])
         cases: list[tuple[object, bool, object]] = [
             (good, True, True),
             (bad, True, "ValueError"),
+            (with_thread, True, None),
             (pool.apply_async(gate.wait), True, None),
             (pool.imap(int, "a"), True, None),
             ([1, good], False, True),

@@ -130,11 +130,8 @@ class Work:
             kind,
             (getattr(pool, "AsyncResult", ()), getattr(pool, "IMapIterator", ())),  # Its import may be under way.
         ):
-            values: list[object] = []
-            self._of_pools = combined(self._of_pools, _result_of_job(part, values))
+            self._of_pools = combined(self._of_pools, _result_of_job(part, self._values))
             self._jobs.append(part)
-            self._values += values
-            level.append(values)
         elif issubclass(kind, Coroutine):
             self.late.append("coroutine")
         elif issubclass(kind, (Generator, AsyncGenerator, map, filter, itertools.starmap)):
