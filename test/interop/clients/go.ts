@@ -36,6 +36,18 @@ export async function goTest(args: readonly string[], options: RunOptions): Prom
   return output;
 }
 
+/** `go test ./...` passes in silence over a file with a build constraint, and over a module in a subfolder. */
+export async function assertAllTestsFound(module: string): Promise<void> {
+  const format = '{{range .TestGoFiles}}{{println (print $.Dir "/" .)}}{{end}}';
+  const found = (await go("list", ["-f", format + format.replace(".Test", ".XTest"), "./..."], { cwd: module })).split(
+    "\n",
+  );
+  const unrun = readdirSync(module, { recursive: true, encoding: "utf8" }).filter(
+    (path) => path.endsWith("_test.go") && !found.includes(join(module, path)),
+  );
+  assert.ok(unrun.length === 0, `go test ./... does not run ${unrun.join(", ")}`);
+}
+
 /** Its tests start their own nodes, and run with its example. */
 const kit = "lockmgr/lockmgrtest";
 
@@ -71,6 +83,7 @@ export const goChecks = {
     assert.ok(stubsIn(fresh) === stubsIn(folder), "the stubs are stale: run `go generate` in clients/go");
   },
   "the tests of all packages pass": async (endpoint: string) => {
+    await assertAllTestsFound(folder);
     const packages = (await go("list", ["./..."])).split("\n").filter((name) => name !== "" && name !== kit);
     await goTest(packages, { env: { LOCKMGR_ENDPOINTS: endpoint } });
   },

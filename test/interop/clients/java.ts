@@ -94,10 +94,11 @@ const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"
 
 /** By default, Surefire looks only into classes with certain names. */
 const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
+const variablesOf = (endpoint: string) => ({ LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server });
 
 export const javaChecks = {
   "all modules pass their tests": async (endpoint: string) => {
-    const env = { LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server };
+    const env = variablesOf(endpoint);
     // This goal compiles nothing, so other parts can run the classes at the same time.
     assertTested(await maven([...allTests, "-DexcludedGroups=virtual-threads", repositoryOption], { env }));
   },
@@ -108,7 +109,7 @@ export const javaChecks = {
   },
   [replicaRule]: (endpoint: string) =>
     checkReplica(["java", ...quickStart, "-cp", clientClasspath(), replica], endpoint),
-  "the client's tests for virtual threads pass on a JDK that has them": testVirtualThreads,
+  "the tests for virtual threads pass on a JDK that has them": testVirtualThreads,
 };
 
 export const javaPageChecks = {
@@ -150,14 +151,8 @@ function assertTested(result: RunResult): void {
 async function testVirtualThreads(endpoint: string): Promise<void> {
   const jdk = await findJdk21();
   if (jdk.folder === null) throw new Missing(jdk.reason);
-  const args = [
-    ...allTests,
-    "--projects=client",
-    "-Dgroups=virtual-threads",
-    `-Djvm=${join(jdk.folder, "bin", "java")}`,
-    repositoryOption,
-  ];
-  assertTested(await maven(args, { env: { LOCKMGR_TEST_ENDPOINT: endpoint } }));
+  const args = [...allTests, "-Dgroups=virtual-threads", `-Djvm=${join(jdk.folder, "bin", "java")}`, repositoryOption];
+  assertTested(await maven(args, { env: variablesOf(endpoint) }));
 }
 
 /** This example needs a library, so reactor.ts runs it. */

@@ -89,6 +89,11 @@ export const pythonCommand = (program: string, client: string = installed.client
 /** The files that need other surroundings than a plain node. Each has a check of its own. */
 const specialTests = ["test_keeper", "test_network", "test_runtimes", "test_testing"];
 
+/** Prints the functions of a file that are named like tests. unittest passes over those outside a `TestCase`. */
+const listTests = `import ast, sys
+for node in ast.walk(ast.parse(open(sys.argv[1], "rb").read())):
+    if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef)) and node.name.startswith("test"): print(node.name)`;
+
 async function runTests(files: readonly string[], env: RunOptions["env"], python = "python"): Promise<void> {
   const outputs: string[] = [];
   for (const file of files) {
@@ -97,6 +102,9 @@ async function runTests(files: readonly string[], env: RunOptions["env"], python
     // An exception in a thread or in a keeper does not fail a test.
     assert.doesNotMatch(output, /Traceback/);
     assert.match(output, /^Ran [1-9]/m, `unittest finds no test in ${file}.py`);
+    const written = (await develop(python, ["-I", "-S", "-c", listTests, `tests/${file}.py`])).match(/\S+/g) ?? [];
+    const unrun = written.filter((name) => !output.includes(`${name} (${file}.`));
+    assert.ok(unrun.length === 0, `unittest has not run ${unrun.join(", ")} of ${file}.py: use a TestCase`);
     outputs.push(output);
   }
   const skipping = outputs.filter((output) => /^OK \(.*skipped=/m.test(output));

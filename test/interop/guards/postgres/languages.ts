@@ -11,7 +11,7 @@ import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import type { Report } from "../../../support/report.ts";
 import { root, run } from "../../../support/run.ts";
 import { pythonEnvironment, requirementsIn } from "../../../support/toolchains.ts";
-import { go, goTest } from "../../clients/go.ts";
+import { assertAllTestsFound, go, goTest } from "../../clients/go.ts";
 import { buildJava, dependenciesOf, javac, maven, quickStart } from "../../clients/java-build.ts";
 import { languages as clients } from "../../clients/languages.ts";
 import { develop, mypyCache } from "../../clients/python.ts";
@@ -155,6 +155,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | Need>>> = {
       example: (notes) => build(notes),
       check: async (report, { env }) => {
         await report.rule("go: the guard handles panics, contexts, open rows, pools and bad arguments", async () => {
+          await assertAllTestsFound(cwd);
           await goTest(["./..."], { cwd, env });
         });
         await report.rule("go: gofmt and go vet find nothing in the tests and the example of the guard", async () => {
