@@ -134,17 +134,17 @@ function partsOf(language: keyof typeof clients): Part[] {
       inputs: [...withNodes, "deploy/proxies/", "examples/", "bench/libraries/", "packages/wheel/"],
       tools: [...tools, "proxies", "stores"],
     }),
-    // Its node is scripted.
-    {
-      ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
-      isTimed: true as const,
-    },
     {
       ...interop(`${language}-networks`, [`networks ${language}:`], {
         tests,
         inputs: [...server, ...sources],
         tools: [...tools, "proxies"],
       }),
+      isTimed: true as const,
+    },
+    // Its node is scripted.
+    {
+      ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
       isTimed: true as const,
     },
     interop(`${language}-released`, [`released ${language}`], {
@@ -166,7 +166,7 @@ function partsOf(language: keyof typeof clients): Part[] {
 
 const seeds = (count: number, mode: string) => `npm run sim -- --seeds ${count} --from 3000 --mode ${mode}`;
 
-/** The parts start in this order. */
+/** The parts start in this order. Slow ones come early, so that none runs alone at the end. */
 export const parts: readonly Part[] = [
   check("lint", "biome check --error-on-warnings .", ["biome.json", ".editorconfig", ".github/", "*.md"]),
   check("types", "tsc -b", ["bench/"]),
@@ -175,9 +175,9 @@ export const parts: readonly Part[] = [
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
 
-  ...(["java", "go", "python", "typescript"] as const).flatMap(partsOf).map(withLightNodes),
+  ...(["java", "python", "typescript", "go"] as const).flatMap(partsOf).map(withLightNodes),
   folder("cluster", commandLine),
-  withLightNodes(folder("cli", commandLine, ["shells", "terminal"])),
+  withLightNodes(folder("cli", commandLine, ["shells", "terminal", "python"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
   withLightNodes(folder("sdk", commandLine)),
