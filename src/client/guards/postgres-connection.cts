@@ -31,7 +31,7 @@ export interface PostgresPool<Connection extends PooledPostgresConnection = Pool
 type StatusListener = (message: { readonly status: string }) => void;
 
 /** What a client of node-postgres has beside `query`. */
-interface NodePostgresClient extends PostgresConnection {
+export interface NodePostgresClient extends PostgresConnection {
   end?(): unknown;
   on?(event: "error", listener: () => void): unknown;
   off?(event: "error", listener: () => void): unknown;
@@ -54,6 +54,9 @@ export const hasSqlState = (error: unknown, state: string): boolean =>
 /** The SQLSTATE of every statement in a transaction in which one has failed. */
 export const inFailedTransaction = "25P02";
 
+/** The connections that have answered the check of `checkIdle`, which a test double does not. */
+export const reachesServer: WeakSet<PostgresConnection> = new WeakSet();
+
 /** Sends BEGIN. Returns false if another job has begun the transaction since the check. */
 export type Begin = () => Promise<boolean>;
 
@@ -66,6 +69,7 @@ export async function checkIdle(client: NodePostgresClient): Promise<Begin | nul
   if (client.connection?.prependListener !== undefined) {
     // Unlike a query, an empty statement lets the other job still choose its isolation level.
     const status = (await statusesUntil(client, "")).at(-1);
+    if (status !== undefined) reachesServer.add(client);
     if (status === "I") return async () => ((await statusesUntil(client, "BEGIN")).at(-2) ?? "I") === "I";
     if (status !== undefined) return null;
   }
@@ -75,6 +79,7 @@ export async function checkIdle(client: NodePostgresClient): Promise<Begin | nul
     const { open, simple } = rowOf(
       await client.query(`SELECT current_setting('lockmgr.probe', true) = 'on' AS open, ${isFirstMessage} AS simple`),
     );
+    if (simple !== undefined) reachesServer.add(client);
     return open === true ? null : () => beginInWrapper(client, simple === true);
   } catch (error) {
     if (hasSqlState(error, inFailedTransaction)) return null;
@@ -139,54 +144,6 @@ export async function lend<Result>(
   } finally {
     isLent = false;
   }
-}
-
-/** The connections whose ROLLBACK has failed. */
-export const broken: WeakSet<PostgresConnection> = new WeakSet();
-
-/**
- * G8: rolls back, or else closes the connection. A failed ROLLBACK can leave a working connection in its transaction:
- * after `query_timeout`, node-postgres drops a statement that is still queued. Never rejects, because the caller must
- * get the error that caused the rollback.
- */
-export async function rollBack(client: NodePostgresClient): Promise<void> {
-  try {
-    await (typeof client.end === "function" ? client.query("ROLLBACK") : insistOnRollback(client));
-  } catch (failure) {
-    broken.add(client);
-    const warn = (outcome: string): void =>
-      process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
-        code: "LOCKMGR_ROLLBACK",
-      });
-    // Not awaited: up to version 8.9, `end` of node-postgres never settles on a connection that has ended.
-    close(client).catch((error: unknown) => warn(`close the connection, because the guard could not (${error})`));
-    if (typeof client.end === "function") warn("the guard closes the connection");
-  }
-}
-
-/**
- * For a wrapper that the guard cannot close. A slow connection would acknowledge later writes in the open transaction,
- * so this only gives up when the driver says that the connection is gone, or refuses faster than any timeout.
- */
-async function insistOnRollback(client: PostgresConnection): Promise<unknown> {
-  for (;;) {
-    const sentAt = performance.now();
-    try {
-      return await client.query("ROLLBACK");
-    } catch (failure) {
-      if (performance.now() - sentAt < 1 || isGone(failure)) throw failure;
-    }
-  }
-}
-
-/** The error of node-postgres has no code. A wrapper may quote it, or give it as a cause. */
-const isGone = (failure: unknown, depth = 0): boolean =>
-  /is not queryable|CONNECTION_(CLOSED|ENDED)/.test(String((failure as Error | null)?.message)) ||
-  (depth < 4 && isGone((failure as Error | null)?.cause, depth + 1));
-
-async function close(client: NodePostgresClient): Promise<void> {
-  if (typeof client.end !== "function") throw new TypeError("it has no method end");
-  await client.end();
 }
 
 const listeners = new WeakMap<PostgresConnection, () => void>();

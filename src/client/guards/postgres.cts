@@ -5,7 +5,6 @@ import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 import {
   type Begin,
-  broken,
   checkIdle,
   forbidWritesAfterEnd,
   hasSqlState,
@@ -15,10 +14,10 @@ import {
   type PostgresConnection,
   type PostgresPool,
   type PostgresResult,
-  rollBack,
   rowOf,
   surviveErrors,
 } from "./postgres-connection.cts";
+import { broken, rollBack } from "./postgres-rollback.cts";
 
 /**
  * Creates the table with the highest token of each resource. Run it once. Never delete its rows: without its row, a

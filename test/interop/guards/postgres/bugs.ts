@@ -53,9 +53,11 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
     ...inFile("src/client/guards/postgres-connection.cts", [
       ["G3", openAccepted, 'if (status === "I")', "if (true)"],
       ["G3", "a wrapper in a transaction is accepted", "open === true ? null", "open === true ? async () => true"],
-      ["G5", errorCommits, '? client.query("ROLLBACK")', '? client.query("CLOSE ALL; COMMIT")'],
       ["G7", "a write after a rollback commits by itself", 'if (status !== "I") return;', "return;"],
-      ["G8", staysOpen, "await client.end();", ""],
+    ]),
+    ...inFile("src/client/guards/postgres-rollback.cts", [
+      ["G5", errorCommits, '? client.query("ROLLBACK")', '? client.query("CLOSE ALL; COMMIT")'],
+      ["G8", staysOpen, "client.end?.()", "undefined"],
       [
         "G8",
         "the guard closes a connection after every error",
