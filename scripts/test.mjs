@@ -30,6 +30,7 @@ const mayShare = (path) =>
     !/\/(kit|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
 /** `test/support/work.ts` turns on the coverage counters of V8, which slow down every later file of a process. */
 const countsWork = (path) => readFileSync(join(root, path), "utf8").includes('/work.ts"');
+const runsAlone = (path) => !mayShare(path) || countsWork(path) || tierOf(path) === "nightly";
 /** These start first, because a slow file that starts last runs alone at the end. */
 const isSlow = (path) => /^test\/(cluster|docs|model|packages|released)\//.test(path);
 
@@ -81,7 +82,7 @@ async function work(first, second) {
   for (let file = next(); file !== undefined; file = next()) {
     const start = performance.now();
     running.set(file, start);
-    const { code, output } = await (mayShare(file) && !countsWork(file) ? shared.run(file) : runAlone(file));
+    const { code, output } = await (runsAlone(file) ? runAlone(file) : shared.run(file));
     running.delete(file);
     const seconds = secondsSince(start);
     durations.push({ file, seconds });

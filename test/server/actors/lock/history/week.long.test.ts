@@ -4,5 +4,7 @@ import { suite } from "uvu";
 import { testWeek } from "./week.ts";
 
 const test = suite("a week of history, with pauses");
-testWeek(test, { bytesMax: 32 * 2 ** 20, everySeconds: 300 });
+const week = { bytesMax: 32 * 2 ** 20, everySeconds: 300 };
+testWeek(test, "a few names", week);
+testWeek(test, "ever new names", week);
 test.run();

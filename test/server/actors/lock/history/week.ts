@@ -17,9 +17,9 @@ interface Week {
 }
 
 const few = ["order/1", "order/2", "order/3", "order/4"];
-const floods: Record<string, (pair: number) => string> = {
-  "a few names": (pair) => few[pair % few.length] as string,
-  "ever new names": (pair) => `order/${pair}`,
+const floods = {
+  "a few names": (pair: number) => few[pair % few.length] as string,
+  "ever new names": (pair: number) => `order/${pair}`,
 };
 const nights = [6, 5, 4, 3, 2, 1, 0].map((day) => day * dayMs + 3 * 3_600_000 + 999);
 
@@ -49,23 +49,21 @@ function play(store: HistoryStore, { bytesMax, everySeconds }: Week, nameOf: (pa
   }
 }
 
-export function testWeek(test: Test, week: Week): void {
-  for (const [name, nameOf] of Object.entries(floods)) {
-    const body = (store: HistoryStore): void => {
-      play(store, week, nameOf);
-      const { records, gaps } = store.list(queryOf({ lock: "nightly", since: wallTime(1) }));
-      assert.equal(
-        records.map(({ beganAt }) => beganAt),
-        nights,
-      );
-      assert.equal(gaps, []);
-      const flooded = store.list(
-        queryOf({ lock: "order/1", since: wallTime(dayMs + 500), until: wallTime(dayMs + 500) }),
-      );
-      assert.equal(flooded.gaps[0]?.kind, "counted");
-      assert.ok(store.bytes() <= week.bytesMax);
-    };
-    test(`the records of a nightly job survive a week of pairs on ${name}`, () =>
-      withStore(body, { ...limits, bytesMax: week.bytesMax }));
-  }
+export function testWeek(test: Test, name: keyof typeof floods, week: Week): void {
+  const body = (store: HistoryStore): void => {
+    play(store, week, floods[name]);
+    const { records, gaps } = store.list(queryOf({ lock: "nightly", since: wallTime(1) }));
+    assert.equal(
+      records.map(({ beganAt }) => beganAt),
+      nights,
+    );
+    assert.equal(gaps, []);
+    const flooded = store.list(
+      queryOf({ lock: "order/1", since: wallTime(dayMs + 500), until: wallTime(dayMs + 500) }),
+    );
+    assert.equal(flooded.gaps[0]?.kind, "counted");
+    assert.ok(store.bytes() <= week.bytesMax);
+  };
+  test(`the records of a nightly job survive a week of pairs on ${name}`, () =>
+    withStore(body, { ...limits, bytesMax: week.bytesMax }));
 }
