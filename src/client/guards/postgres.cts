@@ -14,6 +14,7 @@ import {
   type PostgresConnection,
   type PostgresPool,
   type PostgresResult,
+  reachesServer,
   rowOf,
   surviveErrors,
 } from "./postgres-connection.cts";
@@ -149,27 +150,31 @@ async function runTransaction<Result>(
     await allowCommit(connection, id);
   } catch (error) {
     watch.stop();
-    await rollBack(connection);
+    await rollBack(connection, id);
     const isTrapped = error instanceof Error && error.message.includes(noCommit);
     throw isTrapped || (watch.hasEnded() && hasSqlState(error, readOnly)) ? ended(error) : error;
   }
   watch.stop();
   const { command } = await connection.query("COMMIT").catch(async (error: unknown) => {
     // After a timeout, the COMMIT may not have been sent.
-    await rollBack(connection);
+    await rollBack(connection, id);
     throw error;
   });
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
   if (command === "ROLLBACK") throw rolledBack();
   // G7: after a ROLLBACK of another job, COMMIT succeeds too.
   const { status } = await connection.query("SELECT txid_status($1) AS status", [id]).then(rowOf, (cause: unknown) => {
-    throw new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", {
-      cause,
-    });
+    throw unconfirmed(cause);
   });
   if (status === "aborted") throw ended();
-  return result;
+  if (status === "committed" || !reachesServer.has(connection)) return result;
+  // A wrapper may have answered in place of PostgreSQL, as the fallback of a circuit breaker does.
+  await rollBack(connection, id);
+  throw unconfirmed(new Error(`the status of the transaction is ${status}`));
 }
+
+const unconfirmed = (cause: unknown): LockError =>
+  new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", { cause });
 
 /** Checks that the connection is still in the transaction `id`, and closes the cursor of `forbidCommit`. */
 async function allowCommit(connection: PostgresConnection, id: unknown): Promise<void> {

@@ -38,7 +38,12 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       ["G7", lateRollback, 'if (status === "aborted")', "if (false)"],
       ["G7", unconfirmed, '"UNKNOWN_OUTCOME"', '"INVALID"'],
       ["G8", "the connection stays claimed", "inUse.delete(connection);", ""],
-      ["G8", "a commit that was not sent leaves its transaction", "sent.\n    await rollBack(connection);", "sent."],
+      [
+        "G8",
+        "a commit that was not sent leaves its transaction",
+        "sent.\n    await rollBack(connection, id);",
+        "sent.",
+      ],
       [
         "G8",
         settingLasts,

@@ -19,6 +19,7 @@ import { postgresUrl } from "../packages.ts";
 import type { Library } from "./scene.ts";
 import type { Database } from "./suite.ts";
 import { checkNodePostgres } from "./typescript/library.ts";
+import { checkWrappers } from "./typescript/wrappers.ts";
 
 export type Language = "typescript" | "python" | "go" | "java";
 
@@ -94,7 +95,7 @@ export const builds: Readonly<Record<Language, () => Promise<Build | Need>>> = {
         return driverIn(copy);
       },
       example: async (notes) => [process.execPath, join(notes, "note.mjs")],
-      check: checkNodePostgres,
+      check: (report, database) => checkNodePostgres(report, database).then(() => checkWrappers(report, database)),
     };
   },
   python: async () => {

@@ -129,45 +129,6 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
     });
   }
 
-  await report.rule("typescript: a wrapper without end that refuses the rollback loses no later write", async () => {
-    // A circuit breaker, which lets statements pass again after so many refusals.
-    let refusals = 0;
-    const query: PostgresConnection["query"] = (text, values) =>
-      refusals-- > 0 ? Promise.reject(new Error("the breaker is open")) : client.query(text, values);
-    const wrapper = { query };
-    const trip = (count: number) => () => {
-      refusals = count;
-      return Promise.reject(new Error("no room"));
-    };
-    await rejects(fencedPostgresTransaction(wrapper, fence, trip(2)), /no room/);
-    await client.query(insert, ["behind the wrapper"]);
-    equal(await writesOf("behind the wrapper"), 1);
-
-    await rejects(fencedPostgresTransaction(wrapper, fence, trip(Number.POSITIVE_INFINITY)), /no room/);
-    await rejects(wrapper.query(insert, ["refused"]), /breaker/);
-    refusals = 0;
-    const kept = wrapper.query;
-    await Promise.all([kept("BEGIN"), kept(insert, ["refused"])]);
-    await kept("COMMIT");
-    deepEqual([await writesOf("refused"), wrapper.query], [1, query]);
-  });
-
-  await report.rule("typescript: the call ends if a slow wrapper hides that its connection is gone", async () => {
-    const own = new Client(postgresUrl(env));
-    await own.on("error", () => undefined).connect();
-    let statements = 0;
-    const query: PostgresConnection["query"] = async (text, values) => {
-      // This ends a guard that would never give up.
-      if (++statements > 99) return { rows: [], rowCount: 0 };
-      await setTimeout(5);
-      return own.query(text, values).catch(() => Promise.reject(new Error("trouble")));
-    };
-    const change = () => query("SELECT pg_terminate_backend(pg_backend_pid())");
-    await rejects(fencedPostgresTransaction({ query }, fence, change), /trouble/);
-    await own.end();
-    equal(statements > 99, false);
-  });
-
   await report.rule("typescript: a COMMIT that another job has only queued is awaited", async () => {
     await client.query("BEGIN");
     const committed = client.query("COMMIT");
