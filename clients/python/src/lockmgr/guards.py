@@ -153,9 +153,18 @@ def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     try:
         status = _query_between_transactions(connection, "SELECT txid_status(%s::bigint)", transaction_id)
     except connection.Error as error:
-        raise LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data") from error
+        raise _unconfirmed() from error
     if status == "aborted":
         raise LockError("INVALID", _ENDED)
+    if status == "in progress":
+        # A subclass or a proxy has left out the commit.
+        with _closing_on_failure(connection, "roll back"):
+            connection.rollback()
+        raise _unconfirmed()
+
+
+def _unconfirmed() -> LockError:
+    return LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data")
 
 
 def _execute(connection: PostgresConnection, statement: str) -> None:

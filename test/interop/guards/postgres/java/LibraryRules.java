@@ -53,6 +53,13 @@ public final class LibraryRules {
           () -> FENCE.transaction(refusingAutoCommit(db), () -> ""));
       check("has closed that connection", "true", db::isClosed);
     }
+    try (var db = DriverManager.getConnection(System.getenv("JDBC_URL"))) {
+      check(
+          "reports a commit that the connection leaves out",
+          "could not be confirmed",
+          () -> FENCE.transaction(neverCommitting(db), () -> ""));
+      check("has closed the connection with that transaction", "true", db::isClosed);
+    }
     check("rejects an empty resource", "invalid resource", () -> PostgresFence.of("", 1));
     check("rejects an idle limit of 0", "invalid idleMax", () -> FENCE.idleMax(Duration.ZERO));
     check("rejects a long idle limit", "invalid idleMax", () -> FENCE.idleMax(Duration.ofDays(25)));
@@ -71,8 +78,20 @@ public final class LibraryRules {
           }
           return method.invoke(db, args);
         };
+    return connectionOf(refusing);
+  }
+
+  private static Connection neverCommitting(Connection db) {
+    return connectionOf(
+        (proxy, method, args) -> {
+          var turnsOn = method.getName().equals("setAutoCommit") && args[0].equals(true);
+          return turnsOn || method.getName().equals("commit") ? null : method.invoke(db, args);
+        });
+  }
+
+  private static Connection connectionOf(InvocationHandler handler) {
     var loader = LibraryRules.class.getClassLoader();
-    return (Connection) Proxy.newProxyInstance(loader, new Class<?>[] {Connection.class}, refusing);
+    return (Connection) Proxy.newProxyInstance(loader, new Class<?>[] {Connection.class}, handler);
   }
 
   /** The result or the exception of the call must contain the words. */

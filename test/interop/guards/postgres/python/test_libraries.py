@@ -66,6 +66,18 @@ def committed(name: str) -> object:
         return other.execute(query, (name,)).fetchone()
 
 
+def test_a_commit_that_the_connection_leaves_out_is_no_success(name: str) -> None:
+    class NoCommit(psycopg.Connection[Any]):
+        def commit(self) -> None:
+            pass
+
+    with closing(NoCommit.connect()) as db:
+        with pytest.raises(LockError, match="could not be confirmed"), fenced_postgres_transaction(db, name, 1):
+            write(db, name, "lost")
+        assert db.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
+    assert committed(name) is None
+
+
 def test_system_exit_rolls_back_and_rows_may_have_any_form(db: Any, name: str) -> None:
     with pytest.raises(SystemExit), fenced_postgres_transaction(db, name, 2):
         write(db, name, "half")

@@ -166,8 +166,14 @@ public final class PostgresFence {
       throw error;
     }
     try {
-      if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
+      var status = query(connection, "SELECT txid_status(?::bigint)", transactionId);
+      if ("aborted".equals(status)) {
         throw ended(null);
+      }
+      if ("in progress".equals(status)) {
+        var error = unconfirmed(new SQLException("the connection has left out the commit"));
+        discard(connection, error);
+        throw error;
       }
     } catch (SQLException cause) {
       throw unconfirmed(cause);
