@@ -83,7 +83,12 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       "if False:",
     ],
     ["G4", noClaim, "if id(connection) in _in_use:", "if False:"],
-    ["G5", errorCommits, "connection.rollback()", '_execute(connection, "CLOSE ALL"); connection.commit()'],
+    [
+      "G5",
+      errorCommits,
+      "connection.rollback()\n        raise\n",
+      '_execute(connection, "CLOSE ALL"); connection.commit()\n        raise\n',
+    ],
     ["G6", commitAllowed, "_execute(connection, _FORBID_COMMIT)", "pass"],
     ["G7", endUnnoticed, "elif _query(connection, _TRANSACTION_ID) != transaction_id:", "elif False:"],
     ["G7", lateRollback, 'if status == "aborted":', "if False:"],
