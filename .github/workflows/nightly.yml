@@ -12,7 +12,7 @@ jobs:
   run:
     name: .ci/run ${{ matrix.part }}
     runs-on: ubuntu-latest
-    timeout-minutes: 255
+    timeout-minutes: 135
     strategy:
       fail-fast: false
       matrix:

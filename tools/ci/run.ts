@@ -25,8 +25,8 @@ export interface Run {
 
 /** With more parts at a time, short leases expire whenever all of them compute. */
 const usualLanes = { least: 2, most: 4, hasSpareTime };
-/** It only ends commands that hang. On two cores, the files of the nightly tier take about an hour. */
-const commandMsMaxOf = ({ when }: Part): number => (when === "nightly" ? 2 : 1) * 3_600_000;
+/** It only ends commands that hang. */
+const commandMsMax = 3_600_000;
 /** These change what a part tests, or let it rewrite what it expects. */
 const clearedVariables = Object.fromEntries(
   ["PAGES", "RELEASES", "TEST_THREADS", "UPDATE_FORMATS", "UPDATE_GOLDENS", "UPDATE_TRACES"].map((name) => [
@@ -58,7 +58,7 @@ export async function runParts({ root, table, selected, usesPasses, allowed, pas
     for (const plain of part.commands) {
       const command = part.hasLightNodes ? `TEST_THREADS=shared ${plain}` : plain;
       print(`[${part.name}] $ ${command}`);
-      const leftMs = Math.min(commandMsMaxOf(part), startedAt + limitMs - performance.now());
+      const leftMs = Math.min(commandMsMax, startedAt + limitMs - performance.now());
       const options = { cwd: root, env, limitMs: leftMs, printsCounts: part.tests.length > 0 };
       results.push(await runCommand(command, { ...options, print: (line) => print(`[${part.name}] ${line}`) }));
     }
