@@ -18,7 +18,7 @@ import {
   rowOf,
   surviveErrors,
 } from "./postgres-connection.cts";
-import { broken, rollBack } from "./postgres-rollback.cts";
+import { broken, closedByPool, rollBack } from "./postgres-rollback.cts";
 
 /**
  * Creates the table with the highest token of each resource. Run it once. Never delete its rows: without its row, a
@@ -78,6 +78,7 @@ export function fencedPostgresTransaction<Result, Connection extends PooledPostg
 /**
  * Runs `change` in a fenced transaction on one connection, which no other job may use meanwhile. Prefer a pool.
  * If the rollback fails, for example after `query_timeout`, the guard closes the connection with its method `end`.
+ * Without that method, the call lasts until a rollback succeeds, or the driver says that the connection is gone.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. Nothing has been written then.
  * @throws LockError `INVALID` if the connection is already in a transaction, or if `change` has ended the fenced one.
@@ -99,9 +100,12 @@ export async function fencedPostgresTransaction<Result>(
     throw new LockError("INVALID", `the function has no parameter, and queries of a pool have no fence: ${remedy}`);
   }
   const connection = await database.connect();
+  // A wrapper whose `release` has no parameter would put a broken connection back.
+  if (connection.release.length > 0) closedByPool.add(connection);
   try {
     return await useAlone(connection, options, () => lend(connection, change));
   } finally {
+    closedByPool.delete(connection);
     connection.release(broken.has(connection));
   }
 }

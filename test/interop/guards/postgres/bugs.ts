@@ -61,13 +61,13 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       ["G7", "a write after a rollback commits by itself", 'if (status !== "I") return;', "return;"],
     ]),
     ...inFile("src/client/guards/postgres-rollback.cts", [
-      ["G5", errorCommits, '? client.query("ROLLBACK")', '? client.query("CLOSE ALL; COMMIT")'],
+      ["G5", errorCommits, 'client.query("ROLLBACK")', 'client.query("CLOSE ALL; COMMIT")'],
       ["G8", staysOpen, "client.end?.()", "undefined"],
       [
         "G8",
         "the guard closes a connection after every error",
-        '? client.query("ROLLBACK")',
-        '? client.query("ROLLBACK; SELECT 1 / 0")',
+        'client.query("ROLLBACK")',
+        'client.query("ROLLBACK; SELECT 1 / 0")',
       ],
     ]),
   ],

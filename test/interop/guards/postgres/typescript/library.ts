@@ -111,7 +111,7 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
         const isHasty = text.includes("advisory") || (text === "ROLLBACK" && rollbacks < 3);
         const send = () => own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
         // This ends a guard that would never give up.
-        if (rollbacks > 9) throw new Error("too many rollbacks");
+        if (rollbacks > 9) throw new Error("Connection terminated after too many rollbacks");
         if (!isLazy) return pausing(send());
         return setTimeout(10)
           .then(send)

@@ -1,8 +1,13 @@
 // Wrappers of a connection that keep a statement of the guard from PostgreSQL, as a circuit breaker does.
 
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { fencedPostgresTransaction, type PostgresConnection } from "../../../../../src/client/guards/index.cts";
+import {
+  fencedPostgresTransaction,
+  type PooledPostgresConnection,
+  type PostgresConnection,
+  type PostgresPool,
+} from "../../../../../src/client/guards/index.cts";
 import type { Report } from "../../../../support/report.ts";
 import { load, postgresUrl } from "../../packages.ts";
 import type { Database } from "../suite.ts";
@@ -12,58 +17,97 @@ type Query = PostgresConnection["query"];
 interface Scene {
   /** Goes past the wrapper. */
   readonly direct: Query;
+  readonly end: () => Promise<void>;
   readonly wrapper: { query: Query; end?: () => unknown };
   /** How many of the next statements the wrapper refuses, from when on, and how. */
   readonly breaker: { refusals: number; opensAt?: RegExp | undefined; refuse: Query };
   readonly write: (query: Query) => Promise<unknown>;
   readonly writes: () => Promise<number | null>;
-  readonly guard: (change: () => Promise<unknown>) => Promise<unknown>;
+  readonly guard: (change: () => Promise<unknown>, pool?: PostgresPool) => Promise<unknown>;
   /** Runs a guard whose block opens the breaker, and fails. */
-  readonly trip: (refusals?: number) => Promise<void>;
+  readonly trip: (refusals?: number, pool?: PostgresPool) => Promise<void>;
 }
 
-const forEver = Number.POSITIVE_INFINITY;
+/** With their real pauses, so many attempts would take 20 minutes. */
+const many = 100;
+
+const noRoom = () => Promise.reject(new Error("no room"));
+const noRows = async () => ({ rows: [], rowCount: 0 });
+
+const poolOf = (connection: PooledPostgresConnection): PostgresPool => ({
+  totalCount: 1,
+  connect: async () => connection,
+});
+
+/** PostgreSQL acknowledges a write in a transaction that is left open too, but nobody else sees it. */
+async function keepsLaterWrite({ write, writes, direct }: Scene): Promise<void> {
+  await write(direct);
+  equal(await writes(), 1);
+}
 
 const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
-  "that refuses the rollback for a while is left without a transaction": async ({ trip, write, writes, direct }) => {
-    await trip(19);
-    await write(direct);
-    equal(await writes(), 1);
+  "that refuses the rollback for long loses no later write": async (scene) => {
+    Object.freeze(scene.wrapper);
+    await scene.trip();
+    await keepsLaterWrite(scene);
   },
-  "that keeps refusing the rollback loses no later write": async ({ trip, write, writes, wrapper, breaker }) => {
-    const { query } = wrapper;
-    await trip();
-    await rejects(write(wrapper.query), /breaker/);
-    breaker.refusals = 0;
-    const kept = wrapper.query;
-    await Promise.all([kept("BEGIN"), write(kept)]);
-    await kept("COMMIT");
-    deepEqual([await writes(), wrapper.query], [1, query]);
+  "that fails right after BEGIN loses no later write": async (scene) => {
+    scene.breaker.opensAt = /lockmgr.claimed/;
+    await rejects(scene.guard(setImmediate), /breaker/);
+    await keepsLaterWrite(scene);
   },
-  "keeps a later transaction of the program": async ({ trip, write, writes, wrapper, breaker, direct }) => {
-    await trip();
-    breaker.refusals = 0;
-    await direct("ROLLBACK; BEGIN");
-    await write(direct);
-    await write(wrapper.query);
+  "that answers the rollback itself loses no later write": async (scene) => {
+    scene.breaker.refuse = noRows;
+    for (const refusals of [1, many]) await scene.trip(refusals);
+    await keepsLaterWrite(scene);
+  },
+  "that fails right after BEGIN, and answers the rollback itself, loses no later write": async (scene) => {
+    let rollbacks = 0;
+    scene.wrapper.query = (text, values) =>
+      (text.includes("claimed") ? noRoom : text === "ROLLBACK" && ++rollbacks === 1 ? noRows : scene.direct)(
+        text,
+        values,
+      );
+    await rejects(scene.guard(setImmediate), /no room/);
+    await keepsLaterWrite(scene);
+  },
+  "that leaves out `command` keeps a transaction that follows the rollback": async (scene) => {
+    const { guard, wrapper, direct, write, writes } = scene;
+    let other: Promise<unknown> | undefined;
+    wrapper.query = async (text, values) => {
+      const { rows, rowCount } = await direct(text, values);
+      if (text === "ROLLBACK") other ??= Promise.all([direct("BEGIN"), write(direct)]);
+      return { rows, rowCount };
+    };
+    await rejects(guard(noRoom), /no room/);
+    await other;
     await direct("COMMIT");
-    equal(await writes(), 2);
-  },
-  "that fails right after BEGIN takes no write until a rollback": async (scene) => {
-    const { guard, write, writes, wrapper, breaker, direct } = scene;
-    breaker.opensAt = /lockmgr.claimed/;
-    await rejects(guard(setImmediate), /breaker/);
-    breaker.refusals = 0;
-    await rejects(write(wrapper.query), { code: "INVALID" });
-    await direct("ROLLBACK");
-    await write(wrapper.query);
     equal(await writes(), 1);
   },
-  "whose end is slow loses no later write": async ({ trip, write, writes, wrapper }) => {
-    wrapper.end = () => new Promise(() => undefined);
-    await trip(1);
-    await write(wrapper.query);
-    equal(await writes(), 1);
+  "whose end is slow loses no later write": async (scene) => {
+    scene.wrapper.end = () => new Promise(() => undefined);
+    await scene.trip();
+    await keepsLaterWrite(scene);
+  },
+  "whose end fails loses no later write": async (scene) => {
+    scene.wrapper.end = noRoom;
+    await scene.trip();
+    await keepsLaterWrite(scene);
+  },
+  "whose end works lets the call end while it still refuses": async ({ trip, wrapper, breaker, direct, end }) => {
+    wrapper.end = end;
+    await trip();
+    ok(breaker.refusals > 0);
+    await rejects(direct("SELECT"), /not queryable/);
+  },
+  "from a pool is destroyed without a further attempt": async ({ trip, wrapper, breaker }) => {
+    const releases: unknown[] = [];
+    await trip(many, poolOf({ ...wrapper, release: (destroy) => releases.push(destroy) }));
+    deepEqual([breaker.refusals, releases], [many - 1, [true]]);
+  },
+  "from a pool that cannot destroy it loses no later write": async (scene) => {
+    await scene.trip(many, poolOf({ ...scene.wrapper, release: () => undefined }));
+    await keepsLaterWrite(scene);
   },
   "whose connection is gone is not ended, so that it can connect again": async ({ guard, wrapper, direct }) => {
     let ends = 0;
@@ -71,20 +115,9 @@ const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await rejects(guard(() => direct("SELECT pg_terminate_backend(pg_backend_pid())")));
     equal(ends, 0);
   },
-  "that is slow, and hides that its connection is gone, lets the call end": async ({ guard, wrapper, direct }) => {
-    let rollbacks = 0;
-    wrapper.query = async (text, values) => {
-      // This ends a guard that would never give up.
-      if (text === "ROLLBACK" && ++rollbacks > 99) return { rows: [], rowCount: 0 };
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
-      return direct(text, values).catch(() => Promise.reject(new Error("trouble")));
-    };
-    await rejects(guard(() => direct("SELECT pg_terminate_backend(pg_backend_pid())")));
-    equal(rollbacks, 20);
-  },
   "that answers the commit itself gets no success": async ({ guard, write, writes, direct, breaker }) => {
     breaker.opensAt = /^COMMIT/;
-    breaker.refuse = async () => ({ rows: [], rowCount: 0 });
+    breaker.refuse = noRows;
     await rejects(
       guard(() => write(direct)),
       { code: "UNKNOWN_OUTCOME" },
@@ -101,23 +134,28 @@ export async function checkWrappers(report: Report, { env, observer }: Database)
       const direct: Query = (text, values) => client.query(text, values);
       const breaker: Scene["breaker"] = { refusals: 0, refuse: () => Promise.reject(new Error("the breaker is open")) };
       const query: Query = (text, values) => {
-        if (breaker.opensAt?.test(text)) [breaker.refusals, breaker.opensAt] = [forEver, undefined];
+        if (breaker.opensAt?.test(text)) [breaker.refusals, breaker.opensAt] = [many, undefined];
         return (breaker.refusals-- > 0 ? breaker.refuse : direct)(text, values);
       };
-      const wrapper = { query };
-      const guard: Scene["guard"] = (change) =>
-        withoutPauses(() => fencedPostgresTransaction(wrapper, { resource: name, token: 1 }, change));
-      const trip: Scene["trip"] = (refusals = forEver) =>
+      const [wrapper, fence] = [{ query }, { resource: name, token: 1 }];
+      const guard: Scene["guard"] = (change, pool) =>
+        withoutPauses(() =>
+          pool
+            ? fencedPostgresTransaction(pool, fence, (_) => change())
+            : fencedPostgresTransaction(wrapper, fence, change),
+        );
+      const trip: Scene["trip"] = (refusals = many, pool) =>
         rejects(
           guard(async () => {
             breaker.refusals = refusals;
             throw new Error("no room");
-          }),
+          }, pool),
           /no room/,
         );
       const write: Scene["write"] = (send) => send("INSERT INTO writes (scene) VALUES ($1)", [name]);
       const writes = async () => (await observer.query("SELECT FROM writes WHERE scene = $1", [name])).rowCount;
-      await play({ direct, wrapper, breaker, write, writes, guard, trip }).finally(() => client.end());
+      const end = () => client.end();
+      await play({ direct, end, wrapper, breaker, write, writes, guard, trip }).finally(end);
     });
   }
 }
