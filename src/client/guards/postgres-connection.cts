@@ -54,7 +54,7 @@ export const hasSqlState = (error: unknown, state: string): boolean =>
 /** The SQLSTATE of every statement in a transaction in which one has failed. */
 export const inFailedTransaction = "25P02";
 
-/** The connections that have answered the check of `checkIdle`, which a test double does not. */
+/** The connections that have answered a check as only PostgreSQL does, and no test double. */
 export const reachesServer: WeakSet<PostgresConnection> = new WeakSet();
 
 /** Sends BEGIN. Returns false if another job has begun the transaction since the check. */
@@ -103,20 +103,22 @@ const isFirstMessage = "statement_timestamp() = transaction_timestamp()";
 const spareIds: string[] = [];
 
 /**
- * G3: marks a transaction that is already open, in one step with BEGIN. That is one message in the simple protocol.
+ * G3: marks whether a transaction is already open, in one step with BEGIN. That is one message in the simple protocol.
  * The extended protocol rejects such a text, so there both statements enter the queue of the driver together.
  */
 async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Promise<boolean> {
   const [id, marks] = [spareIds.pop() ?? crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
-  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, '${id}'), true)`;
-  const texts = isSimple ? [`BEGIN; ${mark} WHERE NOT ${isFirstMessage}`] : [mark, "BEGIN"];
+  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, ${isFirstMessage}, '${id}'), true)`;
+  const texts = isSimple ? [`BEGIN; ${mark}`] : [mark, "BEGIN"];
   const answered: string[] = [];
   await Promise.allSettled(texts.map(async (text) => client.query(text).then(() => answered.push(text))));
   // A wrapper may fail at two results or at two calls. A second BEGIN changes nothing.
   if (answered.length < texts.length) await client.query("BEGIN");
   // A mark that was sent behind BEGIN says nothing.
   if (answered[0] === "BEGIN") return true;
-  const { late } = rowOf(await client.query(`SELECT strpos(${marks}, '${id}') > 0 AS late`));
+  // If a wrapper repeats the message that has begun the transaction, both marks are there.
+  const isLate = `strpos(${marks}, 'f${id}') > 0 AND strpos(${marks}, 't${id}') = 0`;
+  const { late } = rowOf(await client.query(`SELECT ${isLate} AS late`));
   spareIds.push(id);
   return late !== true;
 }

@@ -8,6 +8,7 @@ import {
   reachesServer,
   rowOf,
 } from "./postgres-connection.cts";
+import { saysGone } from "./postgres-gone.cts";
 
 /** The connections whose ROLLBACK has failed. */
 export const broken: WeakSet<PostgresConnection> = new WeakSet();
@@ -28,6 +29,8 @@ export async function rollBack(client: NodePostgresClient, id?: unknown): Promis
       process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
         code: "LOCKMGR_ROLLBACK",
       });
+    // A circuit breaker may give the error of another connection as the cause. `end` settles that doubt.
+    const isGone = (error: unknown): boolean => saysGone(error, client.end === undefined ? 4 : 0);
     // `end` of a wrapper may also stop its reconnects.
     if (isGone(failure) && client.connection?.prependListener === undefined) return warn("the connection is gone");
     const closed = close(client, warn);
@@ -35,6 +38,8 @@ export async function rollBack(client: NodePostgresClient, id?: unknown): Promis
     if (isGone(failure) || closedByPool.has(client) || !reachesServer.has(client)) return;
     for (let pauseMs = 250; ; pauseMs += 250) {
       if (await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, pauseMs, false))])) return;
+      // A ROLLBACK that has timed out may have arrived, and another transaction may have followed.
+      if (id !== undefined && (await isOver(client, id).catch(() => false))) return;
       if (await sendRollback(client, id).then(() => true, isGone)) return;
     }
   }
@@ -44,13 +49,15 @@ export async function rollBack(client: NodePostgresClient, id?: unknown): Promis
 async function sendRollback(client: PostgresConnection, id: unknown): Promise<void> {
   const result = await client.query("ROLLBACK");
   if (result?.command === "ROLLBACK" || !reachesServer.has(client)) return;
-  // With the id, a transaction that another job has begun since does not count.
+  if (!(await isOver(client, id))) throw new Error("it has not reached PostgreSQL");
+}
+
+/** With the id, a transaction that another job has begun since does not count. */
+async function isOver(client: PostgresConnection, id: unknown): Promise<boolean> {
   const { over } = rowOf(
     await client.query("SELECT coalesce(txid_current_if_assigned()::text <> $1, true) AS over", [id ?? ""]),
   );
-  if (over !== true || (id === undefined && (await checkIdle(client)) === null)) {
-    throw new Error("it has not reached PostgreSQL");
-  }
+  return over === true && (id !== undefined || (await checkIdle(client)) !== null);
 }
 
 /** Resolves once `end` has closed the connection, and otherwise never. */
@@ -63,18 +70,3 @@ function close(client: NodePostgresClient, warn: (outcome: string) => void): Pro
     warn("the guard closes the connection");
   });
 }
-
-/** Most of these errors have no code. */
-const gone = [
-  /is not queryable|Connection terminated/, // node-postgres
-  /CONNECTION_(CLOSED|ENDED|DESTROYED)/, // Postgres.js
-  /Query runner already released/, // TypeORM
-  /released or lost connection|on a disconnected client/, // pg-promise
-  /Backend has been terminated|Client is destroyed/, // Slonik
-  /PGlite is clos/,
-];
-
-/** A wrapper may quote the error of its driver, or give it as a cause. */
-const isGone = (failure: unknown, depth = 0): boolean =>
-  gone.some((text) => text.test(String((failure as Error | null)?.message))) ||
-  (depth < 4 && isGone((failure as Error | null)?.cause, depth + 1));

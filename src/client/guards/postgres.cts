@@ -40,9 +40,12 @@ const noCommit = "lockmgr: only the guard may commit a fenced transaction";
 /** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name. */
 const forbidCommit = `DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('${noCommit}')`;
 
-/** G4: two wrappers of one connection can both send BEGIN. The transaction belongs to the first that gets here. */
-const claim = `SELECT txid_current()::text AS id, current_setting('lockmgr.claimed', true) = 'on' AS taken,
-  set_config('lockmgr.claimed', 'on', true)`;
+/**
+ * G4: two wrappers of one connection can both send BEGIN. The transaction belongs to the first that gets here, also if
+ * its wrapper repeats the statement.
+ */
+const claim = `SELECT txid_current()::text AS id,
+  set_config('lockmgr.claimed', coalesce(nullif(current_setting('lockmgr.claimed', true), ''), $1), true) <> $1 AS taken`;
 
 const inspect = `SELECT txid_current()::text AS id,
   EXISTS (SELECT FROM pg_cursors WHERE name = 'lockmgr_guard') AS declared`;
@@ -138,7 +141,9 @@ async function runTransaction<Result>(
 ): Promise<Result> {
   const { id, taken } = await begin()
     .catch((error: unknown) => (hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error)))
-    .then(async (isOwn) => (isOwn ? rowOf(await connection.query(claim)) : { id: null, taken: true }))
+    .then(async (isOwn) =>
+      isOwn ? rowOf(await connection.query(claim, [crypto.randomUUID()])) : { id: null, taken: true },
+    )
     .catch(async (error: unknown) => {
       await rollBack(connection);
       throw error;
@@ -159,26 +164,32 @@ async function runTransaction<Result>(
     throw isTrapped || (watch.hasEnded() && hasSqlState(error, readOnly)) ? ended(error) : error;
   }
   watch.stop();
-  const { command } = await connection.query("COMMIT").catch(async (error: unknown) => {
+  await commit(connection, id);
+  return result;
+}
+
+async function commit(connection: PostgresConnection, id: unknown): Promise<void> {
+  const answer = await connection.query("COMMIT").catch(async (error: unknown) => {
     // After a timeout, the COMMIT may not have been sent.
     await rollBack(connection, id);
     throw error;
   });
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
-  if (command === "ROLLBACK") throw rolledBack();
+  if (answer?.command === "ROLLBACK") throw rolledBack();
+  const unconfirmed = async (cause: unknown): Promise<never> => {
+    // A wrapper may have answered in place of PostgreSQL, as the fallback of a circuit breaker does.
+    if (answer?.command !== "COMMIT" && reachesServer.has(connection)) await rollBack(connection, id);
+    throw new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", {
+      cause,
+    });
+  };
   // G7: after a ROLLBACK of another job, COMMIT succeeds too.
-  const { status } = await connection.query("SELECT txid_status($1) AS status", [id]).then(rowOf, (cause: unknown) => {
-    throw unconfirmed(cause);
-  });
+  const { status } = await connection.query("SELECT txid_status($1) AS status", [id]).then(rowOf).catch(unconfirmed);
   if (status === "aborted") throw ended();
-  if (status === "committed" || !reachesServer.has(connection)) return result;
-  // A wrapper may have answered in place of PostgreSQL, as the fallback of a circuit breaker does.
-  await rollBack(connection, id);
-  throw unconfirmed(new Error(`the status of the transaction is ${status}`));
+  if (status !== "committed" && reachesServer.has(connection)) {
+    await unconfirmed(new Error(`the status of the transaction is ${status}`));
+  }
 }
-
-const unconfirmed = (cause: unknown): LockError =>
-  new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", { cause });
 
 /** Checks that the connection is still in the transaction `id`, and closes the cursor of `forbidCommit`. */
 async function allowCommit(connection: PostgresConnection, id: unknown): Promise<void> {
@@ -229,7 +240,10 @@ export async function raisePostgresFence(
     throw staleToken({ resource, token }, rowOf(latest).token as string | undefined);
   }
   // Without an explicit transaction, the INSERT was its own transaction, and there is no transaction id now.
-  const { inside } = rowOf(await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside"));
+  const { inside, reached } = rowOf(
+    await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside, true AS reached"),
+  );
+  if (reached === true) reachesServer.add(connection);
   if (inside !== true) throw new LockError("INVALID", "raisePostgresFence must run inside a transaction: BEGIN first");
 }
 

@@ -44,12 +44,7 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
         "sent.\n    await rollBack(connection, id);",
         "sent.",
       ],
-      [
-        "G8",
-        settingLasts,
-        "'lockmgr.claimed', 'on', true)",
-        "'lockmgr.claimed', 'on', true), set_config('work_mem', '1MB', false)",
-      ],
+      ["G8", settingLasts, "AS taken`", "AS taken, set_config('work_mem', '1MB', false)`"],
       ["G9", idleLasts, "$1, true)", "$1, false)"],
       ["G9", "a closed connection ends the process", "= surviveErrors(connection);", "= () => undefined;"],
       ["G9", "the limit in the caller's transaction ends the process", "    surviveErrors(connection);", ""],

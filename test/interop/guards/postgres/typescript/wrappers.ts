@@ -84,6 +84,34 @@ const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await direct("COMMIT");
     equal(await writes(), 1);
   },
+  "whose rollback fails but arrives keeps the transaction that follows": async (scene) => {
+    const { guard, wrapper, direct, write, writes } = scene;
+    let rollbacks = 0;
+    wrapper.query = async (text, values) => {
+      const result = await direct(text, values);
+      if (text !== "ROLLBACK" || ++rollbacks > 1) return result;
+      await Promise.all([direct("BEGIN"), write(direct)]);
+      throw new Error("too slow");
+    };
+    await rejects(guard(noRoom), /no room/);
+    await direct("COMMIT");
+    equal(await writes(), 1);
+  },
+  "that repeats the statements which begin the transaction commits": async (scene) => {
+    const { guard, wrapper, direct, write, writes } = scene;
+    wrapper.query = async (text, values) => {
+      if (/BEGIN|claimed/.test(text)) await direct(text, values);
+      return direct(text, values);
+    };
+    await guard(() => write(direct));
+    equal(await writes(), 1);
+  },
+  "that names another connection's error as the cause is ended": async ({ trip, wrapper, breaker, direct, end }) => {
+    breaker.refuse = () => Promise.reject(new Error("open", { cause: new Error("Connection terminated") }));
+    wrapper.end = end;
+    await trip();
+    await rejects(direct("SELECT"), /not queryable/);
+  },
   "whose end is slow loses no later write": async (scene) => {
     scene.wrapper.end = () => new Promise(() => undefined);
     await scene.trip();
@@ -115,6 +143,15 @@ const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await rejects(guard(() => direct("SELECT pg_terminate_backend(pg_backend_pid())")));
     equal(ends, 0);
   },
+  "that repeats the error which has ended the session lets the call end": async ({ guard, breaker, direct }) => {
+    const change = () =>
+      direct("SELECT pg_terminate_backend(pg_backend_pid())").catch((error: unknown) => {
+        [breaker.refusals, breaker.refuse] = [many, () => Promise.reject(error)];
+        throw error;
+      });
+    await rejects(guard(change), { code: "57P01" });
+    equal(breaker.refusals, many - 1);
+  },
   "that answers the commit itself gets no success": async ({ guard, write, writes, direct, breaker }) => {
     breaker.opensAt = /^COMMIT/;
     breaker.refuse = noRows;
@@ -123,6 +160,20 @@ const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
       { code: "UNKNOWN_OUTCOME" },
     );
     equal(await writes(), 0);
+  },
+  "that answers the probe and the commit with no result gets no success, and loses no later write": async (scene) => {
+    const { guard, wrapper, direct, write } = scene;
+    wrapper.query = (text, values) =>
+      /AS open/.test(text)
+        ? noRows()
+        : /^COMMIT|txid_status/.test(text)
+          ? Promise.resolve(null as never)
+          : direct(text, values);
+    await rejects(
+      guard(() => write(direct)),
+      { code: "UNKNOWN_OUTCOME" },
+    );
+    await keepsLaterWrite(scene);
   },
 };
 
