@@ -57,16 +57,22 @@ export const inFailedTransaction = "25P02";
 /** The connections that have answered a check as only PostgreSQL does, and no test double. */
 export const reachesServer: WeakSet<PostgresConnection> = new WeakSet();
 
-/** Sends BEGIN. Returns false if another job has begun the transaction since the check. */
-export type Begin = () => Promise<boolean>;
+/** In a wrapper, `connection` can be something else. */
+export const isNodePostgres = (client: NodePostgresClient): boolean => client.connection?.prependListener !== undefined;
+
+/**
+ * Sends BEGIN. Returns false if another job has begun the transaction since the check. No other running guard may have
+ * the same `name`.
+ */
+export type Begin = (name: string) => Promise<boolean>;
 
 /**
  * Returns how to begin a transaction, or null if one is open. Sends at least one statement, so that a BEGIN which
  * another job has only queued counts too.
  */
 export async function checkIdle(client: NodePostgresClient): Promise<Begin | null> {
-  // In a wrapper, `connection` can be something else, and then reports no status.
-  if (client.connection?.prependListener !== undefined) {
+  // Another emitter in `connection` reports no status.
+  if (isNodePostgres(client)) {
     // Unlike a query, an empty statement lets the other job still choose its isolation level.
     const status = (await statusesUntil(client, "")).at(-1);
     if (status !== undefined) reachesServer.add(client);
@@ -80,11 +86,19 @@ export async function checkIdle(client: NodePostgresClient): Promise<Begin | nul
       await client.query(`SELECT current_setting('lockmgr.probe', true) = 'on' AS open, ${isFirstMessage} AS simple`),
     );
     if (simple !== undefined) reachesServer.add(client);
-    return open === true ? null : () => beginInWrapper(client, simple === true);
+    return open === true ? null : (name) => beginInWrapper(client, simple === true, name);
   } catch (error) {
     if (hasSqlState(error, inFailedTransaction)) return null;
     throw error;
   }
+}
+
+/** Whether the connection has left the transaction `id`, or without an id, is in none. */
+export async function isOver(client: PostgresConnection, id: unknown): Promise<boolean> {
+  const { over } = rowOf(
+    await client.query("SELECT coalesce(txid_current_if_assigned()::text <> $1, true) AS over", [id ?? ""]),
+  );
+  return over === true && (id !== undefined || (await checkIdle(client)) !== null);
 }
 
 /** The status of the transaction after each statement that is queued, and after this one. */
@@ -99,16 +113,13 @@ async function statusesUntil(client: NodePostgresClient, text: string): Promise<
 /** Whether this message has begun the transaction. In the extended protocol, a statement has several messages. */
 const isFirstMessage = "statement_timestamp() = transaction_timestamp()";
 
-/** Guards that begin at the same time need different marks. They are reused, because a driver may cache each text. */
-const spareIds: string[] = [];
-
 /**
  * G3: marks whether a transaction is already open, in one step with BEGIN. That is one message in the simple protocol.
  * The extended protocol rejects such a text, so there both statements enter the queue of the driver together.
  */
-async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Promise<boolean> {
-  const [id, marks] = [spareIds.pop() ?? crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
-  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, ${isFirstMessage}, '${id}'), true)`;
+async function beginInWrapper(client: PostgresConnection, isSimple: boolean, name: string): Promise<boolean> {
+  const marks = "current_setting('lockmgr.late', true)";
+  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, ${isFirstMessage}, '${name}'), true)`;
   const texts = isSimple ? [`BEGIN; ${mark}`] : [mark, "BEGIN"];
   const answered: string[] = [];
   await Promise.allSettled(texts.map(async (text) => client.query(text).then(() => answered.push(text))));
@@ -117,9 +128,8 @@ async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Pr
   // A mark that was sent behind BEGIN says nothing.
   if (answered[0] === "BEGIN") return true;
   // If a wrapper repeats the message that has begun the transaction, both marks are there.
-  const isLate = `strpos(${marks}, 'f${id}') > 0 AND strpos(${marks}, 't${id}') = 0`;
+  const isLate = `strpos(${marks}, 'f${name}') > 0 AND strpos(${marks}, 't${name}') = 0`;
   const { late } = rowOf(await client.query(`SELECT ${isLate} AS late`));
-  spareIds.push(id);
   return late !== true;
 }
 

@@ -2,11 +2,11 @@
 // where PostgreSQL would acknowledge later writes and never commit them. So the call lasts until one of both is certain.
 
 import {
-  checkIdle,
+  isNodePostgres,
+  isOver,
   type NodePostgresClient,
   type PostgresConnection,
   reachesServer,
-  rowOf,
 } from "./postgres-connection.cts";
 import { saysGone } from "./postgres-gone.cts";
 
@@ -32,7 +32,7 @@ export async function rollBack(client: NodePostgresClient, id?: unknown): Promis
     // A circuit breaker may give the error of another connection as the cause. `end` settles that doubt.
     const isGone = (error: unknown): boolean => saysGone(error, client.end === undefined ? 4 : 0);
     // `end` of a wrapper may also stop its reconnects.
-    if (isGone(failure) && client.connection?.prependListener === undefined) return warn("the connection is gone");
+    if (isGone(failure) && !isNodePostgres(client)) return warn("the connection is gone");
     const closed = close(client, warn);
     // Up to version 8.9, `end` of node-postgres never settles on a connection that has ended.
     if (isGone(failure) || closedByPool.has(client) || !reachesServer.has(client)) return;
@@ -50,14 +50,6 @@ async function sendRollback(client: PostgresConnection, id: unknown): Promise<vo
   const result = await client.query("ROLLBACK");
   if (result?.command === "ROLLBACK" || !reachesServer.has(client)) return;
   if (!(await isOver(client, id))) throw new Error("it has not reached PostgreSQL");
-}
-
-/** With the id, a transaction that another job has begun since does not count. */
-async function isOver(client: PostgresConnection, id: unknown): Promise<boolean> {
-  const { over } = rowOf(
-    await client.query("SELECT coalesce(txid_current_if_assigned()::text <> $1, true) AS over", [id ?? ""]),
-  );
-  return over === true && (id !== undefined || (await checkIdle(client)) !== null);
 }
 
 /** Resolves once `end` has closed the connection, and otherwise never. */

@@ -9,6 +9,8 @@ import {
   forbidWritesAfterEnd,
   hasSqlState,
   inFailedTransaction,
+  isNodePostgres,
+  isOver,
   lend,
   type PooledPostgresConnection,
   type PostgresConnection,
@@ -55,6 +57,9 @@ const readOnly = "25006";
 
 /** The connections that a guard is using. */
 const inUse = new WeakSet<PostgresConnection>();
+
+/** Each running guard marks its transaction with a name. They are reused, because a driver may cache each text. */
+const spareNames: string[] = [];
 
 /**
  * Takes a connection from the pool, and runs `change` with it in a new transaction, which only commits if no greater
@@ -121,34 +126,46 @@ async function useAlone<Result>(
   if (inUse.has(connection)) throw alreadyOpen();
   inUse.add(connection);
   const stopListening = surviveErrors(connection);
+  const name = spareNames.pop() ?? crypto.randomUUID();
   try {
     const begin = await checkIdle(connection);
     if (begin === null) throw alreadyOpen();
-    const result = await runTransaction(connection, begin, options, change);
+    const { id, taken } = await beginAndClaim(connection, begin, name).catch(async (error: unknown) => {
+      await rollBack(connection);
+      throw error;
+    });
+    if (taken === true) throw alreadyOpen();
+    const result = await runTransaction(connection, id, options, change);
     // G9: after a failure the listener stays, because a broken connection emits again when its socket closes.
     stopListening();
     return result;
   } finally {
     inUse.delete(connection);
+    spareNames.push(name);
   }
+}
+
+async function beginAndClaim(
+  connection: PostgresConnection,
+  begin: Begin,
+  name: string,
+): Promise<{ readonly id?: unknown; readonly taken?: unknown }> {
+  const isOwn = await begin(name).catch((error: unknown) =>
+    hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error),
+  );
+  if (!isOwn) return { taken: true };
+  const { id, taken } = rowOf(await connection.query(claim, [name]));
+  if (taken === true || isNodePostgres(connection) || !reachesServer.has(connection)) return { id, taken };
+  // If BEGIN has met a transaction that has ended since, its mark is gone, and the claim ran outside any transaction.
+  return { id, taken: await isOver(connection, id) };
 }
 
 async function runTransaction<Result>(
   connection: PostgresConnection,
-  begin: Begin,
+  id: unknown,
   options: FencedTransactionOptions,
   change: () => Promise<Result>,
 ): Promise<Result> {
-  const { id, taken } = await begin()
-    .catch((error: unknown) => (hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error)))
-    .then(async (isOwn) =>
-      isOwn ? rowOf(await connection.query(claim, [crypto.randomUUID()])) : { id: null, taken: true },
-    )
-    .catch(async (error: unknown) => {
-      await rollBack(connection);
-      throw error;
-    });
-  if (taken === true) throw alreadyOpen();
   const watch = forbidWritesAfterEnd(connection);
   let result: Result;
   try {

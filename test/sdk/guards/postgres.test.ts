@@ -106,7 +106,7 @@ test("a second guard on the same connection is refused before it sends a stateme
   const first = fencedPostgresTransaction(shared, fence, async () => undefined);
   const error = await rejection(fencedPostgresTransaction(shared, fence, async () => undefined));
   await first;
-  assert.equal([error.code, shared.statements.length], ["INVALID", alone.statements.length]);
+  assert.equal([error.code, shared.statements], ["INVALID", alone.statements]);
 });
 
 test("with a connection, the change gets no argument that could replace a default", async () => {

@@ -108,7 +108,7 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
           if (expected === 0) await own.end();
           else await client.query("SELECT pg_advisory_unlock(8)");
         }
-        const isHasty = /advisory|AS over/.test(text) || (text === "ROLLBACK" && rollbacks < 3);
+        const isHasty = text.includes("advisory") || (rollbacks > 0 && rollbacks < 3);
         const send = () => own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
         // This ends a guard that would never give up.
         if (rollbacks > 9) throw new Error("Connection terminated after too many rollbacks");

@@ -106,6 +106,42 @@ const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await guard(() => write(direct));
     equal(await writes(), 1);
   },
+  "whose BEGIN has met a transaction that then ends rolls nothing back": async ({ guard, wrapper, direct }) => {
+    const sent: string[] = [];
+    wrapper.query = async (text, values) => {
+      sent.push(text);
+      if (text.startsWith("BEGIN")) await direct("BEGIN");
+      if (text.endsWith("AS late")) await direct("COMMIT");
+      return direct(text, values);
+    };
+    await rejects(guard(noRoom), /already in a transaction/);
+    ok(!sent.includes("ROLLBACK"));
+  },
+  "whose BEGIN meets the transaction of a running guard leaves it alone": async (scene) => {
+    const { guard, direct, write, writes } = scene;
+    let first: Promise<unknown> | undefined;
+    // The second guard has passed its check when the first begins, and goes on while a statement of the first has failed.
+    const query: Query = async (text, values) => {
+      const result = await direct(text, values);
+      if (text.includes("AS open")) {
+        await new Promise<void>((entered) => {
+          first ??= guard(async () => {
+            await write(direct);
+            entered();
+            await second;
+            await direct("ROLLBACK TO early").catch(() => undefined);
+          });
+        });
+      }
+      if (text.endsWith("AS late")) await direct("SAVEPOINT early; SELECT 1 / 0").catch(() => undefined);
+      return result;
+    };
+    const second = rejects(fencedPostgresTransaction({ query }, { resource: "second", token: 1 }, noRoom), {
+      code: "INVALID",
+    });
+    await second.finally(() => first);
+    equal(await writes(), 1);
+  },
   "that names another connection's error as the cause is ended": async ({ trip, wrapper, breaker, direct, end }) => {
     breaker.refuse = () => Promise.reject(new Error("open", { cause: new Error("Connection terminated") }));
     wrapper.end = end;
