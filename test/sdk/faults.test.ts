@@ -60,11 +60,12 @@ test("the program gets a warning about an exception in the worker thread", () =>
       const { default: threads } = await import("node:worker_threads");
       threads.Worker = class extends threads.Worker {
         constructor(source, options) {
-          super('setTimeout(() => { throw new Error("stray"); });' + source, options);
+          super('setInterval(() => { if (process.env.STRAY) throw new Error("stray"); }, 10);' + source, options);
         }
       };
       (await import("node:module")).syncBuiltinESMExports();
-      await connect(${JSON.stringify(node.endpoint)}, { ttlMs: 600_000, logger: { warn: print } });`;
+      await connect(${JSON.stringify(node.endpoint)}, { ttlMs: 600_000, logger: { warn: print } });
+      process.env.STRAY = "now";`;
     const keepAlive = "await new Promise(() => setInterval(() => undefined, 60_000));";
     return withProgram({ endpoints: node.endpoint, options: {}, body: body + keepAlive }, async ({ next }) =>
       assert.match(await next(), "the worker thread of the client continues after an unexpected error: Error: stray"),
