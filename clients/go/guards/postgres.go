@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,7 +54,7 @@ type Fence struct {
 //
 // It rolls back if change fails or panics. It returns [lockmgr.ErrInvalid] if change commits or rolls back. Rows that
 // change leaves open are closed. If the connection breaks or ctx ends during the commit, only the database knows
-// whether the change was made.
+// whether the change was made. That is also so after [lockmgr.ErrUnknownOutcome].
 func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, change func(*sql.Tx) error) error {
 	// G3, G4: the connection belongs to t alone, and the driver begins on none that is in a transaction.
 	t, err := begin(ctx, db)
@@ -98,13 +99,42 @@ func run(ctx context.Context, t *transaction, fence Fence, change func(*sql.Tx) 
 	var failure interface{ SQLState() string }
 	switch err := allowCommit(ctx, rest, id); {
 	case err == nil:
-		return t.commit()
+		return commitAndConfirm(ctx, t, id)
 	case errors.As(err, &failure) && failure.SQLState() == inFailedTransaction:
 		// This rolls back. Programs compare the result with the error that their driver has for that.
 		return cmp.Or(t.commit(), err)
 	default:
 		return err
 	}
+}
+
+// commitAndConfirm asks PostgreSQL, because a wrapper of the driver may leave out the commit (G7).
+func commitAndConfirm(ctx context.Context, t *transaction, id string) error {
+	number, err := strconv.ParseUint(id, 10, 64)
+	if err != nil {
+		return err
+	}
+	if err := t.commit(); err != nil {
+		return err
+	}
+	// The end of ctx is no reason to doubt a commit, but must still end a call whose server is silent.
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })()
+	status := fmt.Sprintf("txid_status(%d)", number)
+	hasArrived := status + " = 'committed' OR " + status + " = 'in progress' AND " + isNested
+	if t.isConfirmed, err = holds(later, t.conn, hasArrived); !t.isConfirmed {
+		t.discard()
+	}
+	if err != nil {
+		// lib/pq gives up the connection if ctx ends during the commit. Every session knows the status.
+		t.isConfirmed, _ = holds(later, t.db, hasArrived)
+	}
+	if t.isConfirmed {
+		return nil
+	}
+	const message = "the commit was sent, but could not be confirmed: check the data"
+	return errors.Join(newError(lockmgr.ErrUnknownOutcome, message), err)
 }
 
 // allowCommit checks that tx is still in the transaction with this id, and closes the cursor of forbidCommit.

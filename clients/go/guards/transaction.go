@@ -15,6 +15,12 @@ import (
 	"sync/atomic"
 )
 
+// A local setting outlasts its statement only in a transaction. A driver for tests keeps one open, and nests the guard's.
+const (
+	markOuter = "SELECT set_config('lockmgr.probe', 'on', true)"
+	isNested  = "current_setting('lockmgr.probe', true) = 'on'"
+)
+
 type querier interface {
 	ExecContext(context.Context, string, ...any) (sql.Result, error)
 	QueryRowContext(context.Context, string, ...any) *sql.Row
@@ -22,12 +28,14 @@ type querier interface {
 
 // A transaction is a sql.Tx that can outlast its rows.
 type transaction struct {
+	db   *sql.DB
 	conn *sql.Conn
 	tx   *sql.Tx
 	gate *commitGate // Nil if sql.Tx lacks the field. A block must then close its rows.
 	rest driver.Tx   // The driver's transaction, from closeRows until its end.
 
-	release func() error // Returns conn to the pool once, when tx has ended.
+	isConfirmed bool         // PostgreSQL has said that the commit has arrived.
+	release     func() error // Returns conn to the pool once, when tx has ended.
 }
 
 // A commitGate stands between a sql.Tx and the transaction of its driver.
@@ -41,8 +49,12 @@ func (g *commitGate) Commit() error {
 	if g.holdsNext.Swap(false) {
 		return nil
 	}
-	go g.release()
-	return g.Tx.Commit()
+	err := g.Tx.Commit()
+	// database/sql closes a bad connection, and no statement may start meanwhile.
+	if !errors.Is(err, driver.ErrBadConn) {
+		go g.release()
+	}
+	return err
 }
 
 func (g *commitGate) Rollback() error {
@@ -60,9 +72,12 @@ func begin(ctx context.Context, db *sql.DB) (*transaction, error) {
 		if err != nil {
 			return nil, err
 		}
-		tx, err := conn.BeginTx(ctx, nil)
-		if err == nil {
-			return &transaction{conn: conn, tx: tx, release: sync.OnceValue(conn.Close)}, nil
+		t := &transaction{db: db, conn: conn}
+		t.release = sync.OnceValue(func() error { return t.giveBack(ctx) })
+		if _, err = conn.ExecContext(ctx, markOuter); err != nil {
+			t.discard()
+		} else if t.tx, err = conn.BeginTx(ctx, nil); err == nil {
+			return t, nil
 		}
 		conn.Close()
 		if retries == 0 || !errors.Is(err, driver.ErrBadConn) {
@@ -113,9 +128,34 @@ func (t *transaction) commit() error {
 func (t *transaction) rollback() error {
 	err := t.end(driver.Tx.Rollback)
 	if err != nil && !errors.Is(err, sql.ErrTxDone) {
-		t.conn.Raw(func(any) error { return driver.ErrBadConn })
+		t.discard()
 	}
 	return err
+}
+
+func (t *transaction) discard() {
+	t.conn.Raw(func(any) error { return driver.ErrBadConn })
+}
+
+// giveBack closes the connection if a wrapper of the driver has left out the end of the transaction (G8).
+func (t *transaction) giveBack(ctx context.Context) error {
+	if !t.isConfirmed && ctx.Err() == nil {
+		if isOver, _ := holds(ctx, t.conn, "txid_current_if_assigned() IS NULL OR "+isNested); !isOver {
+			t.discard()
+		}
+	}
+	return t.conn.Close()
+}
+
+// holds checks a condition outside the transaction. Drivers send an Exec without arguments as one message, whereas
+// PgBouncer could give the messages of a query to different sessions.
+func holds(ctx context.Context, on querier, condition string) (bool, error) {
+	result, err := on.ExecContext(ctx, "SELECT WHERE "+condition)
+	if err != nil {
+		return false, err
+	}
+	rows, err := result.RowsAffected()
+	return rows == 1, err
 }
 
 func (t *transaction) end(how func(driver.Tx) error) error {
@@ -130,7 +170,7 @@ func (t *transaction) end(how func(driver.Tx) error) error {
 // close returns the connection to the pool, also after a panic.
 func (t *transaction) close(ctx context.Context) {
 	t.rollback()
-	if ctx.Err() == nil {
+	if t.isConfirmed || ctx.Err() == nil {
 		t.release()
 		return
 	}

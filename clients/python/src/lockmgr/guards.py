@@ -24,6 +24,7 @@ POSTGRES_FENCE_TABLE = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PR
 _TOKEN_MAX = 2**63 - 1
 _IDLE_SECONDS_MAX = 24 * 24 * 3600  # PostgreSQL counts milliseconds in 31 bits.
 _STATUSES_IN_TRANSACTION = (1, 2, 3)  # PQTRANS_ACTIVE, PQTRANS_INTRANS and PQTRANS_INERROR of libpq.
+_STATUS_IDLE_IN_TRANSACTION = 2
 _STATUS_CLOSED = 4  # PQTRANS_UNKNOWN
 _ALREADY_OPEN = "the connection is already in a transaction: end it first, or call raise_postgres_fence in it"
 _ENDED = "the block has ended the fenced transaction: it must not commit or roll back"
@@ -152,14 +153,14 @@ def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     """G7: after a rollback by another thread, a commit succeeds too."""
     try:
         status = _query_between_transactions(connection, "SELECT txid_status(%s::bigint)", transaction_id)
-    except connection.Error as error:
+    except Exception as error:
+        _close_if_open(connection, connection)
         raise _unconfirmed() from error
     if status == "aborted":
         raise LockError("INVALID", _ENDED)
-    if status == "in progress":
+    if status in ("in progress", None):
         # A subclass or a proxy has left out the commit.
-        with _closing_on_failure(connection, "roll back"):
-            connection.rollback()
+        _roll_back(connection)
         raise _unconfirmed()
 
 
@@ -245,9 +246,21 @@ def _psycopg_transaction(connection: Any) -> Iterator[None]:
         yield
         connection.commit()
     except BaseException:
-        with _closing_on_failure(connection, "roll back"):
-            connection.rollback()
+        _roll_back(connection)
         raise
+
+
+def _roll_back(connection: Any) -> None:
+    with _closing_on_failure(connection, "roll back"):
+        connection.rollback()
+    _close_if_open(connection, connection)
+
+
+def _close_if_open(connection: Any, driver: object) -> None:
+    """G8: a proxy may leave out the commit or the rollback. A failed transaction can stay: it takes no write."""
+    if _status_of(driver) == _STATUS_IDLE_IN_TRANSACTION:
+        connection.close()
+        _logger.warning("the guard could not end its transaction, and has closed the connection")
 
 
 @contextmanager
@@ -272,9 +285,14 @@ def _django_transaction(connection: Any) -> Iterator[None]:
         raise LockError("INVALID", _ALREADY_OPEN)
     # A durable block refuses to be nested, except in the transaction of a TestCase.
     atomic = importlib.import_module("django.db.transaction").atomic(using=connection.alias, durable=True)
-    with ExitStack() as stack:
-        try:
-            stack.enter_context(atomic)
-        except RuntimeError as error:
-            raise LockError("INVALID", _ALREADY_OPEN) from error
-        yield
+    try:
+        with ExitStack() as stack:
+            try:
+                stack.enter_context(atomic)
+            except RuntimeError as error:
+                raise LockError("INVALID", _ALREADY_OPEN) from error
+            yield
+    except BaseException:
+        if not connection.in_atomic_block:
+            _close_if_open(connection, connection.connection)
+        raise

@@ -20,6 +20,8 @@ export interface Script {
 const isShared = ({ kind }: Library) => kind === "connection";
 const isPool = ({ kind }: Library) => kind === "pool";
 const isNoPool = ({ kind }: Library) => kind !== "pool";
+/** The wrapper of Go's driver is around pgx. */
+const hasProxy = ({ kind, name }: Library) => kind !== "pool" || name === "pgx";
 const canClose = ({ cannotClose }: Library) => cannotClose !== true;
 
 const alreadyOpen = /already in a transaction/;
@@ -386,6 +388,33 @@ export const scripts: readonly Script[] = [
         await expect(job.tries("leave"), outcome);
       }
       await scene.hasCommitted("ok", "UNKNOWN_OUTCOME");
+    },
+  },
+  ...["shown", "hidden"].map(
+    (status): Script => ({
+      rule: `G7 a commit that a proxy leaves out is no success, if the status is ${status}`,
+      only: hasProxy,
+      mayClose: true,
+      run: async (job, scene) => {
+        await job.enters(1);
+        await job.writes("half");
+        await job.does("omit", "commit", status);
+        // Django itself fails, because it cannot turn autocommit on.
+        await expect(job.tries("leave"), scene.library.name === "django" ? "error" : "UNKNOWN_OUTCOME");
+        await scene.hasCommitted();
+      },
+    }),
+  ),
+  {
+    rule: "G8 a rollback that a proxy leaves out leaves no transaction",
+    only: hasProxy,
+    mayClose: true,
+    run: async (job, scene) => {
+      await job.enters(1);
+      await job.writes("half");
+      await job.does("omit", "rollback", "shown");
+      await expect(job.tries("throw"), "error");
+      await scene.hasCommitted();
     },
   },
   {

@@ -15,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
 	"lockmgr"
@@ -58,6 +57,8 @@ func outcomeOf(err error) string {
 		return "STALE_TOKEN"
 	case errors.Is(err, lockmgr.ErrInvalid):
 		return "INVALID"
+	case errors.Is(err, lockmgr.ErrUnknownOutcome):
+		return "UNKNOWN_OUTCOME"
 	}
 	return "error"
 }
@@ -115,6 +116,9 @@ func (j *job) run(operation, name string, args []string) (text string, err error
 			j.respond("inside", "")
 			return j.serve()
 		})
+	case "omit":
+		omitted.Store(args[0], args[1])
+		return "", nil
 	case "table":
 		return guards.PostgresFenceTable, nil
 	}
@@ -144,6 +148,8 @@ func open(name, library, url, route string) error {
 	}
 	if library == "lib/pq" {
 		library, url = "postgres", url+"&sslmode=disable"
+	} else {
+		library = "proxy"
 	}
 	db, err := sql.Open(library, url)
 	databases.Store(name, db)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"log"
 	"math"
@@ -12,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
 	"lockmgr"
@@ -145,6 +146,122 @@ func TestAFailedRollbackIsLoggedAndLeavesTheErrorOfTheChange(t *testing.T) {
 	if err != failure || !strings.Contains(logged.String(), "rollback of a fenced transaction failed") || open != 0 {
 		t.Errorf("got %v, %d connections and the log %q", err, open, &logged)
 	}
+}
+
+// A driver for tests, such as go-txdb, keeps one transaction open, and makes savepoints of the program's.
+type sandbox struct{ *stdlib.Conn }
+
+func (s sandbox) Connect(context.Context) (driver.Conn, error) { return s, s.send("BEGIN") }
+func (s sandbox) Driver() driver.Driver                        { return nil }
+func (s sandbox) ResetSession(context.Context) error           { return nil }
+func (s sandbox) IsValid() bool                                { return true }
+func (s sandbox) Commit() error                                { return s.send("RELEASE nested") }
+func (s sandbox) Rollback() error                              { return s.send("ROLLBACK TO nested") }
+
+func (s sandbox) BeginTx(context.Context, driver.TxOptions) (driver.Tx, error) {
+	return s, s.send("SAVEPOINT nested")
+}
+
+func (s sandbox) send(statement string) error {
+	_, err := s.ExecContext(context.Background(), statement, nil)
+	return err
+}
+
+func TestADriverMayKeepATransactionOfItsOwnOpen(t *testing.T) {
+	conn, err := stdlib.GetDefaultDriver().Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	db := sql.OpenDB(sandbox{conn.(*stdlib.Conn)})
+	defer db.Close()
+	for _, wanted := range []error{nil, errors.New("a failure"), nil} {
+		if err := guards.FencedPostgresTransaction(t.Context(), db, valid, func(*sql.Tx) error { return wanted }); err != wanted {
+			t.Errorf("got %v; expected %v", err, wanted)
+		}
+	}
+}
+
+// A picky driver refuses what PgBouncer could split between two sessions, and calls afterCommit.
+type picky struct {
+	*stdlib.Conn
+	tx          driver.Tx
+	afterCommit func()
+}
+
+func (p *picky) Connect(context.Context) (driver.Conn, error) { return p, nil }
+func (p *picky) Driver() driver.Driver                        { return nil }
+func (p *picky) Rollback() error                              { return p.tx.Rollback() }
+func (p *picky) isIdle() bool                                 { return p.Conn.Conn().PgConn().TxStatus() == 'I' }
+
+func (p *picky) Commit() error {
+	defer p.afterCommit()
+	return p.tx.Commit()
+}
+
+func (p *picky) BeginTx(ctx context.Context, options driver.TxOptions) (_ driver.Tx, err error) {
+	p.tx, err = p.Conn.BeginTx(ctx, options)
+	return p, err
+}
+
+func (p *picky) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
+	if len(values) > 0 && p.isIdle() {
+		return nil, errors.New("arguments outside a transaction")
+	}
+	return p.Conn.ExecContext(ctx, text, values)
+}
+
+func (p *picky) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
+	if p.isIdle() {
+		return nil, errors.New("a query outside a transaction")
+	}
+	return p.Conn.QueryContext(ctx, text, values)
+}
+
+func TestACommitIsConfirmedInOneMessageAlsoAfterTheEndOfTheContext(t *testing.T) {
+	conn, err := stdlib.GetDefaultDriver().Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	db := sql.OpenDB(&picky{Conn: conn.(*stdlib.Conn), afterCommit: cancel})
+	defer db.Close()
+	if err := guards.FencedPostgresTransaction(ctx, db, valid, func(*sql.Tx) error { return nil }); err != nil {
+		t.Error(err)
+	}
+}
+
+// A brittle connector makes connections that break right after their commit.
+type brittle struct{}
+
+func (brittle) Driver() driver.Driver { return nil }
+
+func (brittle) Connect(context.Context) (driver.Conn, error) {
+	conn, err := stdlib.GetDefaultDriver().Open("")
+	if err != nil {
+		return nil, err
+	}
+	return &picky{Conn: conn.(*stdlib.Conn), afterCommit: func() { conn.Close() }}, nil
+}
+
+func TestAnotherConnectionConfirmsACommit(t *testing.T) {
+	db := sql.OpenDB(brittle{})
+	defer db.Close()
+	db.SetMaxOpenConns(1)
+	if err := guards.FencedPostgresTransaction(t.Context(), db, valid, func(*sql.Tx) error { return nil }); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAConnectionInAFailedTransactionLeavesThePool(t *testing.T) {
+	withEachDriver(t, func(t *testing.T, db *sql.DB) {
+		db.Exec("BEGIN; SELECT 1 / 0")
+		nothing := func(*sql.Tx) error { return nil }
+		guards.FencedPostgresTransaction(t.Context(), db, valid, nothing)
+		if err := guards.FencedPostgresTransaction(t.Context(), db, valid, nothing); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestBadArgumentsAreInvalid(t *testing.T) {

@@ -1,4 +1,5 @@
 import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -60,6 +61,17 @@ public final class LibraryRules {
           () -> FENCE.transaction(neverCommitting(db), () -> ""));
       check("has closed the connection with that transaction", "true", db::isClosed);
     }
+    try (var db = DriverManager.getConnection(System.getenv("JDBC_URL"))) {
+      var manual =
+          connectionOf(
+              (proxy, method, values) ->
+                  turnsOn(method, values) ? null : method.invoke(db, values));
+      check(
+          "commits if auto-commit stays off",
+          "done",
+          () -> FENCE.transaction(manual, () -> "done"));
+      check("has closed the connection without auto-commit", "true", db::isClosed);
+    }
     check("rejects an empty resource", "invalid resource", () -> PostgresFence.of("", 1));
     check("rejects an idle limit of 0", "invalid idleMax", () -> FENCE.idleMax(Duration.ZERO));
     check("rejects a long idle limit", "invalid idleMax", () -> FENCE.idleMax(Duration.ofDays(25)));
@@ -73,7 +85,7 @@ public final class LibraryRules {
   private static Connection refusingAutoCommit(Connection db) {
     InvocationHandler refusing =
         (proxy, method, args) -> {
-          if (method.getName().equals("setAutoCommit") && args[0].equals(true)) {
+          if (turnsOn(method, args)) {
             throw new SQLException("refused");
           }
           return method.invoke(db, args);
@@ -84,9 +96,13 @@ public final class LibraryRules {
   private static Connection neverCommitting(Connection db) {
     return connectionOf(
         (proxy, method, args) -> {
-          var turnsOn = method.getName().equals("setAutoCommit") && args[0].equals(true);
-          return turnsOn || method.getName().equals("commit") ? null : method.invoke(db, args);
+          var isLeftOut = turnsOn(method, args) || method.getName().equals("commit");
+          return isLeftOut ? null : method.invoke(db, args);
         });
+  }
+
+  private static boolean turnsOn(Method method, Object[] args) {
+    return method.getName().equals("setAutoCommit") && args[0].equals(true);
   }
 
   private static Connection connectionOf(InvocationHandler handler) {

@@ -144,6 +144,19 @@ def sabotage(connection: Any) -> None:
     raise connection.OperationalError("sabotaged")
 
 
+def omit(connection: Any, verb: str, status: str) -> None:
+    def refuse() -> None:
+        del connection.cursor
+        raise RuntimeError("hidden")
+
+    def leave_out() -> None:
+        delattr(connection, verb)
+        if status == "hidden":
+            connection.cursor = refuse
+
+    setattr(connection, verb, leave_out)
+
+
 def set_autocommit(connection: Any, value: bool) -> None:
     if isinstance(connection, ConnectionProxy):
         connection.set_autocommit(value)
@@ -229,6 +242,8 @@ class Job:
                 connection.pauses[point] = lambda: self.block("paused")
             case "sabotage", [verb]:
                 connection.pauses[verb] = lambda: sabotage(connection)
+            case "omit", [verb, status]:
+                omit(connection.connection if is_django else connection, verb, status)
             case "table", _:
                 return POSTGRES_FENCE_TABLE
             case _:

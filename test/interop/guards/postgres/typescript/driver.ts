@@ -98,6 +98,11 @@ class Job {
         );
       case "sabotage":
         return before(database, first.toUpperCase(), () => Promise.reject(new Error("sabotaged")));
+      case "omit":
+        return before(database, first.toUpperCase(), async () => {
+          if (second === "hidden") before(database, "SELECT txid_status", () => Promise.reject(new Error("hidden")));
+          return { rows: [], rowCount: 0 };
+        });
       case "table":
         return guards.postgresFenceTable;
       default:
@@ -113,14 +118,15 @@ class Job {
   }
 }
 
-/** Runs `action` once, before the next statement that begins with this text. */
-function before(database: Database, statement: string, action: () => Promise<void>): void {
+/** Runs `action` once, before the next statement that begins with this text. A result replaces that statement. */
+function before(database: Database, statement: string, action: () => Promise<unknown>): void {
   const { client } = database as { client: Postgres };
   const { query } = client;
   client.query = async (text, values) => {
     if (text.startsWith(statement)) {
       client.query = query;
-      await action();
+      const result = await action();
+      if (result !== undefined) return result as never;
     }
     return query.call(client, text, values);
   };

@@ -33,6 +33,7 @@ public final class PostgresFence {
       "SELECT set_config('idle_in_transaction_session_timeout', ?, true)";
   private static final String TRANSACTION_ID = "SELECT txid_current()";
   private static final String NO_COMMIT = "lockmgr: only the guard may commit a fenced transaction";
+  private static final String NOT_RESTORED = "the connection has not turned auto-commit on";
 
   /** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails: no such setting. */
   private static final String FORBID_COMMIT =
@@ -148,8 +149,14 @@ public final class PostgresFence {
       // The change may have turned auto-commit on, with which JDBC refuses a rollback.
       connection.setAutoCommit(false);
       connection.rollback();
+      // This fails in a transaction, so if a proxy has left out the rollback.
+      connection.setReadOnly(connection.isReadOnly());
       // Only after the rollback has succeeded, because this commits an open transaction.
       connection.setAutoCommit(true);
+      var isRestored = connection.getAutoCommit();
+      if (!isRestored) {
+        throw new SQLException(NOT_RESTORED);
+      }
     } catch (SQLException | RuntimeException failure) {
       suppress(error, failure);
       discard(connection, error);
@@ -158,25 +165,31 @@ public final class PostgresFence {
 
   /** G7: after a rollback by another thread, a commit succeeds too. */
   private static void confirmCommit(Connection connection, String transactionId) {
+    String status;
+    var isRestored = false;
     try {
       connection.setAutoCommit(true);
+      isRestored = connection.getAutoCommit();
+      status = query(connection, "SELECT txid_status(?::bigint)", transactionId);
+      if (status == null || status.equals("in progress")) {
+        isRestored = false;
+        throw new SQLException("the connection has left out the commit");
+      }
     } catch (SQLException | RuntimeException cause) {
       var error = unconfirmed(cause);
-      discard(connection, error);
+      // Turning auto-commit on commits. So with it, an open transaction is that of another job.
+      if (!isRestored) {
+        discard(connection, error);
+      }
       throw error;
     }
-    try {
-      var status = query(connection, "SELECT txid_status(?::bigint)", transactionId);
-      if ("aborted".equals(status)) {
-        throw ended(null);
-      }
-      if ("in progress".equals(status)) {
-        var error = unconfirmed(new SQLException("the connection has left out the commit"));
-        discard(connection, error);
-        throw error;
-      }
-    } catch (SQLException cause) {
-      throw unconfirmed(cause);
+    if (!isRestored) {
+      var cause = new SQLException(NOT_RESTORED);
+      discard(connection, cause);
+      Workers.LOGGER.log(System.Logger.Level.WARNING, "the guard has closed the connection", cause);
+    }
+    if ("aborted".equals(status)) {
+      throw ended(null);
     }
   }
 
