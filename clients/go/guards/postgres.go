@@ -114,7 +114,7 @@ func commitAndConfirm(ctx context.Context, t *transaction, id string) error {
 	if err != nil {
 		return err
 	}
-	if err := t.commit(); err != nil {
+	if err := t.commit(); err != nil || t.isPlain {
 		return err
 	}
 	// The end of ctx is no reason to doubt a commit, but must still end a call whose server is silent.

@@ -11,6 +11,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -34,6 +35,7 @@ type transaction struct {
 	gate *commitGate // Nil if sql.Tx lacks the field. A block must then close its rows.
 	rest driver.Tx   // The driver's transaction, from closeRows until its end.
 
+	isPlain     bool         // No wrapper stands between the guard and a driver that checks the end of a transaction.
 	isConfirmed bool         // PostgreSQL has said that the commit has arrived.
 	release     func() error // Returns conn to the pool once, when tx has ended.
 }
@@ -74,7 +76,10 @@ func begin(ctx context.Context, db *sql.DB) (*transaction, error) {
 		}
 		t := &transaction{db: db, conn: conn}
 		t.release = sync.OnceValue(func() error { return t.giveBack(ctx) })
-		if _, err = conn.ExecContext(ctx, markOuter); err != nil {
+		if t.isPlain = isPlain(conn); !t.isPlain {
+			_, err = conn.ExecContext(ctx, markOuter)
+		}
+		if err != nil {
 			t.discard()
 		} else if t.tx, err = conn.BeginTx(ctx, nil); err == nil {
 			return t, nil
@@ -84,6 +89,18 @@ func begin(ctx context.Context, db *sql.DB) (*transaction, error) {
 			return nil, err
 		}
 	}
+}
+
+// isPlain spares pgx and lib/pq the statements outside the transaction, each of which waits for a session of PgBouncer.
+func isPlain(conn *sql.Conn) (is bool) {
+	conn.Raw(func(driverConn any) error {
+		if kind := reflect.TypeOf(driverConn); kind.Kind() == reflect.Pointer {
+			path := kind.Elem().PkgPath()
+			is = path == "github.com/lib/pq" || strings.HasPrefix(path, "github.com/jackc/pgx/")
+		}
+		return nil
+	})
+	return is
 }
 
 // addGate changes the field within a Scan, because the rollback at the end of ctx waits for that.
@@ -139,7 +156,7 @@ func (t *transaction) discard() {
 
 // giveBack closes the connection if a wrapper of the driver has left out the end of the transaction (G8).
 func (t *transaction) giveBack(ctx context.Context) error {
-	if !t.isConfirmed && ctx.Err() == nil {
+	if !t.isPlain && !t.isConfirmed && ctx.Err() == nil {
 		if isOver, _ := holds(ctx, t.conn, "txid_current_if_assigned() IS NULL OR "+isNested); !isOver {
 			t.discard()
 		}

@@ -154,7 +154,8 @@ def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
     try:
         status = _query_between_transactions(connection, "SELECT txid_status(%s::bigint)", transaction_id)
     except Exception as error:
-        _close_if_open(connection, connection)
+        if _is_replaced(connection.commit):
+            _close_if_open(connection, connection)
         raise _unconfirmed() from error
     if status == "aborted":
         raise LockError("INVALID", _ENDED)
@@ -253,7 +254,13 @@ def _psycopg_transaction(connection: Any) -> Iterator[None]:
 def _roll_back(connection: Any) -> None:
     with _closing_on_failure(connection, "roll back"):
         connection.rollback()
-    _close_if_open(connection, connection)
+    if _is_replaced(connection.rollback):
+        _close_if_open(connection, connection)
+
+
+def _is_replaced(method: object) -> bool:
+    """After psycopg's own commit or rollback, an open transaction is another thread's. psycopg2's are built in."""
+    return not inspect.isbuiltin(method) and getattr(method, "__module__", None) != "psycopg.connection"
 
 
 def _close_if_open(connection: Any, driver: object) -> None:

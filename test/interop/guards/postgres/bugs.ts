@@ -102,7 +102,7 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
       "if True:\n        return",
     ],
     ["G8", "psycopg2 loses its isolation level", "in settings.items():", "in ():"],
-    ["G8", staysOpen, "connection.close()\n        if not", "return\n        if not"],
+    ["G8", staysOpen, "connection.close()\n        if not", "raise\n        if not"],
     ["G8", "a transaction whose end was left out stays open", "== _STATUS_IDLE_IN_TRANSACTION", "is None"],
     ["G9", idleLasts, "%s, true)", "%s, false)"],
     ["G10", outside, "WHERE txid_current()::text = %s", "WHERE %s::text IS NOT NULL"],

@@ -20,8 +20,7 @@ export interface Script {
 const isShared = ({ kind }: Library) => kind === "connection";
 const isPool = ({ kind }: Library) => kind === "pool";
 const isNoPool = ({ kind }: Library) => kind !== "pool";
-/** The wrapper of Go's driver is around pgx. */
-const hasProxy = ({ kind, name }: Library) => kind !== "pool" || name === "pgx";
+const hasProxy = ({ kind, name }: Library) => kind !== "pool" || name === "wrapped pgx";
 const canClose = ({ cannotClose }: Library) => cannotClose !== true;
 
 const alreadyOpen = /already in a transaction/;

@@ -148,8 +148,6 @@ func open(name, library, url, route string) error {
 	}
 	if library == "lib/pq" {
 		library, url = "postgres", url+"&sslmode=disable"
-	} else {
-		library = "proxy"
 	}
 	db, err := sql.Open(library, url)
 	databases.Store(name, db)

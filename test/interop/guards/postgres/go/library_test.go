@@ -253,6 +253,26 @@ func TestAnotherConnectionConfirmsACommit(t *testing.T) {
 	}
 }
 
+// Each would wait for a session of PgBouncer.
+func TestAPlainDriverGetsNoStatementAfterTheCommit(t *testing.T) {
+	withEachDriver(t, func(t *testing.T, db *sql.DB) {
+		var pid int
+		var last string
+		err := guards.FencedPostgresTransaction(t.Context(), db, valid, func(tx *sql.Tx) error {
+			return tx.QueryRow("SELECT pg_backend_pid()").Scan(&pid)
+		})
+		other, otherError := sql.Open("pgx", "")
+		if err := errors.Join(err, otherError); err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		err = other.QueryRow("SELECT lower(query) FROM pg_stat_activity WHERE pid = $1", pid).Scan(&last)
+		if err != nil || last != "commit" {
+			t.Errorf("got %v and the statement %q", err, last)
+		}
+	})
+}
+
 func TestAConnectionInAFailedTransactionLeavesThePool(t *testing.T) {
 	withEachDriver(t, func(t *testing.T, db *sql.DB) {
 		db.Exec("BEGIN; SELECT 1 / 0")

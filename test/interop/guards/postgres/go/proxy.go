@@ -1,6 +1,6 @@
 package main
 
-// A wrapper of pgx for the command omit.
+// A wrapper of pgx for the command omit. The guard checks more behind a wrapper.
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 var omitted sync.Map
 
 func init() {
-	sql.Register("proxy", proxyDriver{})
+	sql.Register("wrapped pgx", proxyDriver{})
 }
 
 type proxyDriver struct{}

@@ -150,7 +150,7 @@ def omit(connection: Any, verb: str, status: str) -> None:
         raise RuntimeError("hidden")
 
     def leave_out() -> None:
-        delattr(connection, verb)
+        setattr(connection, verb, lambda: getattr(type(connection), verb)(connection))
         if status == "hidden":
             connection.cursor = refuse
 
