@@ -231,6 +231,36 @@ func TestACommitIsConfirmedInOneMessageAlsoAfterTheEndOfTheContext(t *testing.T)
 	}
 }
 
+func TestASilentServerDoesNotOutlastTheContext(t *testing.T) {
+	conn, err := stdlib.GetDefaultDriver().Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	db := sql.OpenDB(silent{&picky{Conn: conn.(*stdlib.Conn), afterCommit: cancel}, ctx})
+	defer db.Close()
+	err = guards.FencedPostgresTransaction(ctx, db, valid, func(*sql.Tx) error { return nil })
+	if !errors.Is(err, lockmgr.ErrUnknownOutcome) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// A silent driver gets no response once its context has ended.
+type silent struct {
+	*picky
+	until context.Context
+}
+
+func (s silent) Connect(context.Context) (driver.Conn, error) { return s, nil }
+
+func (s silent) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
+	if s.until.Err() != nil {
+		text = "SELECT pg_sleep(20)"
+	}
+	return s.picky.ExecContext(ctx, text, values)
+}
+
 // A brittle connector makes connections that break right after their commit.
 type brittle struct{}
 
