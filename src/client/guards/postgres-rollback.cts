@@ -2,6 +2,8 @@
 // where PostgreSQL would acknowledge later writes and never commit them. So the call lasts until one of both is certain.
 
 import {
+  hasSqlState,
+  inFailedTransaction,
   isNodePostgres,
   isOver,
   type NodePostgresClient,
@@ -36,14 +38,27 @@ export async function rollBack(client: NodePostgresClient, id?: unknown): Promis
     const closed = close(client, warn);
     // Up to version 8.9, `end` of node-postgres never settles on a connection that has ended.
     if (isGone(failure) || closedByPool.has(client) || !reachesServer.has(client)) return;
+    let hasFailed = false;
     for (let pauseMs = 250; ; pauseMs += 250) {
       if (await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, pauseMs, false))])) return;
       // A ROLLBACK that has timed out may have arrived, and another transaction may have followed.
-      if (id !== undefined && (await isOver(client, id).catch(() => false))) return;
+      const state: State = id === undefined || hasFailed ? "unknown" : await stateOf(client, id);
+      if (state === "over") return;
+      // The error of that check may have opened a circuit breaker, whose next trial must go to the ROLLBACK.
+      hasFailed = state === "failed";
       if (await sendRollback(client, id).then(() => true, isGone)) return;
     }
   }
 }
+
+type State = "over" | "failed" | "unknown";
+
+const stateOf = (client: PostgresConnection, id: unknown): Promise<State> =>
+  isOver(client, id).then(
+    (hasEnded) => (hasEnded ? "over" : "unknown"),
+    (error?: Error) =>
+      [error, error?.cause].some((each) => hasSqlState(each, inFailedTransaction)) ? "failed" : "unknown",
+  );
 
 /** A wrapper may leave out `command`, but it may also answer in place of PostgreSQL, as a circuit breaker does. */
 async function sendRollback(client: PostgresConnection, id: unknown): Promise<void> {

@@ -45,11 +45,54 @@ async function keepsLaterWrite({ write, writes, direct }: Scene): Promise<void> 
   equal(await writes(), 1);
 }
 
+/** After an error, the breaker is open until the guard pauses. */
+async function tripAtEachError(scene: Scene, wrap: (error: unknown) => unknown): Promise<void> {
+  const { guard, wrapper, direct } = scene;
+  let [isOpen, errors] = [false, 0];
+  wrapper.query = (text, values) => {
+    // This ends a guard that would never give up.
+    if (errors > many) return Promise.reject(new Error("Connection terminated after too many trials"));
+    if (isOpen) return noRoom();
+    return direct(text, values).catch((error: unknown) => {
+      [isOpen, errors] = [true, errors + 1];
+      setTimeout(() => (isOpen = false), 0);
+      throw wrap(error);
+    });
+  };
+  await rejects(
+    guard(() => wrapper.query("SELECT 1 / 0").catch(noRoom)),
+    /no room/,
+  );
+  await keepsLaterWrite(scene);
+}
+
 const scenes: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
   "that refuses the rollback for long loses no later write": async (scene) => {
     Object.freeze(scene.wrapper);
     await scene.trip();
     await keepsLaterWrite(scene);
+  },
+  "whose breaker opens at each error is rolled back": (scene) => tripAtEachError(scene, (error) => error),
+  "whose breaker opens at each error, and names it as the cause, is rolled back": (scene) =>
+    tripAtEachError(scene, (cause) => new Error("unavailable", { cause })),
+  "whose check is only slow keeps the transaction that follows the rollback": async (scene) => {
+    const { guard, wrapper, direct, write, writes } = scene;
+    let slow = 0;
+    wrapper.query = async (text, values) => {
+      const result = await direct(text, values);
+      if (!/^ROLLBACK|AS over/.test(text) || slow === 0) return result;
+      if (--slow === 0) await Promise.all([direct("BEGIN"), write(direct)]);
+      throw new Error("too slow");
+    };
+    await rejects(
+      guard(() => {
+        slow = 3;
+        return noRoom();
+      }),
+      /no room/,
+    );
+    await direct("COMMIT");
+    equal(await writes(), 1);
   },
   "that fails right after BEGIN loses no later write": async (scene) => {
     scene.breaker.opensAt = /lockmgr.claimed/;
