@@ -1,6 +1,7 @@
 // The definition of the command line: all commands, and their groups in the help text.
 
 import type { Command } from "commander";
+import { addFenceSqlCommand } from "./commands/fence-sql.ts";
 import { addLockCommands } from "./commands/locks.ts";
 import { addLogLevelCommand } from "./commands/log-level.ts";
 import { addMemberCommands } from "./commands/members.ts";
@@ -21,6 +22,7 @@ import { addTopCommand } from "./top/top.ts";
 /** The headings of the help text with their commands, in the order in which it lists them. */
 export const commandGroups: Readonly<Record<string, readonly string[]>> = {
   "Take locks": ["run", "acquire", "release", "elect"],
+  "Fence writes": ["fence-sql"],
   "Inspect locks": ["ls", "check", "verify", "waiters", "watch", "top", "history"],
   Intervene: ["yield", "force-release", "cancel", "lease"],
   "Run and monitor nodes": ["serve", "health", "status", "usage", "log-level"],
@@ -66,6 +68,7 @@ export function newProgram(): Command {
   addRunCommand(program);
   addLockCommands(program);
   addStreamCommands(program);
+  addFenceSqlCommand(program);
   addHistoryCommand(program);
   addTopCommand(program);
   addOperatorCommands(program);

@@ -171,7 +171,7 @@ export const parts: readonly Part[] = [
   check("lint", "biome check --error-on-warnings .", ["biome.json", ".editorconfig", ".github/", "*.md"]),
   check("types", "tsc -b", ["bench/"]),
   check("proto", "buf lint"),
-  check("generated", "bash .ci/generated", ["buf.gen.yaml"]),
+  check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
 

@@ -2,6 +2,7 @@
 // lost its lock. Only the store can reject its write, by comparing fencing tokens.
 
 export type { FencedBy } from "./fence.cts";
+export { postgresFenceSql } from "./fence-sql.generated.cts";
 export {
   checkFencedPostgresUpdate,
   type FencedTransactionOptions,

@@ -15,8 +15,15 @@ from contextlib import ExitStack, closing, contextmanager
 from typing import Any, Protocol
 
 from ._errors import LockError
+from ._fence_sql import POSTGRES_FENCE_SQL
 
-__all__ = ["POSTGRES_FENCE_TABLE", "PostgresConnection", "fenced_postgres_transaction", "raise_postgres_fence"]
+__all__ = [
+    "POSTGRES_FENCE_SQL",
+    "POSTGRES_FENCE_TABLE",
+    "PostgresConnection",
+    "fenced_postgres_transaction",
+    "raise_postgres_fence",
+]
 
 POSTGRES_FENCE_TABLE = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL)"
 """Creates the table with the highest token of each resource. Without its row, a resource accepts any token."""

@@ -1,11 +1,8 @@
 // Plays scripts to the driver of one language. The driver is reused until a script fails.
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { postgresFenceTable } from "../../../../src/client/guards/index.cts";
+import { postgresFenceSql } from "../../../../src/client/guards/index.cts";
 import { findOrInstall, pgbouncer, postgres } from "../../../support/debian.ts";
 import type { Report } from "../../../support/report.ts";
-import { root } from "../../../support/run.ts";
 import { startPgBouncer, startPostgres } from "../../../support/servers.ts";
 import { type Environment, load, type Postgres, postgresUrl } from "../packages.ts";
 import { Driver } from "./driver.ts";
@@ -37,8 +34,7 @@ export async function withDatabase(report: Report, use: (database: Database) => 
     const observer = new (load("pg").Client)(postgresUrl(server.env));
     await observer.connect();
     cleanUps.unshift(() => observer.end());
-    const requireFence = readFileSync(join(root, "examples/fenced-write/require-fence.sql"), "utf8");
-    await observer.query(`${postgresFenceTable}; ${requireFence}; ${writesTables}`);
+    await observer.query(`${postgresFenceSql} ${writesTables}`);
     await use({ env: server.env, routes, observer });
   } finally {
     for (const cleanUp of cleanUps) await cleanUp();

@@ -1,4 +1,4 @@
-"""The example of docs/use/PYTHON.md for SQLAlchemy."""
+"""A program with SQLAlchemy that raises the fence through the guard."""
 
 from sqlalchemy import Engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column

@@ -24,6 +24,12 @@ public final class PostgresFence {
   public static final String TABLE =
       "CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL)";
 
+  /**
+   * What {@code lockmgr fence-sql} prints: one statement for a migration. It creates the table, the
+   * procedure {@code lockmgr_fence} and the trigger function {@code require_fence}.
+   */
+  public static final String SQL = FenceSql.TEXT;
+
   /** The row stays locked until the transaction ends, so other holders wait here. */
   private static final String RAISE =
       "INSERT INTO lock_fences AS fence (resource, token) VALUES (?, ?) ON CONFLICT (resource)"

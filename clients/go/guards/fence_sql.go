@@ -1,0 +1,99 @@
+// Code generated from sql/lockmgr-fence.sql. DO NOT EDIT.
+
+package guards
+
+// PostgresFenceSQL is what `lockmgr fence-sql` prints: one statement for a migration.
+// It creates the table of the fences, the procedure lockmgr_fence and the trigger function require_fence.
+const PostgresFenceSQL = `-- Fencing for lockmgr in PostgreSQL 11 or later: the table lock_fences, the procedure
+-- lockmgr_fence, and the trigger function require_fence. This is one statement. It keeps
+-- all fences, so it can run again at any time.
+DO $$
+BEGIN
+  -- Migrations that run at the same time take turns.
+  PERFORM pg_advisory_xact_lock(hashtext('lockmgr_fence'));
+
+  -- A new table must not hide one that is further back in the search path.
+  IF to_regclass('lock_fences') IS NULL THEN
+    CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL);
+  END IF;
+
+  -- With SECURITY DEFINER or a SET clause, it could not notice a missing transaction.
+  CREATE OR REPLACE PROCEDURE lockmgr_fence(resource text, token bigint)
+  LANGUAGE plpgsql AS $body$
+  #variable_conflict use_column
+  DECLARE
+    latest bigint;
+    refusal text;
+  BEGIN
+    IF coalesce(resource = '' OR token < 1, true) THEN
+      RAISE SQLSTATE 'LM002' USING MESSAGE = concat(
+        'lockmgr_fence needs a resource and a token of at least 1, but got ',
+        quote_nullable(resource), ' and ', coalesce(text(token), 'NULL'));
+    END IF;
+    -- Both statements fail under a handler, but only in a transaction for the same reason.
+    BEGIN
+      COMMIT;
+    EXCEPTION WHEN invalid_transaction_termination THEN
+      refusal = SQLERRM;
+    END;
+    BEGIN
+      ROLLBACK;
+    EXCEPTION WHEN invalid_transaction_termination THEN
+      IF SQLERRM <> refusal THEN
+        RAISE SQLSTATE 'LM002' USING MESSAGE =
+          'lockmgr_fence must be called in the transaction that writes';
+      END IF;
+    END;
+    -- The row stays locked until the transaction ends, so other holders wait here.
+    INSERT INTO lock_fences AS fence (resource, token)
+      VALUES (lockmgr_fence.resource, lockmgr_fence.token)
+      ON CONFLICT (resource) DO UPDATE SET token = greatest(fence.token, excluded.token)
+      RETURNING fence.token INTO latest;
+    IF latest <> token THEN
+      RAISE SQLSTATE 'LM001' USING MESSAGE = concat(
+        'fencing token ', token, ' for ', to_json(resource),
+        ' is stale: the store has already accepted token ', latest);
+    END IF;
+  END $body$;
+
+  -- The setting is first the offered token, and "on" once the row has that token. It is
+  -- local, so it ends with the lock on the row, and no other client of a pooler sees it.
+  CREATE OR REPLACE FUNCTION note_fence() RETURNS trigger LANGUAGE plpgsql AS $body$
+  BEGIN
+    IF TG_WHEN = 'BEFORE' THEN
+      PERFORM set_config('lockmgr.fenced', text(NEW.token), true);
+    ELSIF current_setting('lockmgr.fenced', true) = text(NEW.token) THEN
+      PERFORM set_config('lockmgr.fenced', 'on', true);
+    END IF;
+    RETURN NEW;
+  END $body$;
+
+  -- Creating a trigger waits for all fenced transactions, so it happens only once.
+  IF NOT EXISTS (
+    SELECT FROM pg_trigger
+    WHERE tgrelid = to_regclass('lock_fences') AND tgname = 'token_offered'
+  ) THEN
+    CREATE TRIGGER token_offered BEFORE INSERT ON lock_fences
+      FOR EACH ROW EXECUTE FUNCTION note_fence();
+  END IF;
+  IF NOT EXISTS (
+    SELECT FROM pg_trigger
+    WHERE tgrelid = to_regclass('lock_fences') AND tgname = 'token_stored'
+  ) THEN
+    CREATE TRIGGER token_stored AFTER INSERT OR UPDATE ON lock_fences
+      FOR EACH ROW EXECUTE FUNCTION note_fence();
+  END IF;
+
+  -- With this trigger, a table rejects the writes of transactions without a fence:
+  --   CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
+  --     EXECUTE FUNCTION require_fence()
+  CREATE OR REPLACE FUNCTION require_fence() RETURNS trigger LANGUAGE plpgsql AS $body$
+  BEGIN
+    IF current_setting('lockmgr.fenced', true) IS DISTINCT FROM 'on' THEN
+      RAISE insufficient_privilege USING MESSAGE = concat(
+        'lockmgr: a write to ', quote_ident(TG_TABLE_NAME), ' needs a fenced transaction');
+    END IF;
+    RETURN NULL;
+  END $body$;
+END $$;
+`
