@@ -7,6 +7,7 @@
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
 //   npm run interop -- protocol WORD     the rules of PROTOCOL.md that contain it, such as "go: C4"
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
+//   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
 //   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
 
 import { runReleasedExamples } from "../released/programs/examples.ts";
@@ -19,6 +20,7 @@ import { runAllLanguages, runClient, runNetworks, runPages } from "./clients/lan
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runConsole } from "./console/rules.ts";
+import { runFencing } from "./fencing/main.ts";
 import { runSchemathesis } from "./foreign/schemathesis.ts";
 import { runStubs } from "./foreign/stubs.ts";
 import { runGuards } from "./guards/main.ts";
@@ -47,6 +49,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
   guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),
+  fencing: () => runFencing(report, word),
   queues: () => runQueues(report, word),
 };
 const allParts: typeof usualParts = {

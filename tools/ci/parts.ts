@@ -225,6 +225,13 @@ export const parts: readonly Part[] = [
       tools: ["python", "stores"],
     }),
   ),
+  withLightNodes(
+    interop("fencing", ["fencing"], {
+      tests: ["test/interop/fencing/"],
+      inputs: [...commandLine, "docs/use/FENCING.md"],
+      tools: ["python", "go", "java", "stores"],
+    }),
+  ),
   interop("together", ["together"], {
     tests: ["test/interop/clients/"],
     inputs: [...server, ...allClients],
@@ -255,6 +262,7 @@ export const parts: readonly Part[] = [
     seeds(60, "wipes"),
   ]),
   night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
+  night("libraries", ["npm run interop -- fencing all"]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("containers", ["npm run containers"]),
 ];

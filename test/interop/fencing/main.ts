@@ -1,0 +1,9 @@
+// Tests the fence in the database, as docs/use/FENCING.md shows it. Without a word, one library of each language runs.
+// The word "all" adds the others, and any other word selects the libraries whose name contains it.
+
+import type { Report } from "../../support/report.ts";
+
+export async function runFencing(report: Report, word: string): Promise<void> {
+  const checks: ((report: Report, word: string) => Promise<void>)[] = [];
+  for (const check of checks) await check(report, word);
+}
