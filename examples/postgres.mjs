@@ -4,7 +4,7 @@
 //   PGHOST=localhost PGUSER=… PGDATABASE=… node postgres.mjs
 
 import { connect } from "lockmgr";
-import { fencedPostgresTransaction, postgresFenceTable } from "lockmgr/guards";
+import { postgresFenceSql } from "lockmgr/guards";
 import pg from "pg";
 import { endpoints, runScenario } from "./paused-holder.mjs";
 
@@ -12,13 +12,13 @@ const resource = "report:7";
 
 await runScenario(import.meta.filename, {
   before: () =>
-    withPool(async (pool) => {
-      await pool.query(postgresFenceTable);
-      await pool.query("CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, author text)");
+    withDatabase(async (database) => {
+      await database.query(postgresFenceSql);
+      await database.query("CREATE TABLE IF NOT EXISTS reports (id int PRIMARY KEY, author text)");
     }),
 
   holder: ({ who, print, pause }) =>
-    withPool(async (pool) => {
+    withDatabase(async (database) => {
       const client = await connect(endpoints, { owner: who });
       try {
         await client.withLock(resource, async ({ token, signal }) => {
@@ -26,16 +26,17 @@ await runScenario(import.meta.filename, {
           // The lock is held now, but that can change before the write.
           signal.throwIfAborted();
           await pause();
-          await fencedPostgresTransaction(pool, { resource, token, idleMsMax: 10_000 }, (connection) =>
-            connection.query(
-              "INSERT INTO reports (id, author) VALUES (7, $1) ON CONFLICT (id) DO UPDATE SET author = EXCLUDED.author",
-              [who],
-            ),
+          await database.query("BEGIN");
+          await database.query("CALL lockmgr_fence($1, $2)", [resource, token]);
+          await database.query(
+            "INSERT INTO reports (id, author) VALUES (7, $1) ON CONFLICT (id) DO UPDATE SET author = EXCLUDED.author",
+            [who],
           );
+          await database.query("COMMIT");
           print("has written");
         });
       } catch (error) {
-        if (error.code !== "STALE_TOKEN") throw error;
+        if (error.code !== "LM001") throw error;
         print(`was rejected: ${error.message}`);
       } finally {
         await client.close();
@@ -43,17 +44,19 @@ await runScenario(import.meta.filename, {
     }),
 
   after: () =>
-    withPool(async (pool) => {
-      const { rows } = await pool.query("SELECT author FROM reports WHERE id = 7");
+    withDatabase(async (database) => {
+      const { rows } = await database.query("SELECT author FROM reports WHERE id = 7");
       console.log(`the report was written by ${rows[0].author}`);
     }),
 });
 
-async function withPool(use) {
-  const pool = new pg.Pool();
+/** Closing the connection rolls back a transaction that has failed. */
+async function withDatabase(use) {
+  const database = new pg.Client();
+  await database.connect();
   try {
-    return await use(pool);
+    return await use(database);
   } finally {
-    await pool.end();
+    await database.end();
   }
 }

@@ -1,10 +1,7 @@
 import java.sql.DriverManager;
 import java.sql.SQLException;
-import java.time.Duration;
 import java.util.Scanner;
 import lockmgr.LockClient;
-import lockmgr.LockException;
-import lockmgr.PostgresFence;
 
 /** Locks a note, reads a line, and stores it in PostgreSQL behind a fence. */
 public final class Note {
@@ -18,17 +15,22 @@ public final class Note {
     var name = args[0];
     var endpoints = System.getenv().getOrDefault("LOCKMGR_ENDPOINTS", "localhost:9090");
     try (var database = DriverManager.getConnection(System.getenv("JDBC_URL"));
+        var fence = database.prepareStatement("CALL lockmgr_fence(?, ?)");
         var store = database.prepareStatement(STORE);
         var client = LockClient.connect(endpoints);
         var lock = client.acquire(name)) {
       System.out.println("holds token " + lock.token() + "; type the note");
       store.setString(1, name);
       store.setString(2, new Scanner(System.in).nextLine());
-      var fence = PostgresFence.of(name, lock.token()).idleMax(Duration.ofMinutes(1));
-      fence.transaction(database, () -> store.executeUpdate());
+      fence.setString(1, name);
+      fence.setLong(2, lock.token());
+      database.setAutoCommit(false);
+      fence.execute();
+      store.executeUpdate();
+      database.commit();
       System.out.println("stored");
-    } catch (LockException error) {
-      if (error.code() != LockException.Code.STALE_TOKEN) {
+    } catch (SQLException error) {
+      if (!"LM001".equals(error.getSQLState())) {
         throw error;
       }
       System.out.println("rejected: a later holder has written");

@@ -5,18 +5,16 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io"
 	"log"
 	"os"
-	"time"
 
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"lockmgr"
-	"lockmgr/guards"
 )
 
 const store = "INSERT INTO notes VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body"
@@ -25,10 +23,11 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: note NAME")
 	}
+	var rejection *pgconn.PgError
 	switch err := edit(context.Background(), os.Args[1]); {
 	case err == nil:
 		fmt.Println("stored")
-	case errors.Is(err, lockmgr.ErrStaleToken):
+	case errors.As(err, &rejection) && rejection.Code == "LM001":
 		fmt.Println("rejected: a later holder has written")
 	default:
 		log.Fatal(err)
@@ -36,11 +35,11 @@ func main() {
 }
 
 func edit(ctx context.Context, name string) error {
-	db, err := sql.Open("pgx", "")
+	db, err := pgx.Connect(ctx, "")
 	if err != nil {
 		return err
 	}
-	defer db.Close()
+	defer db.Close(ctx)
 	client, err := lockmgr.Connect(ctx, cmp.Or(os.Getenv("LOCKMGR_ENDPOINTS"), "localhost:9090"), lockmgr.Config{})
 	if err != nil {
 		return err
@@ -57,10 +56,12 @@ func edit(ctx context.Context, name string) error {
 	if !input.Scan() {
 		return cmp.Or(input.Err(), io.EOF)
 	}
-	fence := guards.Fence{Resource: name, Token: lock.Token(), IdleMax: time.Minute}
 	// With lock.Context(), a loss that the client has noticed would cancel the write before the fence rejects it.
-	return guards.FencedPostgresTransaction(ctx, db, fence, func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, store, name, input.Text())
+	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "CALL lockmgr_fence($1, $2)", name, lock.Token()); err != nil {
+			return err
+		}
+		_, err := tx.Exec(ctx, store, name, input.Text())
 		return err
 	})
 }

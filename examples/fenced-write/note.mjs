@@ -3,13 +3,13 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { connect } from "lockmgr";
-import { fencedPostgresTransaction } from "lockmgr/guards";
 import pg from "pg";
 
 const store = "INSERT INTO notes VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body";
 const name = process.argv[2];
 
-const pool = new pg.Pool();
+const database = new pg.Client();
+await database.connect();
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
 try {
   await client.withLock(name, async ({ token }) => {
@@ -17,15 +17,17 @@ try {
     const input = createInterface({ input: process.stdin });
     const [body] = await once(input, "line");
     input.close();
-    await fencedPostgresTransaction(pool, { resource: name, token, idleMsMax: 60_000 }, (connection) =>
-      connection.query(store, [name, body]),
-    );
+    await database.query("BEGIN");
+    await database.query("CALL lockmgr_fence($1, $2)", [name, token]);
+    await database.query(store, [name, body]);
+    await database.query("COMMIT");
     console.log("stored");
   });
 } catch (error) {
-  if (error.code !== "STALE_TOKEN") throw error;
+  if (error.code !== "LM001") throw error;
   console.log("rejected: a later holder has written");
 } finally {
   await client.close();
-  await pool.end();
+  // This also rolls back after an error.
+  await database.end();
 }

@@ -6,7 +6,6 @@ import sys
 import psycopg
 
 import lockmgr
-from lockmgr.guards import fenced_postgres_transaction
 
 STORE = "INSERT INTO notes VALUES (%s, %s) ON CONFLICT (name) DO UPDATE SET body = EXCLUDED.body"
 name = sys.argv[1]
@@ -15,10 +14,11 @@ with psycopg.connect() as database, lockmgr.connect(os.environ.get("LOCKMGR_ENDP
     try:
         with client.lock(name) as lock:
             body = input(f"holds token {lock.token}; type the note\n")
-            with fenced_postgres_transaction(database, name, lock.token, idle_max=60):
+            with database.transaction():
+                database.execute("CALL lockmgr_fence(%s, %s)", (name, lock.token))
                 database.execute(STORE, (name, body))
             print("stored")
-    except lockmgr.LockError as error:
-        if error.code != "STALE_TOKEN":
+    except psycopg.Error as error:
+        if error.sqlstate != "LM001":
             raise
         print("rejected: a later holder has written")

@@ -1,2 +1,3 @@
-CREATE TABLE IF NOT EXISTS lock_fences (resource text PRIMARY KEY, token bigint NOT NULL);
 CREATE TABLE IF NOT EXISTS notes (name text PRIMARY KEY, body text NOT NULL);
+DROP TRIGGER IF EXISTS require_fence ON notes;
+CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON notes EXECUTE FUNCTION require_fence();

@@ -2,8 +2,10 @@
 // The word "all" adds the others, and any other word selects the libraries whose name contains it.
 
 import type { Report } from "../../support/report.ts";
+import { runProcedure } from "./procedure.ts";
 
 export async function runFencing(report: Report, word: string): Promise<void> {
+  if (["", "all", "procedure"].includes(word)) await runProcedure(report);
   const checks: ((report: Report, word: string) => Promise<void>)[] = [];
   for (const check of checks) await check(report, word);
 }
