@@ -1,6 +1,7 @@
 // The data directory and the backup of each release stay usable as they are. They contain locks of every mode,
 // lock-delays and waiting requests, once in the snapshot and once in the log after it.
 
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { isSince, testedReleases } from "../../../tools/releases.ts";
@@ -163,6 +164,44 @@ async function checkRunsAndOutages(http: Http, { runs, outages, stopped_at_ms }:
   });
 }
 
+/** What a directory of level 7 has in addition: typed results, marks of detached locks, and revoked tokens. */
+interface Level7 {
+  readonly results: readonly { readonly lock: string; readonly holds: readonly object[] }[];
+  readonly result_retry: Omit<Level3["outcomes"][number], "response">;
+  readonly detached: readonly string[];
+  readonly access: { readonly principals: object };
+  readonly revoked: {
+    readonly principals: readonly string[];
+    readonly warned: readonly string[];
+    /** The principals that the access file has lost. */
+    readonly dropped: object;
+  };
+}
+
+/** A hold must have exactly its result, so that a missing result does not become one either. */
+async function checkResults(http: Http, results: Level7["results"]): Promise<void> {
+  const fields = ["exit_code", "signal", "returned", "error_type", "hand_over"];
+  for (const { lock, holds } of results) {
+    const { body } = await http(`/v1/history?lock=${encodeURIComponent(lock)}`);
+    const found = (body as { records: { hold?: object }[] }).records.flatMap(({ hold }) => hold ?? []);
+    assert.equal(JSON.parse(JSON.stringify(found, fields)), holds, lock);
+  }
+}
+
+async function checkDetached(http: Http, { detached }: Level7): Promise<void> {
+  const { body } = await http("/v1/locks?page_size=1000");
+  const { locks } = body as { locks: { name: string; holders: { detached?: true }[] }[] };
+  const marked = locks.filter(({ holders }) => holders.some((holder) => holder.detached)).map(({ name }) => name);
+  assert.equal(marked, detached);
+}
+
+async function checkReturnedTokens(http: Http, { revoked }: Level7, expected: readonly string[]): Promise<void> {
+  const { body } = await http("/v1/cluster");
+  const { warnings } = (body as { health: { warnings: { kind: string; message: string }[] } }).health;
+  const words: readonly string[] = warnings.find(({ kind }) => kind === "token-returned")?.message.match(/\w+/g) ?? [];
+  assert.equal(revoked.principals.filter((name) => words.includes(name)).sort(), expected.toSorted());
+}
+
 for (const name of testedReleases) {
   const fixture = `data-${name}`;
   const contents = expectationOf<Contents>(fixture);
@@ -170,6 +209,7 @@ for (const name of testedReleases) {
   const level4 = isSince("cfb76f88", name) ? expectationOf<Level4>(fixture) : null;
   const level5 = isSince("05462bb5", name) ? expectationOf<Level5>(fixture) : null;
   const level6 = isSince("c571f2e0", name) ? expectationOf<Level6>(fixture) : null;
+  const level7 = isSince("3bb8e2fe", name) ? expectationOf<Level7>(fixture) : null;
 
   async function checkBackup(directory: string, file: string): Promise<void> {
     const check = async (http: Http) => {
@@ -188,6 +228,7 @@ for (const name of testedReleases) {
       if (level3 !== null) await checkUsageAndElections(http, level3);
       if (level5 !== null) await checkHistory(http, level5);
       if (level6 !== null) await checkRunsAndOutages(http, level6);
+      if (level7 !== null) await Promise.all([checkResults(http, level7.results), checkDetached(http, level7)]);
     };
     const use = async (http: Http) => {
       await look(http);
@@ -215,6 +256,28 @@ for (const name of testedReleases) {
       await withNode(dataDir, use, contents);
       const all = [...level6.spent, ...level6.tickets];
       await withNode(dataDir, (http) => checkSpentTickets(http, all, "after a restart"), contents);
+    });
+  }
+
+  if (level7 !== null) {
+    test(`without the file of the history, the log of ${name} gives its results again, also to a retry`, async () => {
+      const dataDir = join(unpack(fixture), "data");
+      rmSync(join(dataDir, "history"), { recursive: true });
+      const logged = level7.results.filter(({ lock }) => lock.startsWith("log/"));
+      const check = async (http: Http) => {
+        await checkOutcomes(http, [{ ...level7.result_retry, response: { how: "released", result_recorded: true } }]);
+        await checkResults(http, logged);
+      };
+      await withNode(dataDir, check, contents);
+    });
+
+    test(`a node knows which tokens that ${name} has revoked have returned, or return later`, async () => {
+      const dataDir = join(unpack(fixture), "data");
+      const { warned, dropped } = level7.revoked;
+      await withNode(dataDir, (http) => checkReturnedTokens(http, level7, warned), contents);
+      const rolledBack = { ...contents, access: { principals: { ...level7.access.principals, ...dropped } } };
+      const all = [...warned, ...Object.keys(dropped)];
+      await withNode(dataDir, (http) => checkReturnedTokens(http, level7, all), rolledBack);
     });
   }
 

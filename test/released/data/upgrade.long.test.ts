@@ -126,6 +126,8 @@ async function upgradeFrom(release: Release): Promise<void> {
       });
       await handOver(first, last, "worker after the upgrade");
       if (queued !== null) assert.is((await early.takeOver("queued", queued)).status, 200);
+      // A release of today's level still starts, as return.long.test.ts shows.
+      if (isSince("3bb8e2fe", release)) return;
       await post(last, "/v1/locks/final:acquire", { owner: "late", ttl_ms: 300_000 });
       // The node has then stored that entry.
       await eventTimes(at(sites, first), "final", 1);
@@ -142,7 +144,8 @@ async function upgradeFrom(release: Release): Promise<void> {
   }
 }
 
-for (const name of testedReleases) {
+// Only an upgrade from a lower level raises the level, so the last such release is always tested.
+for (const name of new Set(["c571f2e0", ...testedReleases] as const)) {
   test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
     upgradeFrom(name));
 }

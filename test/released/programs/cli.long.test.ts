@@ -192,6 +192,13 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   for (const step of [1, 3, 2, 3]) await call(`replace-ca --step ${step}`, [cluster], { values: false });
   const drill = [join(folder, "drill"), cluster, join(folder, "backup")];
   await call("restore-cluster --other-cluster --nodes d1=d1.example --drill", drill, { values: false });
+  if (lacks("3bb8e2fe")) return results;
+
+  await call("history --failed", [], { values: false });
+  await call("history c --mode exclusive --expect-success 1h", [], { values: false });
+  await call("health --strict", [], { values: false });
+  await call("confirm-tokens", [cluster, "operator"], { values: false });
+  await call("confirm-tokens", [cluster, "unknown"], { values: false });
   return results;
 }
 

@@ -1,6 +1,7 @@
 // The examples, the recipes and the tutorial of a release are programs for that release. They run unchanged with today's
 // libraries and node, against real stores and queues.
 
+import assert from "node:assert/strict";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { buildRelease, isSince, type Release, releasedFile, root, testedReleases } from "../../../tools/releases.ts";
@@ -11,20 +12,23 @@ import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
 import { checkReplica, replicaRule } from "../../interop/clients/replica.ts";
 import { migration, otherExamples, storeExample } from "../../interop/guards/examples.ts";
+import type { Environment } from "../../interop/guards/packages.ts";
 import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
 import { contained, type Example, fencedWrites } from "../../interop/guards/postgres/main.ts";
 import { withDatabase } from "../../interop/guards/postgres/suite.ts";
 import { findOrInstall, redis } from "../../support/debian.ts";
+import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
 import { has, Missing } from "../../support/needs.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
+import { run } from "../../support/run.ts";
 import { startRedis, startS3 } from "../../support/servers.ts";
 import { installExamples, installS3Server } from "../../support/toolchains.ts";
 import { uniqueJobs } from "./unique-job.ts";
 
 /** `folder` has the examples of the release, and `endpoint` is today's node. */
-type Group = (report: Report, folder: string, endpoint: string) => Promise<void>;
+type Group = (report: Report, folder: string, endpoint: string, release: Release) => Promise<void>;
 
 export async function runReleasedExamples(all: Report): Promise<void> {
   await installExamples();
@@ -38,7 +42,7 @@ export async function runReleasedExamples(all: Report): Promise<void> {
     }
     await withCluster({ size: 1 }, async ({ sites }) => {
       for (const [name, group] of Object.entries({ withoutStores, withPostgres, withRedis, withS3 })) {
-        await contained(report, `${release}: the group ${name}`, group(report, folder, at(sites, 0).grpc));
+        await contained(report, `${release}: the group ${name}`, group(report, folder, at(sites, 0).grpc, release));
       }
     });
   }
@@ -98,18 +102,40 @@ const withPostgres: Group = (report, folder, endpoint) =>
     await Promise.all([storeExample(report, "postgres", env, folder), migration(report, env, folder)]);
   });
 
-const withRedis: Group = async (report, folder, endpoint) => {
+/** The example in Go that 0.5.0 has added. */
+async function goStoreExample(report: Report, store: "redis" | "s3", folder: string, env: Environment): Promise<void> {
+  await report.rule(`examples/fenced-stores: two holders in turn write to ${store}`, async () => {
+    if (!has("Go")) throw new Missing("go");
+    const [cwd, program] = [join(folder, "fenced-stores"), join(temporaryDirectory(), "example")];
+    throwIfFailed(await fetchStep("go", ["mod", "download"], { cwd }));
+    await go("build", ["-mod=mod", "-o", program, "."], { cwd });
+    // The SDK of AWS must not look for credentials outside the environment.
+    const options = { env: { ...env, AWS_EC2_METADATA_DISABLED: "true" } };
+    for (const line of ["first", "second"]) {
+      const { output } = await run("sh", ["-c", `echo ${line} | "$@"`, "sh", program, store, "list"], options);
+      assert.match(output, /^holds token \d+; type a line\nstored\n$/);
+    }
+  });
+}
+
+const withRedis: Group = async (report, folder, endpoint, release) => {
   const programs = await findOrInstall(redis);
   if (programs.folder === null) throw new Missing(programs.reason);
   const server = await startRedis(programs.folder);
   const env = { ...server.env, LOCKMGR_ENDPOINTS: endpoint };
-  await Promise.all([storeExample(report, "redis", env, folder), uniqueJobs(report, folder, env)]).finally(server.stop);
+  await Promise.all([
+    storeExample(report, "redis", env, folder),
+    uniqueJobs(report, release, folder, env),
+    isSince("3bb8e2fe", release) && goStoreExample(report, "redis", folder, env),
+  ]).finally(server.stop);
 };
 
-const withS3: Group = async (report, folder, endpoint) => {
+const withS3: Group = async (report, folder, endpoint, release) => {
   const { command, reason } = await installS3Server();
   if (command === null) throw new Missing(reason);
   const server = await startS3(at(command, 0));
-  await storeExample(report, "s3", { ...server.env, LOCKMGR_ENDPOINTS: endpoint }, folder);
+  const env = { ...server.env, LOCKMGR_ENDPOINTS: endpoint };
+  await storeExample(report, "s3", env, folder);
+  if (isSince("3bb8e2fe", release)) await goStoreExample(report, "s3", folder, env);
   await server.stop();
 };

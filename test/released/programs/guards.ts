@@ -27,6 +27,14 @@ const drivers: Readonly<Record<Language, { readonly file: string; readonly libra
   java: { file: "GuardDriver.java", libraries: ["jdbc"] },
 };
 
+/** The libraries that the drivers have gained in 0.5.0. */
+const laterLibraries: Readonly<Record<Language, readonly string[]>> = {
+  typescript: ["client of a pool"],
+  python: ["psycopg from its pool", "psycopg2 inside with", "psycopg2 with autocommit inside with"],
+  go: ["lib/pq"],
+  java: ["hikari"],
+};
+
 export async function runReleasedGuards(report: Report, languages: readonly Language[]): Promise<void> {
   await installExamples();
   await withDatabase(report, async (database) => {
@@ -35,8 +43,11 @@ export async function runReleasedGuards(report: Report, languages: readonly Lang
       for (const language of languages) {
         const rule = `${language} of ${release}: its program works with today's guard for PostgreSQL`;
         const command = await driverOf(release, language);
+        const libraries = drivers[language].libraries.concat(
+          isSince("3bb8e2fe", release) ? laterLibraries[language] : [],
+        );
         if (typeof command === "string") report.skip(rule, command);
-        else await report.rule(rule, () => useLibraries(command, drivers[language].libraries, database));
+        else await report.rule(rule, () => useLibraries(command, libraries, database));
       }
     }
   });

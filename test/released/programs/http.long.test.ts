@@ -115,6 +115,16 @@ const laterRequests: readonly (readonly [Release, Request])[] = [
   ["c571f2e0", ["POST /v1/locks/t:detach", ({ token }) => ({ ...first, ...ttl, token })]],
   ["c571f2e0", ["POST /v1/tickets:release", ({ ticket }) => ({ ticket })]],
   ["c571f2e0", ["POST /v1/locks:takeOver", ({ ticket }) => ({ ...first, ticket, demands: [{ lock: "t" }] })]],
+  ["3bb8e2fe", ["POST /v1/locks/r:acquire", first]],
+  ["3bb8e2fe", ["POST /v1/locks/r:release", ({ token }) => ({ ...first, token, result: { exit_code: 256 } })]],
+  ["3bb8e2fe", ["POST /v1/locks/r:release", ({ token }) => ({ ...first, token, result: { error_type: "Failed" } })]],
+  ["3bb8e2fe", ["POST /v1/locks/r:acquire", first]],
+  ["3bb8e2fe", ["POST /v1/locks/r:release", ({ token }) => ({ ...first, token, result: { returned: true } })]],
+  ["3bb8e2fe", ["POST /v1/locks/r:acquire", first]],
+  ["3bb8e2fe", ["POST /v1/locks/r:detach", ({ token }) => ({ ...first, ...ttl, token })]],
+  ["3bb8e2fe", ["GET /v1/locks/r"]],
+  ["3bb8e2fe", ["GET /v1/history?lock=r"]],
+  ["3bb8e2fe", ["GET /v1/history?only_failed=true"]],
 ];
 
 async function send({ site }: NodeProcess, [route, given, headers = {}]: Request, latest: Latest = {}) {

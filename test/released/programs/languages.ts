@@ -19,7 +19,7 @@ import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
 import { type Context, expect, patient, runScenarioOnce } from "../../interop/clients/scenario.ts";
 import { downloadSpring, runReleasedApplication, springClasspath } from "../../interop/spring/main.ts";
-import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, until, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { newProfile } from "../../support/profiles.ts";
 import type { Report } from "../../support/report.ts";
@@ -94,6 +94,7 @@ async function useClient(context: Context, release: Release): Promise<void> {
     await useReentrance(context);
     await useHandOverAndProfile(context);
   }
+  if (isSince("3bb8e2fe", release)) await useWithinAndResults(context);
   const lock = await context.hold();
   const closed = context.send({ op: "close" });
   await expect(lock.lost(), { reason: "closed" });
@@ -188,6 +189,19 @@ async function useHandOverAndProfile({ name, send, request, hold, enqueue, proxy
   const unused = await detach();
   await expect(send({ op: "releaseTicket", ticket: unused }));
   await expect(send({ op: "releaseTicket", ticket: unused }), { error: "NOT_HELD" });
+}
+
+async function useWithinAndResults({ name, hold, send, cluster }: Context): Promise<void> {
+  const job = { names: [`${name}/result`], recordResult: true };
+  const outer = await hold(job);
+  const inner = await hold({ names: job.names, within: outer.id, reentrant: true });
+  assert.equal(await inner.token(), await outer.token());
+  for (const lock of [inner, outer]) await expect(lock.unlock());
+  await expect(send({ op: "unlock", lock: (await hold(job)).id, throws: true }));
+  await until("the history has the result of both blocks", async () => {
+    const response = await fetch(`${at(cluster.sites, 0).http}/v1/history?lock=${at(job.names, 0)}`);
+    return /"error_type":"[^"]*JobFailed".*"returned":true/s.test(await response.text());
+  });
 }
 
 async function pythonPrograms(folder: string): Promise<Programs> {

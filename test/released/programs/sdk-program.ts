@@ -8,7 +8,9 @@ import { patienceMs } from "../../support/patience.ts";
 import { newProfile } from "../../support/profiles.ts";
 
 const [build = "", endpoint = ""] = process.argv.slice(2);
-const sdk: typeof Sdk = createRequire(join(build, "package.json"))("lockmgr");
+const load = createRequire(join(build, "package.json"));
+const sdk: typeof Sdk = load("lockmgr");
+const { version }: { version: string } = load("./package.json");
 const { connect, LockError, acquireTicket, releaseTicket } = sdk;
 
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
@@ -111,6 +113,20 @@ if (Object.hasOwn(sdk, "acquireTicket")) {
   results.takeOver = await two.withLock("g", { ticket }, tokenOf);
   results.spentTicket = await failure(two.acquire("g", { ticket }));
   results.releaseTicket = [await failure(releaseTicket(two, unused)), await failure(releaseTicket(two, unused))];
+}
+
+if (version.localeCompare("0.5.0", "en", { numeric: true }) >= 0) {
+  const outer = await one.acquire("j");
+  results.within = [
+    await one.withLock("j", { within: outer }, ({ token }) => token).catch(({ code }) => code),
+    await one.withLock("j", { within: outer, reentrant: true }, ({ token }) => token),
+    await outer.release(),
+  ];
+  results.recordResult = [
+    await one.withLock("k", { recordResult: true }, () => "value"),
+    await failure(one.withLock("k", { recordResult: true }, () => Promise.reject(new RangeError()))),
+    await failure(one.acquire("k", { recordResult: true } as object)),
+  ];
 }
 
 await Promise.all([one.close(), two.close()]);

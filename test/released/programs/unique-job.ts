@@ -1,9 +1,10 @@
-// What the programs in examples/unique-job of c571f2e0 do, with real Celery and real BullMQ. The expectations are fixed
-// here, because test/interop/queues follows today's programs.
+// What the programs in examples/unique-job of a release do, with real Celery and real BullMQ. The expectations are
+// fixed here, because test/interop/queues follows today's programs.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
+import type { Release } from "../../../tools/releases.ts";
 import { patient } from "../../interop/clients/scenario.ts";
 import { type Environment, load } from "../../interop/guards/packages.ts";
 import { start } from "../../interop/guards/recipes.ts";
@@ -13,37 +14,94 @@ import type { Report } from "../../support/report.ts";
 import { root } from "../../support/run.ts";
 import { pythonEnvironment } from "../../support/toolchains.ts";
 
-const rule = "a job is queued once, and runs once although it is delivered twice and its worker is killed";
 const celeryPackages = ["celery[redis]==5.7.0", "grpcio", "protobuf", "psutil"];
 
-/** Scripts for Redis that copy the one waiting job, as a producer does that repeats a message. */
-const copyJob = {
-  celery: `local job = redis.call("LINDEX", "celery", 0):gsub('"delivery_tag": *"', "%0copy-")
-    redis.call("LPUSH", "celery", job)`,
-  bullmq: 'redis.call("COPY", "bull:reports:1", "bull:reports:copy") redis.call("LPUSH", "bull:reports:wait", "copy")',
+/** Scripts for Redis that copy the one waiting job of a queue, as a producer does that repeats a message. */
+const copyScripts = {
+  celery: `local job = redis.call("LINDEX", ARGV[1], 0):gsub('"delivery_tag": *"', "%0copy-")
+    redis.call("LPUSH", ARGV[1], job)`,
+  bullmq: `local queue = "bull:" .. ARGV[1]
+    redis.call("COPY", queue .. ":1", queue .. ":copy") redis.call("LPUSH", queue .. ":wait", "copy")`,
 };
+type Library = keyof typeof copyScripts;
 
-/** `folder` has the examples of the release. `env` names Redis and the node. */
-export async function uniqueJobs(report: Report, folder: string, env: Environment): Promise<void> {
-  const programs = join(folder, "unique-job");
-  await report.rule(`bullmq: ${rule}`, () => check("bullmq", [process.execPath, join(programs, "reports.mjs")], env));
-  await report.rule(`celery: ${rule}`, async () => {
-    const celery = await pythonEnvironment("python-celery", celeryPackages);
-    if (celery.folder === null) throw new Missing(celery.reason);
-    const python = join(celery.folder, "python");
-    const client = { PYTHONPATH: join(root, "clients/python/src"), PYTHONDONTWRITEBYTECODE: "1" };
-    await check("celery", [python, join(programs, "reports.py")], { ...env, ...client });
-  });
+async function copyJob(library: Library, queue: string, env: Environment): Promise<void> {
+  const store = new (load("ioredis").Redis)(String(env.REDIS_URL), { keyPrefix: "" });
+  await store.eval(copyScripts[library], 0, queue).finally(() => store.quit());
 }
 
-async function check(name: keyof typeof copyJob, command: readonly string[], env: Environment): Promise<void> {
+interface Recipe {
+  readonly file: string;
+  readonly rule: string;
+  readonly check: (library: Library, command: readonly string[], env: Environment) => Promise<void>;
+}
+
+const recipeOf040: Recipe = {
+  file: "reports",
+  rule: "a job is queued once, and runs once although it is delivered twice and its worker is killed",
+  check,
+};
+
+const laterRecipes: readonly Recipe[] = [
+  {
+    file: "reports",
+    rule: "a job is queued once, and each of its deliveries runs",
+    check: (...program) => deliverTwice(...program, { queue: "reports", lock: "reports/running", runs: 2 }),
+  },
+  {
+    file: "mails",
+    rule: "a job is queued once, and runs once although it is delivered twice",
+    check: (...program) => deliverTwice(...program, { queue: "mails", lock: "mails", runs: 1 }),
+  },
+];
+
+/** `folder` has the examples of the release. `env` names Redis and the node. */
+export async function uniqueJobs(report: Report, release: Release, folder: string, env: Environment): Promise<void> {
+  for (const { file, rule, check } of release === "c571f2e0" ? [recipeOf040] : laterRecipes) {
+    const program = join(folder, "unique-job", file);
+    await report.rule(`${file}.mjs: ${rule}`, () => check("bullmq", [process.execPath, `${program}.mjs`], env));
+    await report.rule(`${file}.py: ${rule}`, async () => {
+      const celery = await pythonEnvironment("python-celery", celeryPackages);
+      if (celery.folder === null) throw new Missing(celery.reason);
+      const client = { PYTHONPATH: join(root, "clients/python/src"), PYTHONDONTWRITEBYTECODE: "1" };
+      await check("celery", [join(celery.folder, "python"), `${program}.py`], { ...env, ...client });
+    });
+  }
+}
+
+async function deliverTwice(
+  name: Library,
+  command: readonly string[],
+  env: Environment,
+  { queue, lock, runs }: { readonly queue: string; readonly lock: string; readonly runs: number },
+): Promise<void> {
+  const enqueue = () => start([...command, name, "0"], env).succeeds();
+  assert.equal(await enqueue(), "queued\n");
+  assert.match(await enqueue(), /^already queued/);
+  await copyJob(name, queue, env);
+  const worker = start(command, env);
+  const count = (line: RegExp) => worker.output().match(line)?.length ?? 0;
+  const history = [process.execPath, join(root, "dist/src/cli/main.js"), "history", `${lock}/${name}`, "--json"];
+  try {
+    await until("both deliveries are run or skipped", () => count(/ with token |: it is done/g) === 2);
+    assert.equal(count(/ with token /g), runs);
+    await until("the history has the result of each run", async () => {
+      return (await start(history, env).succeeds()).match(/"returned": *true/g)?.length === runs;
+    });
+    assert.equal(await enqueue(), "queued\n");
+    await until("the next job runs", () => count(/ with token /g) > runs);
+  } finally {
+    worker.kill();
+  }
+}
+
+async function check(name: Library, command: readonly string[], env: Environment): Promise<void> {
   await using client = await connect(String(env.LOCKMGR_ENDPOINTS), patient);
   const enqueue = async (seconds: number) => (await start([...command, name, `${seconds}`], env).succeeds()).trim();
   const untilFree = () =>
     until("the lock is free", async () => (await client.check(`reports/${name}`)).holders.length === 0);
   assert.deepEqual([await enqueue(3600), await enqueue(0)], ["queued", "already queued or running"]);
-  const store = new (load("ioredis").Redis)(String(env.REDIS_URL), { keyPrefix: "" });
-  await store.eval(copyJob[name], 0).finally(() => store.quit());
+  await copyJob(name, name === "celery" ? "celery" : "reports", env);
 
   const workers = [start(command, env), start(command, env)];
   const printed = (line: RegExp) => workers.flatMap(({ output }) => [...output().matchAll(line)]);

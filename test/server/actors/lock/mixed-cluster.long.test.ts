@@ -39,6 +39,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   cfb76f88: ["rules/apply", "rules/apply-context", "table/table"],
   "05462bb5": ["rules/apply", "rules/apply-context", "table/table"],
   c571f2e0: ["rules/apply", "rules/apply-context", "table/table"],
+  "3bb8e2fe": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
@@ -92,6 +93,7 @@ function corrected(outcome: Outcome | null, { leases }: tables.Table): Outcome |
 
 function compareWith(released: typeof current, name: Release): void {
   const [canSetTtl, hasLevel6] = [isSince("cfb76f88", name), isSince("c571f2e0", name)];
+  const hasResults = isSince("3bb8e2fe", name);
   const seen = new Set<string>();
   fc.assert(
     fc.property(steps(60, false, hasLevel6), steps(), (history, older) => {
@@ -104,12 +106,13 @@ function compareWith(released: typeof current, name: Release): void {
         const expected = effectOf(released, ofRelease, entry);
         assert.equal(effect, canSetTtl ? { ...expected, outcome: corrected(expected.outcome, ofRelease) } : expected);
         if (command.type === "write") seen.add(`${command.write.type} ${effect.outcome?.type}`);
+        if (effect.outcome !== null && "hasResult" in effect.outcome) seen.add("a result");
       };
       for (const lease of [1, 2, 3, 4]) compare(writeCommand(state, openLease(ownerOf(lease))), principals[lease + 1]);
       for (const [index, step] of [...history, ...older].entries()) {
         // The gateway rejects an operation while a node of a lower level is a member.
         // It also removes a result.
-        const plain = step.act === "releaseWithResult" ? ({ ...step, act: "release" } as const) : step;
+        const plain = step.act === "releaseWithResult" && !hasResults ? ({ ...step, act: "release" } as const) : step;
         if ((hasLevel6 || step.act !== "endUnused") && (canSetTtl || step.act !== "setTtl"))
           compare(entryOf(state, plain), principals[step.other % principals.length]);
         const next = older[index % older.length] as Step;
@@ -118,6 +121,7 @@ function compareWith(released: typeof current, name: Release): void {
     }),
     { numRuns: 150 },
   );
+  assert.is(seen.has("a result"), hasResults);
   const outcomes = {
     acquire: ["granted", "held", "busy", "quota", "grantEnded", "leaseUnknown", "leaseEnded", "leaseOfAnother"],
     release: ["released", "notHeld", "grantExpired", "staleToken", "heldByAnotherLease", "heldByAnotherOwner"],
@@ -132,7 +136,8 @@ function compareWith(released: typeof current, name: Release): void {
   }
 }
 
-for (const name of testedReleases) {
+// The last release of a lower level is always tested.
+for (const name of new Set(["c571f2e0", ...testedReleases] as const)) {
   const released = await rulesOf(name);
   test(`an entry has the same outcome, events, changes of leases and digest as in ${name}`, () =>
     compareWith(released, name));
