@@ -2,10 +2,13 @@
 // The word "all" adds the others, and any other word selects the libraries whose name contains it.
 
 import type { Report } from "../../support/report.ts";
+import { runColumns } from "./columns.ts";
+import { runLibraries } from "./libraries.ts";
 import { runProcedure } from "./procedure.ts";
 
 export async function runFencing(report: Report, word: string): Promise<void> {
   if (["", "all", "procedure"].includes(word)) await runProcedure(report);
-  const checks: ((report: Report, word: string) => Promise<void>)[] = [];
-  for (const check of checks) await check(report, word);
+
+  await runLibraries(report, word);
+  await runColumns(report, word);
 }

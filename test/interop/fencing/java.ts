@@ -1,0 +1,76 @@
+// Compiles the snippets in Java, each with its imports and the rest of an application.
+
+import { delimiter, join } from "node:path";
+import { cachedFolder } from "../../support/cache.ts";
+import { has, Missing } from "../../support/needs.ts";
+import { coordinatesOf, downloadLibraries, javac, pomOf, quickStart } from "../clients/java-build.ts";
+import { type Library, project } from "./snippets.ts";
+
+const driver = "org.postgresql:postgresql:42.7.8";
+const jpa = "org.springframework.boot:spring-boot-starter-data-jpa:4.2.0";
+
+/** `save` is the call of the snippet, after the statements of `start`. */
+const main = (start: string, save: string) => `public static void main(String[] steps) {
+  var env = System.getenv();
+  var url = "jdbc:postgresql://%s:%s/%s?user=%s".formatted(
+      env.get("PGHOST"), env.get("PGPORT"), env.get("PGDATABASE"), env.get("PGUSER"));
+  ${start}
+  for (var step : steps) {
+    var token = Long.parseLong(step.split(":")[0]);
+    var body = step.split(":")[1];
+    try {
+      System.out.println(${save});
+    } catch (Exception error) {
+      error.printStackTrace();
+      System.out.println("failed");
+    }
+  }
+}`;
+
+async function build(artifacts: readonly string[], source: string): Promise<string[]> {
+  if (!has("Java")) throw new Missing("java");
+  const jars = cachedFolder("fencing-java", ...artifacts);
+  const dependencies = artifacts.map((artifact) => `<dependency>${coordinatesOf(artifact)}</dependency>`);
+  await downloadLibraries(jars, pomOf("fencing", `<dependencies>${dependencies.join("")}</dependencies>`));
+  const folder = project({ "Main.java": `package app; import java.sql.SQLException; ${source}` });
+  const path = [folder, `${jars}/*`].join(delimiter);
+  await javac(path, folder, ["-Xlint:all,-path,-classfile", "-Werror", join(folder, "Main.java")]);
+  return ["java", ...quickStart, "-cp", path, "app.Main"];
+}
+
+const startJdbc = `var source = new org.postgresql.ds.PGSimpleDataSource();
+  source.setUrl(env.containsKey("PGBOUNCER") ? url + "&prepareThreshold=0" : url);`;
+
+const startSpring = `var job = org.springframework.boot.SpringApplication
+  .run(Main.class, "--spring.datasource.url=" + url, "--spring.main.banner-mode=off", "--logging.level.root=off")
+  .getBean(ReportJob.class);`;
+
+export const javaLibraries: readonly Library[] = [
+  {
+    name: "JDBC",
+    isUsual: true,
+    build: (snippet) =>
+      build(
+        [driver],
+        `import javax.sql.DataSource;
+        public class Main { ${snippet} ${main(startJdbc, "save(source, 7, token, body)")} }`,
+      ),
+  },
+  {
+    name: "Spring with JPA",
+    build: (snippet) =>
+      build(
+        [driver, jpa],
+        `import jakarta.persistence.*;
+        import org.springframework.beans.factory.annotation.Autowired;
+        import org.springframework.core.NestedExceptionUtils;
+        import org.springframework.stereotype.Service;
+        import org.springframework.transaction.annotation.Transactional;
+        ${snippet}
+        @Entity @Table(name = "reports")
+        class Report { @Id long id; String body; void setBody(String body) { this.body = body; } }
+        @org.springframework.boot.autoconfigure.SpringBootApplication
+        public class Main { ${main(startSpring, "job.save(7, token, body)")} }`,
+      ),
+  },
+];

@@ -1,0 +1,127 @@
+// Runs the snippets of the section "Your library" against PostgreSQL, whose table requires a fence.
+
+import assert from "node:assert/strict";
+import { delimiter, join } from "node:path";
+import { postgresFenceSql } from "../../../src/client/guards/index.cts";
+import { findOrInstall, pgbouncer, postgres } from "../../support/debian.ts";
+import { Missing } from "../../support/needs.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
+import type { Report } from "../../support/report.ts";
+import { root, run } from "../../support/run.ts";
+import { type Server, startPgBouncer, startPostgres } from "../../support/servers.ts";
+import { goLibraries } from "./go.ts";
+import { javaLibraries } from "./java.ts";
+import { pythonLibraries } from "./python.ts";
+import { type Library, outputOf, project, snippetsOf } from "./snippets.ts";
+import { typescriptLibraries } from "./typescript.ts";
+
+type Environment = Server["env"];
+
+const psql: Library = {
+  name: "psql",
+  isUsual: true,
+  build: async (snippet) => {
+    const main = `for step; do
+      LOCK_NAME=report:7 LOCK_TOKEN=\${step%:*} sh "\${0%/*}/save.sh" 7 "\${step#*:}"
+      case $? in 0) echo true ;; 10) echo false ;; *) echo failed ;; esac
+    done`;
+    return ["sh", join(project({ "save.sh": snippet, "main.sh": main }), "main.sh")];
+  },
+};
+
+const libraries = [...typescriptLibraries, ...pythonLibraries, ...goLibraries, ...javaLibraries, psql];
+
+/** `writes` lists every committed body. */
+const schema = `CREATE TABLE reports (id bigint PRIMARY KEY, body text CONSTRAINT unrelated_rule CHECK (body <> 'bad'));
+  INSERT INTO reports VALUES (7, '');
+  CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
+    EXECUTE FUNCTION require_fence();
+  CREATE TABLE writes (place serial, body text);
+  CREATE FUNCTION note_write() RETURNS trigger LANGUAGE plpgsql AS
+    'BEGIN INSERT INTO writes (body) VALUES (NEW.body); RETURN NULL; END';
+  CREATE TRIGGER note_write AFTER UPDATE ON reports FOR EACH ROW EXECUTE FUNCTION note_write()`;
+
+const query = async (env: Environment, sql: string): Promise<string> =>
+  (await outputOf(["psql", "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "-c", sql], { env })).trim();
+
+const stored = (env: Environment): Promise<string> =>
+  query(env, "SELECT resource, token, (SELECT string_agg(body, ' ' ORDER BY place) FROM writes) FROM lock_fences");
+
+export async function runLibraries(report: Report, word: string): Promise<void> {
+  const snippets = snippetsOf("Your library", "####");
+  await report.rule("fencing: every library of the page has a test", () =>
+    assert.deepEqual(
+      [...snippets.keys()],
+      libraries.map(({ name }) => name),
+    ),
+  );
+  const chosen = libraries.filter(({ name, isUsual }) =>
+    word === "" ? isUsual : word === "all" || name.includes(word),
+  );
+  if (chosen.length === 0) return;
+  const { folder, reason } = await findOrInstall(postgres);
+  if (folder === null) return report.skip("fencing: the snippets work with PostgreSQL", reason);
+  const found = await findOrInstall(pgbouncer);
+  const server = await startPostgres(folder);
+  let bouncer: Server | null = null;
+  try {
+    if (found.folder !== null) bouncer = await startPgBouncer(found.folder, server);
+    const env = { ...server.env, PATH: [folder, process.env.PATH].join(delimiter) };
+    for (const sql of [postgresFenceSql, schema]) await query(env, sql);
+    for (const library of chosen) {
+      const snippet = snippets.get(library.name) ?? "";
+      const built = library.build(snippet);
+      const rule = `fencing: ${library.name} writes with a valid token, and tells a stale one from other errors`;
+      await report.rule(rule, async () => checkSteps(library, await built, env));
+      if (library.isUsual) {
+        await report.rule(`${rule}, through PgBouncer`, async () => {
+          if (bouncer === null) throw new Missing("pgbouncer");
+          await checkSteps(library, await built, { ...env, ...bouncer.env, PGBOUNCER: "1" });
+        });
+      }
+      if (library === psql)
+        await report.rule("fencing: psql is fenced under lockmgr run", () => checkRun(snippet, env));
+    }
+  } finally {
+    await bouncer?.stop();
+    await server.stop();
+  }
+}
+
+async function checkSteps(library: Library, [program = "", ...args]: readonly string[], env: Environment) {
+  const usual = 1_798_000_000_000n;
+  // A token of the TypeScript SDK is a number. Elsewhere, a conversion to a float would confuse these two tokens.
+  const large = typescriptLibraries.includes(library) ? 2n ** 53n - 1n : 2n ** 53n + 1n;
+  const steps = [
+    [34n, "small", "true"],
+    [usual, "valid", "true"],
+    [usual, "equal", "true"],
+    [usual - 1n, "stale", "false"],
+    [usual + 1n, "bad", "failed"],
+    // The failed transaction has not raised the fence, and its connection still works.
+    [usual, "again", "true"],
+    [large, "large", "true"],
+    [large - 1n, "stale", "false"],
+  ] as const;
+  await query(env, "TRUNCATE lock_fences, writes");
+  const DATABASE_URL = `postgresql://${env.PGUSER}@${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}`;
+  const { code, stdout, output } = await run(program, [...args, ...steps.map(([token, body]) => `${token}:${body}`)], {
+    env: { ...env, DATABASE_URL },
+  });
+  assert.equal(code, 0, output);
+  assert.equal(stdout, steps.map(([, , result]) => `${result}\n`).join(""), output);
+  assert.match(output, /unrelated_rule/);
+  assert.equal(await stored(env), `report:7|${large}|small valid equal again large`);
+}
+
+const checkRun = (snippet: string, env: Environment): Promise<void> =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const options = { cwd: project({ "save.sh": snippet }), env: { ...env, LOCKMGR_ENDPOINTS: at(sites, 0).grpc } };
+    const command = [join(root, "dist/src/cli/main.js"), "run", "report:7", "--", "sh", "save.sh", "7"];
+    await query(env, "TRUNCATE lock_fences, writes");
+    await outputOf([process.execPath, ...command, "it's valid"], options);
+    await query(env, `UPDATE lock_fences SET token = ${2 ** 53}`);
+    const { code, output } = await run(process.execPath, [...command, "stale"], options);
+    assert.equal(code, 10, output);
+    assert.equal(await stored(env), `report:7|${2 ** 53}|it's valid`);
+  });

@@ -1,0 +1,49 @@
+// Reads the snippets of docs/use/FENCING.md, and describes the programs that are built around them.
+
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { blocksOf } from "../../docs/page.ts";
+import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { type RunOptions, root, run } from "../../support/run.ts";
+
+export interface Library {
+  /** Its heading in the page. */
+  readonly name: string;
+  /** It runs in `.ci/run`, and also through PgBouncer. The others run in the nightly tier. */
+  readonly isUsual?: true;
+  /**
+   * Returns the command of a program that calls `save` for each of its arguments, which have the form TOKEN:BODY. It
+   * prints "true", "false" or "failed" for each, and errors to stderr. DATABASE_URL and the variables of psql name the
+   * server, and PGBOUNCER is set if that is a PgBouncer.
+   */
+  readonly build: (snippet: string) => Promise<readonly string[]>;
+}
+
+export const fencingFolder: string = join(root, "test", "interop", "fencing");
+
+/** The first block under each heading of this level in a section of the page. */
+export function snippetsOf(section: string, level: "###" | "####"): Map<string, string> {
+  const page = readFileSync(join(root, "docs", "use", "FENCING.md"), "utf8");
+  const text = page.split(/^## /m).find((part) => part.startsWith(`${section}\n`)) ?? assert.fail(`no ${section}`);
+  const [, ...parts] = text.split(`\n${level} `);
+  return new Map(parts.map((part) => [part.slice(0, part.indexOf("\n")), `${blocksOf(part)[0]?.text}\n`]));
+}
+
+/** Writes the files into a new folder. */
+export function project(files: Readonly<Record<string, string>>): string {
+  const folder = temporaryDirectory();
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), text);
+  }
+  return folder;
+}
+
+/** The standard output of a command that must succeed. */
+export async function outputOf([program = "", ...args]: readonly string[], options: RunOptions = {}): Promise<string> {
+  const { code, output, stdout } = await run(program, args, { withinMs: 5 * patienceMs, ...options });
+  assert.equal(code, 0, output);
+  return stdout;
+}
