@@ -2,11 +2,11 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /examples]
+    directories: [/, /examples, /test/interop/fencing/npm]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: pip
-    directories: [/clients/python, /test/interop/guards, /test/interop/foreign/python]
+    directories: [/clients/python, /test/interop/fencing, /test/interop/guards, /test/interop/foreign/python]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: gomod
@@ -15,6 +15,7 @@ updates:
         /clients/go,
         /examples/fenced-stores,
         /examples/fenced-write,
+        /test/interop/fencing/go,
         /test/interop/foreign/go,
         /test/interop/guards/postgres/go,
       ]

@@ -228,7 +228,13 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("fencing", ["fencing"], {
       tests: ["test/interop/fencing/"],
-      inputs: [...commandLine, "docs/use/FENCING.md"],
+      inputs: [
+        ...commandLine,
+        "docs/use/FENCING.md",
+        "examples/",
+        "clients/python/pyproject.toml",
+        "clients/python/requirements-dev.txt",
+      ],
       tools: ["python", "go", "java", "stores"],
     }),
   ),
