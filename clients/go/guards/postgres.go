@@ -1,5 +1,8 @@
 // Package guards checks fencing tokens in PostgreSQL: a transaction with a stale token is rolled back. It uses the
 // program's driver for database/sql, and shares its table with the guards of the other languages.
+//
+// Prefer CALL lockmgr_fence in your own transaction (docs/use/FENCING.md), which works with every library.
+//
 // The numbers in comments are rules of docs/internals/GUARDS.md.
 package guards
 
@@ -11,7 +14,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -31,7 +33,7 @@ const (
 	// NULL outside a transaction, and before its first write.
 	transactionID = "SELECT txid_current_if_assigned()::text"
 
-	// G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
+	// F6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
 	noCommit     = "lockmgr: only the guard may commit a fenced transaction"
 	forbidCommit = "DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('" + noCommit + "')"
 
@@ -54,9 +56,9 @@ type Fence struct {
 //
 // It rolls back if change fails or panics. It returns [lockmgr.ErrInvalid] if change commits or rolls back. Rows that
 // change leaves open are closed. If the connection breaks or ctx ends during the commit, only the database knows
-// whether the change was made. That is also so after [lockmgr.ErrUnknownOutcome].
+// whether the change was made.
 func FencedPostgresTransaction(ctx context.Context, db *sql.DB, fence Fence, change func(*sql.Tx) error) error {
-	// G3, G4: the connection belongs to t alone, and the driver begins on none that is in a transaction.
+	// F3, F4: the connection belongs to t alone, and the driver begins on none that is in a transaction.
 	t, err := begin(ctx, db)
 	if err != nil {
 		return err
@@ -99,42 +101,13 @@ func run(ctx context.Context, t *transaction, fence Fence, change func(*sql.Tx) 
 	var failure interface{ SQLState() string }
 	switch err := allowCommit(ctx, rest, id); {
 	case err == nil:
-		return commitAndConfirm(ctx, t, id)
+		return t.commit()
 	case errors.As(err, &failure) && failure.SQLState() == inFailedTransaction:
 		// This rolls back. Programs compare the result with the error that their driver has for that.
 		return cmp.Or(t.commit(), err)
 	default:
 		return err
 	}
-}
-
-// commitAndConfirm asks PostgreSQL, because a wrapper of the driver may leave out the commit (G7).
-func commitAndConfirm(ctx context.Context, t *transaction, id string) error {
-	number, err := strconv.ParseUint(id, 10, 64)
-	if err != nil {
-		return err
-	}
-	if err := t.commit(); err != nil || t.isPlain {
-		return err
-	}
-	// The end of ctx is no reason to doubt a commit, but must still end a call whose server is silent.
-	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })()
-	status := fmt.Sprintf("txid_status(%d)", number)
-	hasArrived := status + " = 'committed' OR " + status + " = 'in progress' AND " + isNested
-	if t.isConfirmed, err = holds(later, t.conn, hasArrived); !t.isConfirmed {
-		t.discard()
-	}
-	if err != nil {
-		// lib/pq gives up the connection if ctx ends during the commit. Every session knows the status.
-		t.isConfirmed, _ = holds(later, t.db, hasArrived)
-	}
-	if t.isConfirmed {
-		return nil
-	}
-	const message = "the commit was sent, but could not be confirmed: check the data"
-	return errors.Join(newError(lockmgr.ErrUnknownOutcome, message), err)
 }
 
 // allowCommit checks that tx is still in the transaction with this id, and closes the cursor of forbidCommit.

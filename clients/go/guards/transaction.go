@@ -11,15 +11,8 @@ import (
 	"database/sql/driver"
 	"errors"
 	"reflect"
-	"strings"
 	"sync"
 	"sync/atomic"
-)
-
-// A local setting outlasts its statement only in a transaction. A driver for tests keeps one open, and nests the guard's.
-const (
-	markOuter = "SELECT set_config('lockmgr.probe', 'on', true)"
-	isNested  = "current_setting('lockmgr.probe', true) = 'on'"
 )
 
 type querier interface {
@@ -29,15 +22,12 @@ type querier interface {
 
 // A transaction is a sql.Tx that can outlast its rows.
 type transaction struct {
-	db   *sql.DB
 	conn *sql.Conn
 	tx   *sql.Tx
 	gate *commitGate // Nil if sql.Tx lacks the field. A block must then close its rows.
 	rest driver.Tx   // The driver's transaction, from closeRows until its end.
 
-	isPlain     bool         // No wrapper stands between the guard and a driver that checks the end of a transaction.
-	isConfirmed bool         // PostgreSQL has said that the commit has arrived.
-	release     func() error // Returns conn to the pool once, when tx has ended.
+	release func() error // Returns conn to the pool once, when tx has ended.
 }
 
 // A commitGate stands between a sql.Tx and the transaction of its driver.
@@ -52,7 +42,7 @@ func (g *commitGate) Commit() error {
 		return nil
 	}
 	err := g.Tx.Commit()
-	// database/sql closes a bad connection, and no statement may start meanwhile.
+	// database/sql closes a bad connection, which must not return to the pool first.
 	if !errors.Is(err, driver.ErrBadConn) {
 		go g.release()
 	}
@@ -74,33 +64,15 @@ func begin(ctx context.Context, db *sql.DB) (*transaction, error) {
 		if err != nil {
 			return nil, err
 		}
-		t := &transaction{db: db, conn: conn}
-		t.release = sync.OnceValue(func() error { return t.giveBack(ctx) })
-		if t.isPlain = isPlain(conn); !t.isPlain {
-			_, err = conn.ExecContext(ctx, markOuter)
-		}
-		if err != nil {
-			t.discard()
-		} else if t.tx, err = conn.BeginTx(ctx, nil); err == nil {
-			return t, nil
+		tx, err := conn.BeginTx(ctx, nil)
+		if err == nil {
+			return &transaction{conn: conn, tx: tx, release: sync.OnceValue(conn.Close)}, nil
 		}
 		conn.Close()
 		if retries == 0 || !errors.Is(err, driver.ErrBadConn) {
 			return nil, err
 		}
 	}
-}
-
-// isPlain spares pgx and lib/pq the statements outside the transaction, each of which waits for a session of PgBouncer.
-func isPlain(conn *sql.Conn) (is bool) {
-	conn.Raw(func(driverConn any) error {
-		if kind := reflect.TypeOf(driverConn); kind.Kind() == reflect.Pointer {
-			path := kind.Elem().PkgPath()
-			is = path == "github.com/lib/pq" || strings.HasPrefix(path, "github.com/jackc/pgx/")
-		}
-		return nil
-	})
-	return is
 }
 
 // addGate changes the field within a Scan, because the rollback at the end of ctx waits for that.
@@ -141,38 +113,13 @@ func (t *transaction) commit() error {
 	return t.end(driver.Tx.Commit)
 }
 
-// rollback closes the connection if it fails (G8). It returns sql.ErrTxDone if the transaction has ended.
+// rollback closes the connection if it fails (F8). It returns sql.ErrTxDone if the transaction has ended.
 func (t *transaction) rollback() error {
 	err := t.end(driver.Tx.Rollback)
 	if err != nil && !errors.Is(err, sql.ErrTxDone) {
-		t.discard()
+		t.conn.Raw(func(any) error { return driver.ErrBadConn })
 	}
 	return err
-}
-
-func (t *transaction) discard() {
-	t.conn.Raw(func(any) error { return driver.ErrBadConn })
-}
-
-// giveBack closes the connection if a wrapper of the driver has left out the end of the transaction (G8).
-func (t *transaction) giveBack(ctx context.Context) error {
-	if !t.isPlain && !t.isConfirmed && ctx.Err() == nil {
-		if isOver, _ := holds(ctx, t.conn, "txid_current_if_assigned() IS NULL OR "+isNested); !isOver {
-			t.discard()
-		}
-	}
-	return t.conn.Close()
-}
-
-// holds checks a condition outside the transaction. Drivers send an Exec without arguments as one message, whereas
-// PgBouncer could give the messages of a query to different sessions.
-func holds(ctx context.Context, on querier, condition string) (bool, error) {
-	result, err := on.ExecContext(ctx, "SELECT WHERE "+condition)
-	if err != nil {
-		return false, err
-	}
-	rows, err := result.RowsAffected()
-	return rows == 1, err
 }
 
 func (t *transaction) end(how func(driver.Tx) error) error {
@@ -187,7 +134,7 @@ func (t *transaction) end(how func(driver.Tx) error) error {
 // close returns the connection to the pool, also after a panic.
 func (t *transaction) close(ctx context.Context) {
 	t.rollback()
-	if t.isConfirmed || ctx.Err() == nil {
+	if ctx.Err() == nil {
 		t.release()
 		return
 	}

@@ -3,7 +3,7 @@
 
 import { LockError } from "../errors.cts";
 
-/** One connection, such as `Client` and `PoolClient` of node-postgres. */
+/** One connection: `Client` or `PoolClient` of node-postgres. Any other object is a wrapper, which is deprecated. */
 export interface PostgresConnection {
   query(text: string, values?: unknown[]): Promise<PostgresResult>;
 }
@@ -32,6 +32,7 @@ type StatusListener = (message: { readonly status: string }) => void;
 
 /** What a client of node-postgres has beside `query`. */
 export interface NodePostgresClient extends PostgresConnection {
+  readonly connectionParameters?: unknown;
   end?(): unknown;
   on?(event: "error", listener: () => void): unknown;
   off?(event: "error", listener: () => void): unknown;
@@ -54,29 +55,41 @@ export const hasSqlState = (error: unknown, state: string): boolean =>
 /** The SQLSTATE of every statement in a transaction in which one has failed. */
 export const inFailedTransaction = "25P02";
 
-/** The connections that have answered a check as only PostgreSQL does, and no test double. */
-export const reachesServer: WeakSet<PostgresConnection> = new WeakSet();
+/** Also true for the native client, and for subclasses. */
+export const isNodePostgres = (client: NodePostgresClient): boolean =>
+  client.connectionParameters !== undefined && typeof client.on === "function";
 
-/** In a wrapper, `connection` can be something else. */
-export const isNodePostgres = (client: NodePostgresClient): boolean => client.connection?.prependListener !== undefined;
+let hasWarned = false;
 
-/**
- * Sends BEGIN. Returns false if another job has begun the transaction since the check. No other running guard may have
- * the same `name`.
- */
-export type Begin = (name: string) => Promise<boolean>;
+/** The type is not `DeprecationWarning`, which would end a process that runs with `--throw-deprecation`. */
+export function warnOfWrapper(client: NodePostgresClient): void {
+  if (hasWarned || isNodePostgres(client)) return;
+  hasWarned = true;
+  process.emitWarning(
+    "lockmgr: passing a wrapper of a connection to a guard is deprecated, because a wrapper over a pool loses the " +
+      "writes of other requests. Send CALL lockmgr_fence($1, $2) first in your own transaction (docs/use/FENCING.md)",
+    { code: "LOCKMGR_WRAPPER" },
+  );
+}
+
+export interface IdleConnection {
+  /** Sends BEGIN. Returns false if another job has begun the transaction since the check. */
+  begin(): Promise<boolean>;
+  /** It has not answered the check as PostgreSQL does, so it has no transaction that could stay open. */
+  readonly isTestDouble: boolean;
+}
 
 /**
  * Returns how to begin a transaction, or null if one is open. Sends at least one statement, so that a BEGIN which
  * another job has only queued counts too.
  */
-export async function checkIdle(client: NodePostgresClient): Promise<Begin | null> {
-  // Another emitter in `connection` reports no status.
-  if (isNodePostgres(client)) {
+export async function checkIdle(client: NodePostgresClient): Promise<IdleConnection | null> {
+  // In a wrapper, `connection` can be something else, and then reports no status.
+  if (client.connection?.prependListener !== undefined) {
     // Unlike a query, an empty statement lets the other job still choose its isolation level.
     const status = (await statusesUntil(client, "")).at(-1);
-    if (status !== undefined) reachesServer.add(client);
-    if (status === "I") return async () => ((await statusesUntil(client, "BEGIN")).at(-2) ?? "I") === "I";
+    const begin = async () => ((await statusesUntil(client, "BEGIN")).at(-2) ?? "I") === "I";
+    if (status === "I") return { begin, isTestDouble: false };
     if (status !== undefined) return null;
   }
   try {
@@ -85,20 +98,12 @@ export async function checkIdle(client: NodePostgresClient): Promise<Begin | nul
     const { open, simple } = rowOf(
       await client.query(`SELECT current_setting('lockmgr.probe', true) = 'on' AS open, ${isFirstMessage} AS simple`),
     );
-    if (simple !== undefined) reachesServer.add(client);
-    return open === true ? null : (name) => beginInWrapper(client, simple === true, name);
+    if (open === true) return null;
+    return { begin: () => beginInWrapper(client, simple === true), isTestDouble: simple === undefined };
   } catch (error) {
     if (hasSqlState(error, inFailedTransaction)) return null;
     throw error;
   }
-}
-
-/** Whether the connection has left the transaction `id`, or without an id, is in none. */
-export async function isOver(client: PostgresConnection, id: unknown): Promise<boolean> {
-  const { over } = rowOf(
-    await client.query("SELECT coalesce(txid_current_if_assigned()::text <> $1, true) AS over", [id ?? ""]),
-  );
-  return over === true && (id !== undefined || (await checkIdle(client)) !== null);
 }
 
 /** The status of the transaction after each statement that is queued, and after this one. */
@@ -113,23 +118,25 @@ async function statusesUntil(client: NodePostgresClient, text: string): Promise<
 /** Whether this message has begun the transaction. In the extended protocol, a statement has several messages. */
 const isFirstMessage = "statement_timestamp() = transaction_timestamp()";
 
+/** Guards that begin at the same time need different marks. They are reused, because a driver may cache each text. */
+const spareIds: string[] = [];
+
 /**
- * G3: marks whether a transaction is already open, in one step with BEGIN. That is one message in the simple protocol.
+ * F3: marks a transaction that is already open, in one step with BEGIN. That is one message in the simple protocol.
  * The extended protocol rejects such a text, so there both statements enter the queue of the driver together.
  */
-async function beginInWrapper(client: PostgresConnection, isSimple: boolean, name: string): Promise<boolean> {
-  const marks = "current_setting('lockmgr.late', true)";
-  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, ${isFirstMessage}, '${name}'), true)`;
-  const texts = isSimple ? [`BEGIN; ${mark}`] : [mark, "BEGIN"];
+async function beginInWrapper(client: PostgresConnection, isSimple: boolean): Promise<boolean> {
+  const [id, marks] = [spareIds.pop() ?? crypto.randomUUID(), "current_setting('lockmgr.late', true)"];
+  const mark = `SELECT set_config('lockmgr.late', concat(${marks}, '${id}'), true)`;
+  const texts = isSimple ? [`BEGIN; ${mark} WHERE NOT ${isFirstMessage}`] : [mark, "BEGIN"];
   const answered: string[] = [];
   await Promise.allSettled(texts.map(async (text) => client.query(text).then(() => answered.push(text))));
   // A wrapper may fail at two results or at two calls. A second BEGIN changes nothing.
   if (answered.length < texts.length) await client.query("BEGIN");
   // A mark that was sent behind BEGIN says nothing.
   if (answered[0] === "BEGIN") return true;
-  // If a wrapper repeats the message that has begun the transaction, both marks are there.
-  const isLate = `strpos(${marks}, 'f${name}') > 0 AND strpos(${marks}, 't${name}') = 0`;
-  const { late } = rowOf(await client.query(`SELECT ${isLate} AS late`));
+  const { late } = rowOf(await client.query(`SELECT strpos(${marks}, '${id}') > 0 AS late`));
+  spareIds.push(id);
   return late !== true;
 }
 

@@ -1,26 +1,25 @@
-// Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back. Works with every driver that has the
-// `query` method of node-postgres. The numbers in comments are rules of docs/internals/GUARDS.md.
+// Fencing for PostgreSQL with node-postgres: a transaction with a stale fencing token is rolled back. The numbers in
+// comments are rules of docs/internals/GUARDS.md.
 
 import { LockError } from "../errors.cts";
 import { type FencedBy, staleToken, tokenText } from "./fence.cts";
 import {
-  type Begin,
   checkIdle,
   forbidWritesAfterEnd,
   hasSqlState,
+  type IdleConnection,
   inFailedTransaction,
   isNodePostgres,
-  isOver,
   lend,
   type PooledPostgresConnection,
   type PostgresConnection,
   type PostgresPool,
   type PostgresResult,
-  reachesServer,
   rowOf,
   surviveErrors,
+  warnOfWrapper,
 } from "./postgres-connection.cts";
-import { broken, closedByPool, rollBack } from "./postgres-rollback.cts";
+import { broken, rollBack } from "./postgres-rollback.cts";
 
 /**
  * Creates the table with the highest token of each resource. Run it once. Never delete its rows: without its row, a
@@ -35,19 +34,21 @@ export interface FencedTransactionOptions extends FencedBy {
    * milliseconds. Without it, a holder that is paused within its transaction blocks the next holder until it resumes.
    */
   readonly idleMsMax?: number;
+  /**
+   * How long `fencedPostgresTransaction` tries to roll back after a failure, in milliseconds. Default: 10,000. With 0
+   * it sends one ROLLBACK, which always gets a second. With `Infinity` it goes on until a rollback succeeds.
+   */
+  readonly rollbackMsMax?: number;
 }
 
 const noCommit = "lockmgr: only the guard may commit a fenced transaction";
 
-/** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name. */
+/** F6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name. */
 const forbidCommit = `DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('${noCommit}')`;
 
-/**
- * G4: two wrappers of one connection can both send BEGIN. The transaction belongs to the first that gets here, also if
- * its wrapper repeats the statement.
- */
-const claim = `SELECT txid_current()::text AS id,
-  set_config('lockmgr.claimed', coalesce(nullif(current_setting('lockmgr.claimed', true), ''), $1), true) <> $1 AS taken`;
+/** F4: two wrappers of one connection can both send BEGIN. The transaction belongs to the first that gets here. */
+const claim = `SELECT txid_current()::text AS id, current_setting('lockmgr.claimed', true) = 'on' AS taken,
+  set_config('lockmgr.claimed', 'on', true)`;
 
 const inspect = `SELECT txid_current()::text AS id,
   EXISTS (SELECT FROM pg_cursors WHERE name = 'lockmgr_guard') AS declared`;
@@ -58,12 +59,10 @@ const readOnly = "25006";
 /** The connections that a guard is using. */
 const inUse = new WeakSet<PostgresConnection>();
 
-/** Each running guard marks its transaction with a name. They are reused, because a driver may cache each text. */
-const spareNames: string[] = [];
-
 /**
  * Takes a connection from the pool, and runs `change` with it in a new transaction, which only commits if no greater
- * fencing token has been used. `change` must not commit or roll back.
+ * fencing token has been used. `change` must not commit or roll back. Prefer `CALL lockmgr_fence` in your own
+ * transaction (docs/use/FENCING.md), which works with every library.
  *
  * Protects everything that `change` reads and writes through its argument, and nothing that uses the pool. Fenced
  * transactions of one resource run one after the other. After one with a greater token, none with a smaller token can
@@ -86,7 +85,10 @@ export function fencedPostgresTransaction<Result, Connection extends PooledPostg
 /**
  * Runs `change` in a fenced transaction on one connection, which no other job may use meanwhile. Prefer a pool.
  * If the rollback fails, for example after `query_timeout`, the guard closes the connection with its method `end`.
- * Without that method, the call lasts until a rollback succeeds, or the driver says that the connection is gone.
+ * Without that method, it repeats the rollback for at most `rollbackMsMax`.
+ *
+ * A wrapper in place of node-postgres's client is deprecated: one over a pool loses the writes of other requests.
+ * Prefer `CALL lockmgr_fence` in your own transaction (docs/use/FENCING.md), which works with every library.
  *
  * @throws LockError `STALE_TOKEN` if a greater token has been used. Nothing has been written then.
  * @throws LockError `INVALID` if the connection is already in a transaction, or if `change` has ended the fenced one.
@@ -102,70 +104,70 @@ export async function fencedPostgresTransaction<Result>(
   change: (...connection: PooledPostgresConnection[]) => Promise<Result>,
 ): Promise<Result> {
   tokenText(options.token);
-  if (!isPool(database)) return useAlone(database, options, change);
+  const { rollbackMsMax = 10_000 } = options;
+  if (typeof rollbackMsMax !== "number" || !(rollbackMsMax >= 0)) {
+    throw new LockError("INVALID", `invalid rollbackMsMax: ${rollbackMsMax} (expected a number from 0 to Infinity)`);
+  }
+  if (!isPool(database)) return useAlone(database, { options, rollbackMsMax, isClosedByPool: false }, change);
   if (change.length === 0) {
     const remedy = "declare one for the connection (not `...args`), and send all statements through it";
     throw new LockError("INVALID", `the function has no parameter, and queries of a pool have no fence: ${remedy}`);
   }
   const connection = await database.connect();
-  // A wrapper whose `release` has no parameter would put a broken connection back.
-  if (connection.release.length > 0) closedByPool.add(connection);
   try {
-    return await useAlone(connection, options, () => lend(connection, change));
+    // A wrapper whose `release` has no parameter would put a broken connection back.
+    const isClosedByPool = connection.release.length > 0;
+    return await useAlone(connection, { options, rollbackMsMax, isClosedByPool }, () => lend(connection, change));
   } finally {
-    closedByPool.delete(connection);
     connection.release(broken.has(connection));
   }
 }
 
+interface Use {
+  readonly options: FencedTransactionOptions;
+  readonly rollbackMsMax: number;
+  readonly isClosedByPool: boolean;
+}
+
 async function useAlone<Result>(
   connection: PostgresConnection,
-  options: FencedTransactionOptions,
+  { options, rollbackMsMax, isClosedByPool }: Use,
   change: () => Promise<Result>,
 ): Promise<Result> {
+  warnOfWrapper(connection);
   if (inUse.has(connection)) throw alreadyOpen();
   inUse.add(connection);
   const stopListening = surviveErrors(connection);
-  const name = spareNames.pop() ?? crypto.randomUUID();
   try {
-    const begin = await checkIdle(connection);
-    if (begin === null) throw alreadyOpen();
-    const { id, taken } = await beginAndClaim(connection, begin, name).catch(async (error: unknown) => {
-      await rollBack(connection);
-      throw error;
-    });
-    if (taken === true) throw alreadyOpen();
-    const result = await runTransaction(connection, id, options, change);
-    // G9: after a failure the listener stays, because a broken connection emits again when its socket closes.
+    const idle = await checkIdle(connection);
+    if (idle === null) throw alreadyOpen();
+    // node-postgres refuses statements as soon as `end` is called. Up to version 8.9, that call may never settle.
+    const mustWait = !(isNodePostgres(connection) || isClosedByPool || idle.isTestDouble);
+    const undo = () => rollBack(connection, rollbackMsMax, mustWait);
+    const result = await runTransaction(connection, idle, undo, options, change);
+    // F9: after a failure the listener stays, because a broken connection emits again when its socket closes.
     stopListening();
     return result;
   } finally {
     inUse.delete(connection);
-    spareNames.push(name);
   }
-}
-
-async function beginAndClaim(
-  connection: PostgresConnection,
-  begin: Begin,
-  name: string,
-): Promise<{ readonly id?: unknown; readonly taken?: unknown }> {
-  const isOwn = await begin(name).catch((error: unknown) =>
-    hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error),
-  );
-  if (!isOwn) return { taken: true };
-  const { id, taken } = rowOf(await connection.query(claim, [name]));
-  if (taken === true || isNodePostgres(connection) || !reachesServer.has(connection)) return { id, taken };
-  // If BEGIN has met a transaction that has ended since, its mark is gone, and the claim ran outside any transaction.
-  return { id, taken: await isOver(connection, id) };
 }
 
 async function runTransaction<Result>(
   connection: PostgresConnection,
-  id: unknown,
+  { begin }: IdleConnection,
+  undo: () => Promise<void>,
   options: FencedTransactionOptions,
   change: () => Promise<Result>,
 ): Promise<Result> {
+  const { id, taken } = await begin()
+    .catch((error: unknown) => (hasSqlState(error, inFailedTransaction) ? false : Promise.reject(error)))
+    .then(async (isOwn) => (isOwn ? rowOf(await connection.query(claim)) : { id: null, taken: true }))
+    .catch(async (error: unknown) => {
+      await undo();
+      throw error;
+    });
+  if (taken === true) throw alreadyOpen();
   const watch = forbidWritesAfterEnd(connection);
   let result: Result;
   try {
@@ -176,36 +178,27 @@ async function runTransaction<Result>(
     await allowCommit(connection, id);
   } catch (error) {
     watch.stop();
-    await rollBack(connection, id);
+    await undo();
     const isTrapped = error instanceof Error && error.message.includes(noCommit);
     throw isTrapped || (watch.hasEnded() && hasSqlState(error, readOnly)) ? ended(error) : error;
   }
   watch.stop();
-  await commit(connection, id);
-  return result;
-}
-
-async function commit(connection: PostgresConnection, id: unknown): Promise<void> {
   const answer = await connection.query("COMMIT").catch(async (error: unknown) => {
     // After a timeout, the COMMIT may not have been sent.
-    await rollBack(connection, id);
+    await undo();
     throw error;
   });
   // If a statement has failed, PostgreSQL responds to COMMIT with ROLLBACK instead of an error.
   if (answer?.command === "ROLLBACK") throw rolledBack();
-  const unconfirmed = async (cause: unknown): Promise<never> => {
-    // A wrapper may have answered in place of PostgreSQL, as the fallback of a circuit breaker does.
-    if (answer?.command !== "COMMIT" && reachesServer.has(connection)) await rollBack(connection, id);
-    throw new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", {
-      cause,
-    });
-  };
-  // G7: after a ROLLBACK of another job, COMMIT succeeds too.
-  const { status } = await connection.query("SELECT txid_status($1) AS status", [id]).then(rowOf).catch(unconfirmed);
+  // F7: after a ROLLBACK of another job, COMMIT succeeds too.
+  const { status } = await connection
+    .query("SELECT txid_status($1) AS status", [id])
+    .then(rowOf)
+    .catch((cause: unknown) => Promise.reject(unconfirmed(cause)));
   if (status === "aborted") throw ended();
-  if (status !== "committed" && reachesServer.has(connection)) {
-    await unconfirmed(new Error(`the status of the transaction is ${status}`));
-  }
+  // A wrapper over a pool can send the COMMIT on another connection.
+  if (status === "in progress") throw unconfirmed(new Error("the transaction is still in progress"));
+  return result;
 }
 
 /** Checks that the connection is still in the transaction `id`, and closes the cursor of `forbidCommit`. */
@@ -220,7 +213,8 @@ async function allowCommit(connection: PostgresConnection, id: unknown): Promise
 
 /**
  * Records the fencing token in a transaction that the caller has started. After its commit, smaller tokens are
- * rejected.
+ * rejected. Prefer `CALL lockmgr_fence` (docs/use/FENCING.md). A wrapper in place of node-postgres's client is
+ * deprecated.
  *
  * Call it before the first read of the transaction, because an earlier holder could still change what was read before.
  * The connection needs a listener for `error`, as in every transaction of node-postgres. With `idleMsMax`, this
@@ -236,6 +230,7 @@ export async function raisePostgresFence(
   if (isPool(connection)) {
     throw new LockError("INVALID", "a pool cannot run a transaction: pass a connection from pool.connect()");
   }
+  warnOfWrapper(connection);
   const { resource, token, idleMsMax } = options;
   const text = tokenText(token);
   if (idleMsMax !== undefined) {
@@ -257,10 +252,7 @@ export async function raisePostgresFence(
     throw staleToken({ resource, token }, rowOf(latest).token as string | undefined);
   }
   // Without an explicit transaction, the INSERT was its own transaction, and there is no transaction id now.
-  const { inside, reached } = rowOf(
-    await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside, true AS reached"),
-  );
-  if (reached === true) reachesServer.add(connection);
+  const { inside } = rowOf(await connection.query("SELECT txid_current_if_assigned() IS NOT NULL AS inside"));
   if (inside !== true) throw new LockError("INVALID", "raisePostgresFence must run inside a transaction: BEGIN first");
 }
 
@@ -292,5 +284,8 @@ const alreadyOpen = (): LockError =>
 
 const ended = (cause?: unknown): LockError =>
   new LockError("INVALID", "the change has ended the fenced transaction: it must not commit or roll back", { cause });
+
+const unconfirmed = (cause: unknown): LockError =>
+  new LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data", { cause });
 
 const rolledBack = (): Error => new Error("the transaction was rolled back because one of its statements failed");

@@ -1,4 +1,5 @@
 import { EventEmitter, on } from "node:events";
+import { setTimeout } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -7,6 +8,7 @@ import {
   type PostgresResult,
   raisePostgresFence,
 } from "../../../src/client/guards/index.cts";
+import { patienceMs } from "../../support/patience.ts";
 import { rejection } from "../../support/promises.ts";
 
 const fence = { resource: "report:7", token: 34 };
@@ -30,7 +32,7 @@ function scripted(results: Readonly<Record<string, PostgresResult | Error>>) {
   };
 }
 
-const working = (more: Readonly<Record<string, Error>> = {}) =>
+const working = (more: Readonly<Record<string, PostgresResult | Error>> = {}) =>
   scripted({ "INSERT INTO lock_fences": raised, "SELECT txid": inside, ...more });
 
 /** A pool with one connection. It records for each release whether the connection was destroyed. */
@@ -86,6 +88,80 @@ for (const [what, methods, outcome] of [
     for await (const [{ message }] of warnings) {
       if (message.includes(`failed (Error: ${what})`) && outcome.test(message)) return;
     }
+  });
+}
+
+const never = () => new Promise<never>(() => undefined);
+const refuse = () => Promise.reject(new Error("refused"));
+const noRoom = () => Promise.reject(new Error("no room"));
+
+/** Answers the guard's first check as PostgreSQL does. `rollBack` gets the number of the attempt. */
+function wrapper(rollBack: (attempt: number) => Promise<unknown>) {
+  const { query } = working({ "SELECT current_setting": rows({ open: false, simple: true }) });
+  const connection = {
+    rollbacks: 0,
+    query: async (text: string, values?: unknown[]) => {
+      if (text === "ROLLBACK") await rollBack(++connection.rollbacks);
+      return query(text, values);
+    },
+  };
+  return connection;
+}
+
+for (const [what, rollBack, methods] of [
+  ["every rollback fails", refuse, {}],
+  ["the first rollback never settles", never, {}],
+  ["a repeated rollback never settles", (attempt: number) => (attempt === 1 ? refuse() : never()), {}],
+  ["`end` never settles", refuse, { end: never }],
+] as const) {
+  test(`if ${what}, the guard warns after rollbackMsMax, and rejects with the first error`, async () => {
+    const connection = Object.assign(wrapper(rollBack), methods);
+    const [warnings, startMs] = [on(process, "warning"), performance.now()];
+    const error = await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax: 250 }, noRoom));
+    assert.equal([error.message, performance.now() - startMs >= 250], ["no room", true]);
+    for await (const [{ message }] of warnings) if (message.includes("rollbackMsMax (250) has passed")) return;
+  });
+}
+
+const thirdWorks = (attempt: number) => (attempt < 3 ? refuse() : Promise.resolve());
+const nativeClient = { connectionParameters: {}, on: () => undefined, end: never };
+
+for (const [what, rollbackMsMax, methods, rollbacks] of [
+  ["is repeated until it succeeds", Number.POSITIVE_INFINITY, {}, 3],
+  ["is repeated while `end` has not settled", Number.MAX_SAFE_INTEGER, { end: never }, 3],
+  ["is not repeated with a limit of 0", 0, {}, 1],
+  ["is not repeated once `end` has resolved", patienceMs, { end: async () => undefined }, 1],
+  ["is not repeated on a client of node-postgres", patienceMs, nativeClient, 1],
+] as const) {
+  test(`a failed rollback ${what}`, async () => {
+    const connection = Object.assign(wrapper(thirdWorks), methods);
+    const error = await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax }, noRoom));
+    assert.equal([error.message, connection.rollbacks], ["no room", rollbacks]);
+  });
+}
+
+test("a failed rollback is not repeated on a test double, or if the pool destroys the connection", async () => {
+  const [double, pooled] = [working({ ROLLBACK: new Error("refused") }), wrapper(refuse)];
+  const pool = poolOf({ ...pooled, statements: [] });
+  await rejection(fencedPostgresTransaction(double, fence, noRoom));
+  await rejection(fencedPostgresTransaction(pool, fence, (_) => noRoom()));
+  const rollbacks = double.statements.filter((statement) => statement === "ROLLBACK").length;
+  assert.equal([rollbacks, pooled.rollbacks, pool.releases], [1, 1, [true]]);
+});
+
+test("a limit of 0 does not close a connection whose rollback only takes a moment", async () => {
+  let ends = 0;
+  const connection = { ...wrapper(() => setTimeout(20)), end: () => ends++ };
+  await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax: 0 }, noRoom));
+  assert.is(ends, 0);
+});
+
+for (const rollbackMsMax of [-1, Number.NaN, "5", null] as number[]) {
+  test(`${rollbackMsMax} is rejected as rollbackMsMax, before any statement`, async () => {
+    const connection = working();
+    const error = await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax }, noRoom));
+    assert.equal([error.code, connection.statements], ["INVALID", []]);
+    assert.match(error.message, "invalid rollbackMsMax");
   });
 }
 

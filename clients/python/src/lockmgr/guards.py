@@ -2,6 +2,8 @@
 
 The guard uses the driver of the program, and shares its table with the guards of the other languages. The numbers
 in comments are rules of docs/internals/GUARDS.md.
+
+Prefer `CALL lockmgr_fence` in your own transaction (docs/use/FENCING.md), which works with every library.
 """
 
 import importlib
@@ -31,13 +33,12 @@ POSTGRES_FENCE_TABLE = "CREATE TABLE IF NOT EXISTS lock_fences (resource text PR
 _TOKEN_MAX = 2**63 - 1
 _IDLE_SECONDS_MAX = 24 * 24 * 3600  # PostgreSQL counts milliseconds in 31 bits.
 _STATUSES_IN_TRANSACTION = (1, 2, 3)  # PQTRANS_ACTIVE, PQTRANS_INTRANS and PQTRANS_INERROR of libpq.
-_STATUS_IDLE_IN_TRANSACTION = 2
 _STATUS_CLOSED = 4  # PQTRANS_UNKNOWN
 _ALREADY_OPEN = "the connection is already in a transaction: end it first, or call raise_postgres_fence in it"
 _ENDED = "the block has ended the fenced transaction: it must not commit or roll back"
 _TRANSACTION_ID = "SELECT txid_current()::text"
 
-# G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
+# F6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails, because no setting has that name.
 _NO_COMMIT = "lockmgr: only the guard may commit a fenced transaction"
 _FORBID_COMMIT = f"DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('{_NO_COMMIT}')"
 
@@ -157,23 +158,13 @@ def _allow_commit(connection: PostgresConnection, transaction_id: str | None) ->
 
 
 def _confirm_commit(connection: Any, transaction_id: str | None) -> None:
-    """G7: after a rollback by another thread, a commit succeeds too."""
+    """F7: after a rollback by another thread, a commit succeeds too."""
     try:
         status = _query_between_transactions(connection, "SELECT txid_status(%s::bigint)", transaction_id)
-    except Exception as error:
-        if _is_replaced(connection.commit):
-            _close_if_open(connection, connection)
-        raise _unconfirmed() from error
+    except connection.Error as error:
+        raise LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data") from error
     if status == "aborted":
         raise LockError("INVALID", _ENDED)
-    if status in ("in progress", None):
-        # A subclass or a proxy has left out the commit.
-        _roll_back(connection)
-        raise _unconfirmed()
-
-
-def _unconfirmed() -> LockError:
-    return LockError("UNKNOWN_OUTCOME", "the commit was sent, but could not be confirmed: check the data")
 
 
 def _execute(connection: PostgresConnection, statement: str) -> None:
@@ -197,7 +188,7 @@ def _query(connection: PostgresConnection, statement: str, *values: object) -> s
 def _query_between_transactions(connection: Any, statement: str, *values: object) -> str | None:
     """Ends the transaction that the query begins. Inside `with connection`, psycopg2 begins one despite autocommit."""
     if _status_of(connection) in _STATUSES_IN_TRANSACTION:
-        # G3: another thread has begun this one.
+        # F3: another thread has begun this one.
         return _query(connection, statement, *values)
     with _psycopg_transaction(connection):
         return _query(connection, statement, *values)
@@ -209,7 +200,7 @@ def _status_of(connection: object) -> object:
 
 @contextmanager
 def _use_alone(connection: object) -> Iterator[None]:
-    """G4: psycopg begins a transaction only with its first statement, so two threads can both find none."""
+    """F4: psycopg begins a transaction only with its first statement, so two threads can both find none."""
     with _in_use_lock:
         if id(connection) in _in_use:
             raise LockError("INVALID", _ALREADY_OPEN)
@@ -254,32 +245,14 @@ def _psycopg_transaction(connection: Any) -> Iterator[None]:
         yield
         connection.commit()
     except BaseException:
-        _roll_back(connection)
+        with _closing_on_failure(connection, "roll back"):
+            connection.rollback()
         raise
-
-
-def _roll_back(connection: Any) -> None:
-    with _closing_on_failure(connection, "roll back"):
-        connection.rollback()
-    if _is_replaced(connection.rollback):
-        _close_if_open(connection, connection)
-
-
-def _is_replaced(method: object) -> bool:
-    """After psycopg's own commit or rollback, an open transaction is another thread's. psycopg2's are built in."""
-    return not inspect.isbuiltin(method) and getattr(method, "__module__", None) != "psycopg.connection"
-
-
-def _close_if_open(connection: Any, driver: object) -> None:
-    """G8: a proxy may leave out the commit or the rollback. A failed transaction can stay: it takes no write."""
-    if _status_of(driver) == _STATUS_IDLE_IN_TRANSACTION:
-        connection.close()
-        _logger.warning("the guard could not end its transaction, and has closed the connection")
 
 
 @contextmanager
 def _closing_on_failure(connection: Any, step: str) -> Iterator[None]:
-    """G8. The error is logged, because the caller must get the outcome of the transaction."""
+    """F8. The error is logged, because the caller must get the outcome of the transaction."""
     try:
         yield
     except BaseException as error:
@@ -299,14 +272,9 @@ def _django_transaction(connection: Any) -> Iterator[None]:
         raise LockError("INVALID", _ALREADY_OPEN)
     # A durable block refuses to be nested, except in the transaction of a TestCase.
     atomic = importlib.import_module("django.db.transaction").atomic(using=connection.alias, durable=True)
-    try:
-        with ExitStack() as stack:
-            try:
-                stack.enter_context(atomic)
-            except RuntimeError as error:
-                raise LockError("INVALID", _ALREADY_OPEN) from error
-            yield
-    except BaseException:
-        if not connection.in_atomic_block:
-            _close_if_open(connection, connection.connection)
-        raise
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(atomic)
+        except RuntimeError as error:
+            raise LockError("INVALID", _ALREADY_OPEN) from error
+        yield

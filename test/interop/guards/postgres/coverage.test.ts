@@ -11,11 +11,11 @@ import { type Language, libraries } from "./languages.ts";
 import { scripts } from "./scripts.ts";
 
 const page = readFileSync(join(root, "docs/internals/GUARDS.md"), "utf8");
-const numbers = page.match(/(?<=^- \*\*)G\d+(?=\.)/gm) ?? [];
+const numbers = page.match(/(?<=^- \*\*)F\d+(?=\.)/gm) ?? [];
 const numbersOf = (items: readonly { readonly rule: string }[]) => new Set(items.map(({ rule }) => rule.split(" ")[0]));
 
 /** These have no code in Go's guard: database/sql gives each transaction a connection of its own. */
-const keptByLibrary: Partial<Record<Language, readonly string[]>> = { go: ["G3", "G4"] };
+const keptByLibrary: Partial<Record<Language, readonly string[]>> = { go: ["F3", "F4"] };
 
 const test = suite("the rules of the guards");
 
@@ -26,8 +26,8 @@ for (const language of Object.keys(libraries) as Language[]) {
   });
 
   test(`each rule has a planted bug in ${language}, which replaces a text that occurs once`, () => {
-    // G11 is a trigger in the database.
-    const enforced = numbers.filter((number) => number !== "G11" && !keptByLibrary[language]?.includes(number));
+    // F11 is a trigger in the database.
+    const enforced = numbers.filter((number) => number !== "F11" && !keptByLibrary[language]?.includes(number));
     assert.deepEqual(numbersOf(bugs[language]), new Set(enforced));
     for (const bug of bugs[language]) assert.notEqual(planted(bug), readFileSync(join(root, bug.file), "utf8"));
   });

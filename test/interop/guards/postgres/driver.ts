@@ -17,8 +17,6 @@
 //   pause CONNECTION POINT                the next guard responds "paused" before it will "begin", "commit", or
 //                                         "confirm" its commit, and continues at `leave`
 //   sabotage CONNECTION VERB              the next "commit" or "rollback" fails with "sabotaged", and is not sent
-//   omit CONNECTION VERB STATUS           as a proxy may, the next "commit" or "rollback" succeeds, and is not sent. If
-//                                         STATUS is "hidden", the query of the status after it fails
 //   table                                 responds with the statement that creates the table of fences
 //
 // The outcome is "ok", the code of an error of lockmgr, or "error". A driver adds no listener or handler that a

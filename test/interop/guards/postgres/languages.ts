@@ -54,7 +54,6 @@ export const libraries: Readonly<Record<Language, readonly Library[]>> = {
   ],
   go: [
     { name: "pgx", kind: "pool", missesRollback: "statement" },
-    { name: "wrapped pgx", kind: "pool", missesRollback: "statement" },
     { name: "lib/pq", kind: "pool", missesRollback: "statement", isDirect: true },
   ],
   java: [

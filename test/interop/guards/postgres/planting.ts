@@ -12,7 +12,7 @@ import { Player, withDatabase } from "./suite.ts";
 
 const scriptsFor = (bug: Bug): Script[] => scripts.filter(({ rule }) => rule.startsWith(`${bug.rule} `));
 
-/** Tries the bugs whose name contains `word`, such as "go:" or "go: G7". */
+/** Tries the bugs whose name contains `word`, such as "go:" or "go: F7". */
 export async function runGuardBugs(report: Report, word: string): Promise<void> {
   const nameOf = (language: Language, bug: Bug) => `${language}: ${bug.rule}: ${bug.name}`;
   const chosen = (Object.keys(bugs) as Language[])
@@ -33,8 +33,8 @@ export async function runGuardBugs(report: Report, word: string): Promise<void> 
       for (const bug of own) {
         await report.rule(`found in ${nameOf(language, bug)}`, async () => {
           const driver = await build.driverWith(bug.file, planted(bug));
-          // The check of G8 must not find a bug in place of a script of another rule.
-          const changed = new Player(driver, libraries[language], direct, bug.rule === "G8");
+          // The check of F8 must not find a bug in place of a script of another rule.
+          const changed = new Player(driver, libraries[language], direct, bug.rule === "F8");
           await correct.play(await firstFailure(changed, bug).finally(() => changed.stop()));
         });
       }

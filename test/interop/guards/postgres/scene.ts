@@ -13,9 +13,9 @@ export interface Library {
   readonly kind: "connection" | "pool" | "thread";
   /** A statement outside a transaction begins one. */
   readonly isManual?: boolean;
-  /** G7: the library commits each statement by itself after a ROLLBACK statement, or after every rollback. */
+  /** F7: the library commits each statement by itself after a ROLLBACK statement, or after every rollback. */
   readonly missesRollback?: "statement" | "always";
-  /** G8: the guard has no way to close the connection. */
+  /** F8: the guard has no way to close the connection. */
   readonly cannotClose?: boolean;
   /** Not played through PgBouncer, to save time. */
   readonly isDirect?: boolean;
@@ -66,26 +66,26 @@ export class Scene {
     return job;
   }
 
-  /** What G8 compares, apart from the transaction. */
+  /** What F8 compares, apart from the transaction. */
   async stateOf(job: Job): Promise<string> {
     const state = `autocommit: ${await job.does("autocommit")}; ${await job.does("sql", showSession)}`;
     if (this.library.isManual) await job.does("rollback");
     return state;
   }
 
-  /** G8: each connection has the `state` of a new one, and works like one. If `mayBeClosed`, it can also be closed. */
+  /** F8: each connection has the `state` of a new one, and works like one. If `mayBeClosed`, it can also be closed. */
   async checkConnections(state: string, mayBeClosed: boolean): Promise<void> {
     const open = "SELECT FROM pg_stat_activity WHERE application_name = $1 AND xact_start IS NOT NULL";
     const isIdle = async () => (await this.#observer.query(open, [this.id])).rows.length === 0;
     // PostgreSQL notices a closed connection a little later. A pool may close one after any error.
-    if (mayBeClosed || this.library.kind === "pool") await until("G8: no transaction is left", isIdle);
-    else assert.ok(await isIdle(), "G8: a transaction is left");
+    if (mayBeClosed || this.library.kind === "pool") await until("F8: no transaction is left", isIdle);
+    else assert.ok(await isIdle(), "F8: a transaction is left");
     await this.#observer.query("DELETE FROM writes WHERE scene = $1", [this.id]);
     const kept: string[] = [];
     for (const job of this.#owners) {
       const { outcome, text } = await job.triesWrite("plain");
       if (mayBeClosed && outcome === "error" && /closed|not queryable/.test(text)) continue;
-      assert.equal(outcome, "ok", `G8: the connection does not work: ${text}`);
+      assert.equal(outcome, "ok", `F8: the connection does not work: ${text}`);
       if (this.library.isManual) await job.does("rollback");
       else kept.push("plain");
       assert.equal(await this.stateOf(job), state);

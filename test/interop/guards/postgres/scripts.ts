@@ -1,6 +1,6 @@
 // The scripts for the rules of docs/internals/GUARDS.md. Each is played to every library of every language, directly
 // and through PgBouncer. A script in which the guard refuses is followed by the innocent situation that is most alike.
-// G8 is checked after every script, so a script ends the transactions that it begins itself.
+// F8 is checked after every script, so a script ends the transactions that it begins itself.
 
 import assert from "node:assert/strict";
 import { postgresFenceTable } from "../../../../src/client/guards/index.cts";
@@ -20,7 +20,6 @@ export interface Script {
 const isShared = ({ kind }: Library) => kind === "connection";
 const isPool = ({ kind }: Library) => kind === "pool";
 const isNoPool = ({ kind }: Library) => kind !== "pool";
-const hasProxy = ({ kind, name }: Library) => kind !== "pool" || name === "wrapped pgx";
 const canClose = ({ cannotClose }: Library) => cannotClose !== true;
 
 const alreadyOpen = /already in a transaction/;
@@ -41,7 +40,7 @@ const endings = (verb: "commit" | "rollback"): Readonly<Record<string, readonly 
 
 export const scripts: readonly Script[] = [
   {
-    rule: "G1 only a smaller token is rejected",
+    rule: "F1 only a smaller token is rejected",
     run: async (job, scene) => {
       await job.commits(9, "first");
       await job.commits(10, "longer");
@@ -53,19 +52,19 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G1 the token 0 is invalid",
+    rule: "F1 the token 0 is invalid",
     run: async (job) => {
       await expect(job.triesFence("guard", 0), "INVALID", /token/);
       await job.commits(1, "valid");
     },
   },
   {
-    rule: "G1 all languages have the same table",
+    rule: "F1 all languages have the same table",
     run: async (job) => assert.equal(await job.does("table"), postgresFenceTable),
   },
   ...(["earlier", "later"] as const).map(
     (which): Script => ({
-      rule: `G2 the ${which} holder waits for the transaction of the other, and is checked then`,
+      rule: `F2 the ${which} holder waits for the transaction of the other, and is checked then`,
       run: async (job, scene) => {
         const rival = await scene.connect();
         await job.enters(2);
@@ -81,7 +80,7 @@ export const scripts: readonly Script[] = [
   ),
   ...Object.entries<readonly [string, ...string[]]>({ "the library": ["begin"], "a statement": ["sql", "BEGIN"] }).map(
     ([who, begin]): Script => ({
-      rule: `G3 a transaction that ${who} has begun is refused, and stays as it is`,
+      rule: `F3 a transaction that ${who} has begun is refused, and stays as it is`,
       only: isNoPool,
       run: async (job, scene) => {
         await job.does(...begin);
@@ -97,7 +96,7 @@ export const scripts: readonly Script[] = [
     }),
   ),
   {
-    rule: "G3 a failed transaction is refused, and stays failed",
+    rule: "F3 a failed transaction is refused, and stays failed",
     only: isNoPool,
     run: async (job, scene) => {
       await job.does("sql", "BEGIN");
@@ -110,7 +109,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G3 a transaction that another job begins just after the commit stays as it is",
+    rule: "F3 a transaction that another job begins just after the commit stays as it is",
     // The exit from `with connection` would commit it.
     only: ({ isManual, isDirect }) => isManual === true && isDirect !== true,
     run: async (job, scene) => {
@@ -125,7 +124,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G3 a connection whose transactions have ended is accepted",
+    rule: "F3 a connection whose transactions have ended is accepted",
     run: async (job, scene) => {
       for (const end of ["commit", "rollback"]) {
         await job.does("begin");
@@ -137,7 +136,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G3 a transaction that was left on a connection of the pool is not committed",
+    rule: "F3 a transaction that was left on a connection of the pool is not committed",
     only: isPool,
     run: async (job, scene) => {
       await job.does("sql", `BEGIN; ${scene.insert("abandoned")}`);
@@ -154,7 +153,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G4 a guard inside a guard is refused, and the outer one keeps its fence",
+    rule: "F4 a guard inside a guard is refused, and the outer one keeps its fence",
     only: isNoPool,
     run: async (job, scene) => {
       const next = await scene.connect();
@@ -166,7 +165,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G4 the guard of a second job is refused, and the first loses no write",
+    rule: "F4 the guard of a second job is refused, and the first loses no write",
     only: isShared,
     run: async (job, scene) => {
       await job.commits(2, "before", { resource: scene.id });
@@ -179,7 +178,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G4 of two guards that start at the same moment, one is refused",
+    rule: "F4 of two guards that start at the same moment, one is refused",
     only: isShared,
     run: async (job, scene) => {
       const sharer = job.sharer();
@@ -193,7 +192,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G4 two jobs that get their own connections from one object are independent",
+    rule: "F4 two jobs that get their own connections from one object are independent",
     only: (library) => !isShared(library),
     run: async (job, scene) => {
       const sharer = job.sharer();
@@ -207,7 +206,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 an error of the block rolls back its writes and its fence, and reaches the caller",
+    rule: "F5 an error of the block rolls back its writes and its fence, and reaches the caller",
     run: async (job, scene) => {
       await job.enters(2);
       await job.writes("half");
@@ -217,7 +216,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 a failed statement that the block has caught fails the guard",
+    rule: "F5 a failed statement that the block has caught fails the guard",
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("half");
@@ -228,7 +227,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 a failed statement behind a savepoint does no harm",
+    rule: "F5 a failed statement behind a savepoint does no harm",
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("before");
@@ -241,7 +240,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 a block that leaves a result unread commits",
+    rule: "F5 a block that leaves a result unread commits",
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("read");
@@ -251,7 +250,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 a block that leaves a result unread and fails rolls back",
+    rule: "F5 a block that leaves a result unread and fails rolls back",
     run: async (job, scene) => {
       await job.enters(1);
       await job.writes("half");
@@ -261,7 +260,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G5 a commit that PostgreSQL rejects fails the guard",
+    rule: "F5 a commit that PostgreSQL rejects fails the guard",
     run: async (job, scene) => {
       await job.enters(1);
       await job.does("sql", "CREATE TEMP TABLE twins (id int UNIQUE INITIALLY DEFERRED)");
@@ -273,7 +272,7 @@ export const scripts: readonly Script[] = [
   },
   ...Object.entries(endings("commit")).map(
     ([ending, command]): Script => ({
-      rule: `G6 ${ending} in the block fails, and nothing is written`,
+      rule: `F6 ${ending} in the block fails, and nothing is written`,
       run: async (job, scene) => {
         await job.enters(1);
         await job.writes("half");
@@ -285,7 +284,7 @@ export const scripts: readonly Script[] = [
     }),
   ),
   {
-    rule: "G6 the commit of another job fails, and neither half of the block is written",
+    rule: "F6 the commit of another job fails, and neither half of the block is written",
     only: (library) => isShared(library) && library.missesRollback !== "always",
     run: async (job, scene) => {
       await job.enters(1);
@@ -297,7 +296,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G6 the block may release savepoints, check constraints, and use and close cursors",
+    rule: "F6 the block may release savepoints, check constraints, and use and close cursors",
     run: async (job, scene) => {
       await job.enters(1);
       await job.does("sql", "SAVEPOINT part");
@@ -313,7 +312,7 @@ export const scripts: readonly Script[] = [
   },
   ...Object.entries(endings("rollback")).map(
     ([ending, command]): Script => ({
-      rule: `G7 after ${ending} in the block, the guard fails`,
+      rule: `F7 after ${ending} in the block, the guard fails`,
       run: async (job, scene) => {
         await job.enters(1);
         await job.writes("half");
@@ -326,7 +325,7 @@ export const scripts: readonly Script[] = [
   ),
   ...(["COMMIT", "ROLLBACK"] as const).map(
     (ending): Script => ({
-      rule: `G7 after ${ending} and BEGIN in the block, a stale write is not committed`,
+      rule: `F7 after ${ending} and BEGIN in the block, a stale write is not committed`,
       run: async (job, scene) => {
         await job.enters(1);
         await expect(job.tries("sql", ending), ending === "COMMIT" ? "error" : "ok");
@@ -340,7 +339,7 @@ export const scripts: readonly Script[] = [
     }),
   ),
   {
-    rule: "G7 an unread result does not hide that the block has begun another transaction",
+    rule: "F7 an unread result does not hide that the block has begun another transaction",
     run: async (job, scene) => {
       await job.enters(1);
       await job.does("sql", "ROLLBACK AND CHAIN");
@@ -351,17 +350,17 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G7 after the library's rollback in the block, a stale write is not committed",
+    rule: "F7 after the library's rollback in the block, a stale write is not committed",
     only: ({ missesRollback }) => missesRollback !== "always",
     run: (job, scene) => writeAfter(["rollback"], job, scene),
   },
   {
-    rule: "G7 after a ROLLBACK statement in the block, a stale write is not committed",
+    rule: "F7 after a ROLLBACK statement in the block, a stale write is not committed",
     only: ({ missesRollback }) => missesRollback === undefined,
     run: (job, scene) => writeAfter(["sql", "ROLLBACK"], job, scene),
   },
   {
-    rule: "G7 a rollback by another job just before the commit fails the guard",
+    rule: "F7 a rollback by another job just before the commit fails the guard",
     only: isShared,
     run: async (job, scene) => {
       await job.enters(1);
@@ -374,7 +373,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G7 a commit has an unknown outcome only if it cannot be confirmed",
+    rule: "F7 a commit has an unknown outcome only if it cannot be confirmed",
     mayClose: true,
     only: isShared,
     run: async (job, scene) => {
@@ -389,35 +388,8 @@ export const scripts: readonly Script[] = [
       await scene.hasCommitted("ok", "UNKNOWN_OUTCOME");
     },
   },
-  ...["shown", "hidden"].map(
-    (status): Script => ({
-      rule: `G7 a commit that a proxy leaves out is no success, if the status is ${status}`,
-      only: hasProxy,
-      mayClose: true,
-      run: async (job, scene) => {
-        await job.enters(1);
-        await job.writes("half");
-        await job.does("omit", "commit", status);
-        // Django itself fails, because it cannot turn autocommit on.
-        await expect(job.tries("leave"), scene.library.name === "django" ? "error" : "UNKNOWN_OUTCOME");
-        await scene.hasCommitted();
-      },
-    }),
-  ),
   {
-    rule: "G8 a rollback that a proxy leaves out leaves no transaction",
-    only: hasProxy,
-    mayClose: true,
-    run: async (job, scene) => {
-      await job.enters(1);
-      await job.writes("half");
-      await job.does("omit", "rollback", "shown");
-      await expect(job.tries("throw"), "error");
-      await scene.hasCommitted();
-    },
-  },
-  {
-    rule: "G8 the guard leaves the connection as it was, after each outcome",
+    rule: "F8 the guard leaves the connection as it was, after each outcome",
     run: async (job, scene) => {
       await job.commits(2, "fenced");
       await expect(job.triesFence("guard", 1), "STALE_TOKEN");
@@ -428,7 +400,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G8 after a timeout of PostgreSQL, the connection still works",
+    rule: "F8 after a timeout of PostgreSQL, the connection still works",
     run: (job, scene) =>
       scene.withEndlessStatement(async (statement) => {
         await job.enters(1);
@@ -440,7 +412,7 @@ export const scripts: readonly Script[] = [
       }),
   },
   {
-    rule: "G8 a connection whose rollback fails is closed, and the error of the block reaches the caller",
+    rule: "F8 a connection whose rollback fails is closed, and the error of the block reaches the caller",
     only: (library) => isShared(library) && canClose(library),
     mayClose: true,
     run: async (job, scene) => {
@@ -453,7 +425,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G8 after a commit that was not sent, the guard rolls back, and the connection still works",
+    rule: "F8 after a commit that was not sent, the guard rolls back, and the connection still works",
     only: isShared,
     run: async (job, scene) => {
       await job.enters(1);
@@ -464,7 +436,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G8 after a timeout of the library, the next holder gets in",
+    rule: "F8 after a timeout of the library, the next holder gets in",
     only: canClose,
     mayClose: true,
     run: async (job, scene) => {
@@ -479,7 +451,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G9 the idle limit is rounded up, and ends with the transaction",
+    rule: "F9 the idle limit is rounded up, and ends with the transaction",
     run: async (job, scene) => {
       await job.enters(1, { idleMicroseconds: tenMinutes - 900 });
       assert.equal(await job.does("sql", showIdleLimit), "10min");
@@ -490,7 +462,7 @@ export const scripts: readonly Script[] = [
   },
   ...(["leave", "throw"] as const).map(
     (exit): Script => ({
-      rule: `G9 the idle limit lets the next holder in, and the paused one gets an error at \`${exit}\``,
+      rule: `F9 the idle limit lets the next holder in, and the paused one gets an error at \`${exit}\``,
       mayClose: true,
       run: async (job, scene) => {
         await job.enters(1, { idleMicroseconds: tenMinutes });
@@ -504,7 +476,7 @@ export const scripts: readonly Script[] = [
     }),
   ),
   {
-    rule: "G9 the idle limit in the caller's transaction gives an error too",
+    rule: "F9 the idle limit in the caller's transaction gives an error too",
     mayClose: true,
     run: async (job, scene) => {
       await job.does("begin");
@@ -517,7 +489,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G9 a connection that PostgreSQL closes during a statement gives an error",
+    rule: "F9 a connection that PostgreSQL closes during a statement gives an error",
     mayClose: true,
     run: async (job, scene) => {
       await job.enters(1);
@@ -529,7 +501,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G10 no fence is raised outside a transaction",
+    rule: "F10 no fence is raised outside a transaction",
     only: ({ isManual }) => isManual !== true,
     run: async (job, scene) => {
       // The function takes no pool, so the transaction ends behind the back of the library.
@@ -542,7 +514,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G10 a fence in the caller's transaction ends with that transaction",
+    rule: "F10 a fence in the caller's transaction ends with that transaction",
     run: async (job, scene) => {
       const other = await scene.connect();
       for (const [token, end] of [
@@ -562,7 +534,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G10 a fence that the block raises protects a second resource in the same transaction",
+    rule: "F10 a fence that the block raises protects a second resource in the same transaction",
     run: async (job, scene) => {
       const second = { resource: scene.id };
       await job.enters(2);
@@ -576,7 +548,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G11 a protected table accepts no write after the end of the transaction, also in the same text",
+    rule: "F11 a protected table accepts no write after the end of the transaction, also in the same text",
     run: async (job, scene) => {
       const write = scene.insert("unfenced", "protected");
       for (const texts of [
@@ -594,7 +566,7 @@ export const scripts: readonly Script[] = [
     },
   },
   {
-    rule: "G11 a protected table accepts writes for as long as the fence is raised",
+    rule: "F11 a protected table accepts writes for as long as the fence is raised",
     run: async (job, scene) => {
       await job.enters(2);
       await job.does("sql", `SAVEPOINT part; ROLLBACK TO part; ${scene.insert("guard", "protected")}`);

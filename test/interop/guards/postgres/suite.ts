@@ -62,7 +62,7 @@ export class Player {
   }
 
   /**
-   * Plays the script with each library on each route, and checks G8 after it. Rejects at the first failure, with its
+   * Plays the script with each library on each route, and checks F8 after it. Rejects at the first failure, with its
    * transcript.
    */
   async play(script: Script): Promise<void> {

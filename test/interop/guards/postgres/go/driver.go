@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	_ "github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
 	"lockmgr"
@@ -57,8 +58,6 @@ func outcomeOf(err error) string {
 		return "STALE_TOKEN"
 	case errors.Is(err, lockmgr.ErrInvalid):
 		return "INVALID"
-	case errors.Is(err, lockmgr.ErrUnknownOutcome):
-		return "UNKNOWN_OUTCOME"
 	}
 	return "error"
 }
@@ -116,9 +115,6 @@ func (j *job) run(operation, name string, args []string) (text string, err error
 			j.respond("inside", "")
 			return j.serve()
 		})
-	case "omit":
-		omitted.Store(args[0], args[1])
-		return "", nil
 	case "table":
 		return guards.PostgresFenceTable, nil
 	}

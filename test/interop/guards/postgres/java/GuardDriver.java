@@ -31,9 +31,6 @@ public final class GuardDriver {
   /** The methods whose next call fails. */
   private static final Set<String> SABOTAGED = ConcurrentHashMap.newKeySet();
 
-  /** The methods whose next call is left out, and what happens to the status then. */
-  private static final Map<String, String> OMITTED = new ConcurrentHashMap<>();
-
   private static final Map<String, HikariDataSource> POOLS = new ConcurrentHashMap<>();
 
   private final String name;
@@ -95,7 +92,6 @@ public final class GuardDriver {
     switch (operation) {
       case "open" -> {
         hasBegun = false;
-        OMITTED.clear();
         CONNECTIONS.put(id, intercepted(open(id, args.get(0), args.get(1), args.get(2))));
       }
       case "close" -> {
@@ -136,7 +132,6 @@ public final class GuardDriver {
       case "guard" -> fenceOf(args).transaction(connection, () -> block("inside"));
       case "pause" -> PAUSES.put(args.get(0).equals("commit") ? "commit" : "setAutoCommit", this);
       case "sabotage" -> SABOTAGED.add(args.get(0));
-      case "omit" -> OMITTED.put(args.get(0), args.get(1));
       case "table" -> {
         return PostgresFence.TABLE;
       }
@@ -176,16 +171,6 @@ public final class GuardDriver {
           }
           if (SABOTAGED.remove(method.getName())) {
             throw new SQLException("sabotaged");
-          }
-          var status = OMITTED.remove(method.getName());
-          if (status != null) {
-            if (!method.getName().equals("setAutoCommit")) {
-              // That call would commit.
-              OMITTED.put("setAutoCommit", status);
-            } else if (status.equals("hidden")) {
-              SABOTAGED.add("prepareStatement");
-            }
-            return null;
           }
           try {
             return method.invoke(connection, args);

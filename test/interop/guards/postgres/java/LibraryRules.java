@@ -1,5 +1,4 @@
 import java.lang.reflect.InvocationHandler;
-import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -54,24 +53,6 @@ public final class LibraryRules {
           () -> FENCE.transaction(refusingAutoCommit(db), () -> ""));
       check("has closed that connection", "true", db::isClosed);
     }
-    try (var db = DriverManager.getConnection(System.getenv("JDBC_URL"))) {
-      check(
-          "reports a commit that the connection leaves out",
-          "could not be confirmed",
-          () -> FENCE.transaction(neverCommitting(db), () -> ""));
-      check("has closed the connection with that transaction", "true", db::isClosed);
-    }
-    try (var db = DriverManager.getConnection(System.getenv("JDBC_URL"))) {
-      var manual =
-          connectionOf(
-              (proxy, method, values) ->
-                  turnsOn(method, values) ? null : method.invoke(db, values));
-      check(
-          "commits if auto-commit stays off",
-          "done",
-          () -> FENCE.transaction(manual, () -> "done"));
-      check("has closed the connection without auto-commit", "true", db::isClosed);
-    }
     check("rejects an empty resource", "invalid resource", () -> PostgresFence.of("", 1));
     check("rejects an idle limit of 0", "invalid idleMax", () -> FENCE.idleMax(Duration.ZERO));
     check("rejects a long idle limit", "invalid idleMax", () -> FENCE.idleMax(Duration.ofDays(25)));
@@ -85,29 +66,13 @@ public final class LibraryRules {
   private static Connection refusingAutoCommit(Connection db) {
     InvocationHandler refusing =
         (proxy, method, args) -> {
-          if (turnsOn(method, args)) {
+          if (method.getName().equals("setAutoCommit") && args[0].equals(true)) {
             throw new SQLException("refused");
           }
           return method.invoke(db, args);
         };
-    return connectionOf(refusing);
-  }
-
-  private static Connection neverCommitting(Connection db) {
-    return connectionOf(
-        (proxy, method, args) -> {
-          var isLeftOut = turnsOn(method, args) || method.getName().equals("commit");
-          return isLeftOut ? null : method.invoke(db, args);
-        });
-  }
-
-  private static boolean turnsOn(Method method, Object[] args) {
-    return method.getName().equals("setAutoCommit") && args[0].equals(true);
-  }
-
-  private static Connection connectionOf(InvocationHandler handler) {
     var loader = LibraryRules.class.getClassLoader();
-    return (Connection) Proxy.newProxyInstance(loader, new Class<?>[] {Connection.class}, handler);
+    return (Connection) Proxy.newProxyInstance(loader, new Class<?>[] {Connection.class}, refusing);
   }
 
   /** The result or the exception of the call must contain the words. */

@@ -144,19 +144,6 @@ def sabotage(connection: Any) -> None:
     raise connection.OperationalError("sabotaged")
 
 
-def omit(connection: Any, verb: str, status: str) -> None:
-    def refuse() -> None:
-        del connection.cursor
-        raise RuntimeError("hidden")
-
-    def leave_out() -> None:
-        setattr(connection, verb, lambda: getattr(type(connection), verb)(connection))
-        if status == "hidden":
-            connection.cursor = refuse
-
-    setattr(connection, verb, leave_out)
-
-
 def set_autocommit(connection: Any, value: bool) -> None:
     if isinstance(connection, ConnectionProxy):
         connection.set_autocommit(value)
@@ -242,8 +229,6 @@ class Job:
                 connection.pauses[point] = lambda: self.block("paused")
             case "sabotage", [verb]:
                 connection.pauses[verb] = lambda: sabotage(connection)
-            case "omit", [verb, status]:
-                omit(connection.connection if is_django else connection, verb, status)
             case "table", _:
                 return POSTGRES_FENCE_TABLE
             case _:

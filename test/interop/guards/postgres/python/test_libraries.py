@@ -66,18 +66,6 @@ def committed(name: str) -> object:
         return other.execute(query, (name,)).fetchone()
 
 
-def test_a_commit_that_the_connection_leaves_out_is_no_success(name: str) -> None:
-    class NoCommit(psycopg.Connection[Any]):
-        def commit(self) -> None:
-            pass
-
-    with closing(NoCommit.connect()) as db:
-        with pytest.raises(LockError, match="could not be confirmed"), fenced_postgres_transaction(db, name, 1):
-            write(db, name, "lost")
-        assert db.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
-    assert committed(name) is None
-
-
 def test_a_transaction_that_another_thread_begins_after_the_rollback_stays(name: str) -> None:
     class Overtaken:
         """The other thread writes whenever the guard looks at a connection that it has rolled back."""

@@ -98,11 +98,6 @@ class Job {
         );
       case "sabotage":
         return before(database, first.toUpperCase(), () => Promise.reject(new Error("sabotaged")));
-      case "omit":
-        return before(database, first.toUpperCase(), async () => {
-          if (second === "hidden") before(database, "SELECT txid_status", () => Promise.reject(new Error("hidden")));
-          return { rows: [], rowCount: 0 };
-        });
       case "table":
         return guards.postgresFenceTable;
       default:
@@ -118,15 +113,14 @@ class Job {
   }
 }
 
-/** Runs `action` once, before the next statement that begins with this text. A result replaces that statement. */
-function before(database: Database, statement: string, action: () => Promise<unknown>): void {
+/** Runs `action` once, before the next statement that begins with this text. */
+function before(database: Database, statement: string, action: () => Promise<void>): void {
   const { client } = database as { client: Postgres };
   const { query } = client;
   client.query = async (text, values) => {
     if (text.startsWith(statement)) {
       client.query = query;
-      const result = await action();
-      if (result !== undefined) return result as never;
+      await action();
     }
     return query.call(client, text, values);
   };

@@ -7,6 +7,7 @@ import {
   fencedPostgresTransaction,
   type PostgresConnection,
 } from "../../../../../src/client/guards/index.cts";
+import { patienceMs } from "../../../../support/patience.ts";
 import type { Report } from "../../../../support/report.ts";
 import { errorCodeOf, load, postgresUrl } from "../../packages.ts";
 import type { Database } from "../suite.ts";
@@ -104,28 +105,29 @@ export async function checkNodePostgres(report: Report, { env, observer }: Datab
       await client.query("SELECT pg_advisory_lock(8)");
       let rollbacks = 0;
       const query: PostgresConnection["query"] = async (text, values) => {
-        if (text === "ROLLBACK" && ++rollbacks === 3) {
+        if (text === "ROLLBACK") {
+          rollbacks++;
           if (expected === 0) await own.end();
-          else await client.query("SELECT pg_advisory_unlock(8)");
+          else if (rollbacks === 3) await client.query("SELECT pg_advisory_unlock(8)");
         }
         const isHasty = text.includes("advisory") || (rollbacks > 0 && rollbacks < 3);
         const send = () => own.query({ text, ...(isHasty && { query_timeout: 50 }) } as never, values);
-        // This ends a guard that would never give up.
-        if (rollbacks > 9) throw new Error("Connection terminated after too many rollbacks");
         if (!isLazy) return pausing(send());
         return setTimeout(10)
           .then(send)
           .catch((cause) => Promise.reject(new Error("timeout or other trouble", { cause })));
       };
       const change = () => query("SELECT pg_advisory_xact_lock(8)");
-      await rejects(fencedPostgresTransaction({ query }, { resource: fate, token: 1 }, change), /timeout/);
+      // Only the limit ends the repeats on a connection that is gone.
+      const options = { resource: fate, token: 1, rollbackMsMax: expected === 0 ? 300 : patienceMs };
+      await rejects(fencedPostgresTransaction({ query }, options, change), /timeout/);
       await client.query("SELECT pg_advisory_unlock_all()");
       const acknowledged = await query(insert, [fate]).then(
         () => 1,
         () => 0,
       );
       await own.end();
-      deepEqual([acknowledged, await writesOf(fate), rollbacks], [expected, expected, 3]);
+      deepEqual([acknowledged, await writesOf(fate)], [expected, expected]);
     });
   }
 

@@ -13,6 +13,9 @@ import java.util.Set;
  * Fencing for PostgreSQL: a transaction with a stale fencing token is rolled back. The guard uses
  * the JDBC driver of the program, and shares its table with the guards of the other languages.
  * Instances are immutable.
+ *
+ * <p>Prefer {@code CALL lockmgr_fence} in your own transaction (docs/use/FENCING.md), which works
+ * with every library.
  */
 public final class PostgresFence {
   // The numbers in comments are rules of docs/internals/GUARDS.md.
@@ -39,16 +42,15 @@ public final class PostgresFence {
       "SELECT set_config('idle_in_transaction_session_timeout', ?, true)";
   private static final String TRANSACTION_ID = "SELECT txid_current()";
   private static final String NO_COMMIT = "lockmgr: only the guard may commit a fenced transaction";
-  private static final String NOT_RESTORED = "the connection has not turned auto-commit on";
 
-  /** G6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails: no such setting. */
+  /** F6: a COMMIT runs the query of an open cursor WITH HOLD. This one fails: no such setting. */
   private static final String FORBID_COMMIT =
       "DECLARE lockmgr_guard CURSOR WITH HOLD FOR SELECT current_setting('" + NO_COMMIT + "')";
 
   /** The SQLSTATE of a call that is not allowed in a transaction. */
   private static final String ACTIVE_TRANSACTION = "25001";
 
-  /** G4: two threads can both find auto-commit on. So a guard claims its connection here. */
+  /** F4: two threads can both find auto-commit on. So a guard claims its connection here. */
   private static final Set<Connection> IN_USE =
       Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
 
@@ -155,51 +157,33 @@ public final class PostgresFence {
       // The change may have turned auto-commit on, with which JDBC refuses a rollback.
       connection.setAutoCommit(false);
       connection.rollback();
-      // This fails in a transaction, so if a proxy has left out the rollback.
-      connection.setReadOnly(connection.isReadOnly());
       // Only after the rollback has succeeded, because this commits an open transaction.
       connection.setAutoCommit(true);
-      var isRestored = connection.getAutoCommit();
-      if (!isRestored) {
-        throw new SQLException(NOT_RESTORED);
-      }
     } catch (SQLException | RuntimeException failure) {
       suppress(error, failure);
       discard(connection, error);
     }
   }
 
-  /** G7: after a rollback by another thread, a commit succeeds too. */
+  /** F7: after a rollback by another thread, a commit succeeds too. */
   private static void confirmCommit(Connection connection, String transactionId) {
-    String status;
-    var isRestored = false;
     try {
       connection.setAutoCommit(true);
-      isRestored = connection.getAutoCommit();
-      status = query(connection, "SELECT txid_status(?::bigint)", transactionId);
-      if (status == null || status.equals("in progress")) {
-        isRestored = false;
-        throw new SQLException("the connection has left out the commit");
-      }
     } catch (SQLException | RuntimeException cause) {
       var error = unconfirmed(cause);
-      // Turning auto-commit on commits. So with it, an open transaction is that of another job.
-      if (!isRestored) {
-        discard(connection, error);
-      }
+      discard(connection, error);
       throw error;
     }
-    if (!isRestored) {
-      var cause = new SQLException(NOT_RESTORED);
-      discard(connection, cause);
-      Workers.LOGGER.log(System.Logger.Level.WARNING, "the guard has closed the connection", cause);
-    }
-    if ("aborted".equals(status)) {
-      throw ended(null);
+    try {
+      if ("aborted".equals(query(connection, "SELECT txid_status(?::bigint)", transactionId))) {
+        throw ended(null);
+      }
+    } catch (SQLException cause) {
+      throw unconfirmed(cause);
     }
   }
 
-  /** G8: {@code close} alone would give the connection back to its pool as it is. */
+  /** F8: {@code close} alone would give the connection back to its pool as it is. */
   private static void discard(Connection connection, Throwable error) {
     try (connection) {
       connection.abort(Runnable::run);
