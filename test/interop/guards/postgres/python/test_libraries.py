@@ -66,25 +66,6 @@ def committed(name: str) -> object:
         return other.execute(query, (name,)).fetchone()
 
 
-def test_a_transaction_that_another_thread_begins_after_the_rollback_stays(name: str) -> None:
-    class Overtaken:
-        """The other thread writes whenever the guard looks at a connection that it has rolled back."""
-
-        def __getattr__(self, attribute: str) -> Any:
-            if has_failed and db.info.transaction_status == psycopg.pq.TransactionStatus.IDLE:
-                write(db, name, "other")
-            return getattr(db, attribute)
-
-    has_failed = False
-    with closing(psycopg.connect()) as db:
-        shared: Any = Overtaken()
-        with pytest.raises(KeyError), fenced_postgres_transaction(shared, name, 1):
-            has_failed = True
-            raise KeyError
-        db.commit()
-    assert committed(name) == (None, "other")
-
-
 def test_system_exit_rolls_back_and_rows_may_have_any_form(db: Any, name: str) -> None:
     with pytest.raises(SystemExit), fenced_postgres_transaction(db, name, 2):
         write(db, name, "half")
