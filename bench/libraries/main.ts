@@ -45,6 +45,8 @@ async function buildSides(language: Language): Promise<Side[]> {
     const library = language.peers[wanted.name];
     if (wanted.name === "shared") {
       sides.push({ ...own, name: "THREADS=shared", system: lockmgr({ ...defaultNodes, threads: "shared" }).session });
+    } else if (wanted.name === "observer") {
+      sides.push({ ...own, name: "with an observer", command: [...command, "observer"] });
     } else if (wanted.name === "release") {
       const system = at(findPeers([wanted], []).found, 0);
       const released = await language.build(compatibleReleases.at(-1));

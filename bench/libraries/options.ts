@@ -44,7 +44,8 @@ export const help = `npm run bench -- libraries [OPTIONS]
   --rows NAMES       language and number of tasks, or 64 tasks on one lock, comma-separated (default: all):
                      ${rowNames.join(", ")}
   --against NAMES    comma-separated: etcd for all but Java, zookeeper for Java, redis for Java and TypeScript, release
-                     for the library and the node of lockmgr's last release, shared for nodes with THREADS=shared.
+                     for the library and the node of lockmgr's last release, shared for nodes with THREADS=shared,
+                     observer for a client with an observer that counts its events.
                      NAME=PATH if a server is not in PATH (default: etcd,redis)
   --nodes NUMBERS    1, 3 or both, comma-separated (default: 1). Redis is measured only with 1
   --rounds N         how often everything is measured (default: 5)
@@ -69,7 +70,9 @@ export function readOptions(args: readonly string[]): Options | "help" {
   if (values.help) return "help";
   return {
     rows: values.rows.split(",").map((name) => ({ name, ...rows[named(rowNames, name)] })),
-    against: values.against.split(",").map((text) => wanted(["etcd", "zookeeper", "redis", "release", "shared"], text)),
+    against: values.against
+      .split(",")
+      .map((text) => wanted(["etcd", "zookeeper", "redis", "release", "shared", "observer"], text)),
     nodes: clusterSizes(values.nodes),
     rounds: wholeNumber("--rounds", values.rounds, { min: 1, max: 1_000 }),
     seconds: duration("--seconds", values.seconds),

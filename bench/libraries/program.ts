@@ -1,7 +1,8 @@
 // Runs a program that uses a library, and measures it. The programs of all languages behave alike. Their arguments are
 // the name of the server, such as "lockmgr", and its address. Each line of input has three numbers: milliseconds, tasks
 // and locks. The tasks are spread over the locks, and repeat pairs for that time, at least one each. Then the program
-// prints the number of pairs. It ends with its input, or with an error if a pair fails.
+// prints the number of pairs. It ends with its input, or with an error if a pair fails. With the name "observer",
+// it uses lockmgr with an observer that counts its events, and ends with an error if there was none.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -24,10 +24,11 @@ import { gettersFor } from "./locks/getters.ts";
 import { type Grant, type LockParts, lostError } from "./locks/grant.ts";
 import type { Listeners } from "./locks/listeners.ts";
 import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
+import { namesOf, observeRequest } from "./locks/observer.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
 import { thrown } from "./locks/results.ts";
-import { finishWork, resultOfValue } from "./locks/returned-work.ts";
+import { finishWork, resultSoFar } from "./locks/returned-work.ts";
 import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
@@ -123,8 +124,6 @@ function recordsResult({ recordResult }: GivenOptions, hasBlock: boolean): boole
   return true;
 }
 
-const namesOf = ({ demands }: AcquireSpec): string[] => demands.map(({ lock }) => lock);
-
 function acquireLock(parts: Parts, request: Placed, options: GivenOptions): Promise<Scope> {
   const { spec } = request;
   return parts.trace("lockmgr.acquire", namesOf(spec), async (span) => {
@@ -162,7 +161,6 @@ function lockMethods(parts: Parts): LockMethods {
   const acquireWith = async (names: Names, options: GivenOptions) =>
     (await acquireLock(parts, requestFor(parts, names, options), options)).lock;
   const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
-  let hasWarnedOfOpaque = false;
   return {
     acquire: acquireAny,
     acquireMany: acquireAny,
@@ -186,15 +184,6 @@ function lockMethods(parts: Parts): LockMethods {
       const scope = await acquireLock(parts, request, options);
       const { lock, grant } = scope;
       const isRecorded = () => grant.spec.recordResult === true && !scope.isReleased;
-      const warnOfOpaque = (part: string) => {
-        if (hasWarnedOfOpaque || request.spec !== grant.spec) return;
-        hasWarnedOfOpaque = true;
-        parts.warn(
-          `the result for ${JSON.stringify(lock.names[0])} is not recorded: the function returns ${part}, which may ` +
-            "be work that has yet to run. Finish the work inside the function, and return nothing or plain data. " +
-            "This warning appears once per client.",
-        );
-      };
       try {
         return await trace("lockmgr.hold", lock.names, (span) => {
           span?.setAttribute("lockmgr.token", lock.token);
@@ -202,11 +191,8 @@ function lockMethods(parts: Parts): LockMethods {
             tasks.inside(scope, async () => {
               try {
                 const result = await use(held);
-                const cover = coversWork ? { lock, warn: parts.warn } : null;
-                if (isRecorded()) {
-                  const ofValue = await resultOfValue(result, cover, warnOfOpaque);
-                  if (isRecorded()) grant.noteResult(request.spec, ofValue);
-                } else if (cover) await finishWork(result, cover);
+                const ofWork = coversWork ? await finishWork(result, { lock, warn: parts.warn }) : undefined;
+                if (isRecorded()) grant.noteResult(request.spec, ofWork === undefined ? resultSoFar(result) : ofWork);
                 return result;
               } catch (error) {
                 if (isRecorded()) grant.noteResult(request.spec, thrown(error));
@@ -235,7 +221,7 @@ function acquireTicket(parts: Parts, names: Names, forMs: number, options: Given
 }
 
 async function acquireUnrenewed(
-  { tasks, link, setting }: Parts,
+  { tasks, link, setting, observer }: Parts,
   names: Names,
   options: GivenOptions,
 ): Promise<DetachedGrant> {
@@ -246,10 +232,13 @@ async function acquireUnrenewed(
   if (spec.holdAtMostMs !== undefined) throw invalid("a detached lock has no holdAtMostMs; it ends after ttlMs");
   const under = { $case: "ttlMs", value: BigInt(ttlIn(options.ttlMs)) } as const;
   const value = acquireToWire(spec, { owner: setting.owner, under, waitMs: 0n, requestId: "" });
-  const { result } = await link.query({ $case: "acquire", value }, "acquired", options.signal);
-  if (result === undefined) throw toError(unknownResponse);
-  if (result.$case !== "granted") throw toError(refusalFrom(result, spec.demands[0]?.lock ?? ""));
-  const { token, leaseId, ttlMs, usableMs } = result.value;
+  const granted = link.query({ $case: "acquire", value }, "acquired", options.signal).then(({ result }) => {
+    if (result === undefined) throw toError(unknownResponse);
+    if (result.$case !== "granted") throw toError(refusalFrom(result, spec.demands[0]?.lock ?? ""));
+    return result.value;
+  });
+  if (observer !== undefined) observeRequest(observer, spec, granted);
+  const { token, leaseId, ttlMs, usableMs } = await granted;
   const grant = {
     token: Number(token),
     leaseId: Number(leaseId),

@@ -14,7 +14,7 @@ import { onAbort } from "./locks/abort.ts";
 import { HeldLocks } from "./locks/held-locks.ts";
 import { Listeners } from "./locks/listeners.ts";
 import { Tasks } from "./locks/tasks.ts";
-import { newLog, newWarn } from "./log.ts";
+import { newLog, newWarn, safeObserver } from "./log.ts";
 import { trace, traceparent } from "./telemetry.ts";
 import type { ErrorData, LeftLock } from "./threads/messages.ts";
 import { abortedError, newLink, toError } from "./threads/worker.ts";
@@ -158,6 +158,7 @@ function newParts(
     waitForRelease,
     reentrant,
     warn,
+    observer: options.observer && safeObserver(options.observer, warn),
     warnOfEntryByContext: (name) => {
       if (!hasEnteredByContext) warn(entryWarning(name));
       hasEnteredByContext = true;

@@ -6,3 +6,4 @@ export declare const connect: typeof sdk.connect;
 export declare const createClient: typeof sdk.createClient;
 export declare const acquireTicket: typeof sdk.acquireTicket;
 export declare const releaseTicket: typeof sdk.releaseTicket;
+export declare const openTelemetryObserver: typeof sdk.openTelemetryObserver;

@@ -2,6 +2,7 @@
 
 import * as sdk from "./index.bundle.cjs";
 import type { Client, ConnectOptions } from "./index.ts" with { "resolution-mode": "import" };
+import type * as metrics from "./metrics.ts" with { "resolution-mode": "import" };
 import type * as tickets from "./tickets.ts" with { "resolution-mode": "import" };
 
 export { LockError } from "./errors.cts";
@@ -22,3 +23,6 @@ export const acquireTicket: typeof tickets.acquireTicket = sdk.acquireTicket;
 
 /** Releases the locks of a ticket, like `releaseTicket` of the ES module. */
 export const releaseTicket: typeof tickets.releaseTicket = sdk.releaseTicket;
+
+/** Returns an observer that records histograms, like `openTelemetryObserver` of the ES module. */
+export const openTelemetryObserver: typeof metrics.openTelemetryObserver = sdk.openTelemetryObserver;

@@ -10,6 +10,7 @@ export type {
   Lock,
   LockState,
 } from "./api/interface.ts";
+export type { HoldEnded, Observation, Observer, RequestEnded, RequestOutcome } from "./api/observations.ts";
 export type {
   AskOptions,
   ConnectOptions,
@@ -61,4 +62,5 @@ export type {
 } from "./api/views.ts";
 export { connect, createClient } from "./connect.ts";
 export { LockError, type LockErrorCode, type LockErrorDetails, type LossReason } from "./errors.cts";
+export { type HistogramMeter, type MetricsOptions, openTelemetryObserver } from "./metrics.ts";
 export { acquireTicket, releaseTicket } from "./tickets.ts";

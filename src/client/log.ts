@@ -1,5 +1,6 @@
-// Calls the logger of the program.
+// Calls the logger and the observer of the program.
 
+import type { Observer } from "./api/observations.ts";
 import type { Logger } from "./api/options.ts";
 import { Tasks } from "./locks/tasks.ts";
 import type { Log } from "./telemetry.ts";
@@ -19,3 +20,22 @@ export const newWarn =
     if (logger?.warn === undefined) process.emitWarning(`lockmgr: ${message}`);
     else newLog(logger)("warn", () => message);
   };
+
+/** The result never throws or rejects. */
+export function safeObserver(observer: Observer, warn: (message: string) => void): Observer {
+  let hasFailed = false;
+  const onError = (error: unknown): void => {
+    const cause = error instanceof Error ? error.message : typeof error;
+    if (!hasFailed) warn(`the observer has failed: ${cause}. This warning appears once per client.`);
+    hasFailed = true;
+  };
+  return (event) =>
+    Tasks.outside(() => {
+      try {
+        const result = observer(event);
+        if (result !== undefined) Promise.resolve(result).catch(onError);
+      } catch (error) {
+        onError(error);
+      }
+    });
+}

@@ -3,6 +3,7 @@
 import type { ContextManager, Span, SpanStatusCode, TraceFlags, TracerProvider } from "@opentelemetry/api";
 import type { Logger } from "./api/options.ts";
 import { LockError } from "./errors.cts";
+import { outcomeOf } from "./locks/observer.ts";
 import { version } from "./version.ts";
 
 /** The message is only made if the logger has this level. */
@@ -51,8 +52,12 @@ export const trace: Trace = (name, locks, run) => {
     try {
       return await run(span);
     } catch (error) {
-      span.setAttribute("error.type", error instanceof LockError ? error.code : "_OTHER");
-      span.setStatus({ code: failed, message: error instanceof Error ? error.message : "" });
+      // A skipped job is no failure. In the span of a hold, the function has thrown this error.
+      if (name === "lockmgr.acquire" && outcomeOf(error) === "busy") span.setAttribute("lockmgr.outcome", "busy");
+      else {
+        span.setAttribute("error.type", error instanceof LockError ? error.code : "_OTHER");
+        span.setStatus({ code: failed, message: error instanceof Error ? error.message : "" });
+      }
       throw error;
     } finally {
       span.end();

@@ -19,6 +19,7 @@ const packages = {
   "kube-controller-manager": "kubernetes-server=1.34.3",
   "kube-scheduler": "kubernetes-server=1.34.3",
   etcd: "etcd=3.4.16",
+  prometheus: "prometheus=2.34.0",
   "docker-compose": "docker-compose=5.5.1",
 } as const;
 

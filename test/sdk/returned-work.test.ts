@@ -2,9 +2,9 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer, get, request, type ServerResponse } from "node:http";
-import { type AddressInfo, connect as connectSocket } from "node:net";
-import { PassThrough, Readable, Writable } from "node:stream";
+import { Agent, createServer, get, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { PassThrough, Readable, Stream, Writable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
@@ -134,9 +134,10 @@ test("a recorded result is that of the function and of all the work that it retu
         [() => cutOff(broken().pipe(sink())), undefined],
         [() => cutOff(new Readable({ read: () => undefined }).resume()), undefined],
         [() => cutOff(new PassThrough().pause().end("unread")), undefined],
-        [() => new Worker("", { eval: true }), undefined],
+        [() => new Worker("", { eval: true }), true],
+        [() => new Worker("process.exit(3)", { eval: true }), "Worker"],
         [rows, undefined],
-        [() => [sleep(1, [new URL("a:b")])], undefined],
+        [() => [sleep(1, [new URL("a:b")])], true],
         [() => [new URL("a:b"), spawn("false")], "ChildProcess"],
         [({ lock }) => lock.release(), undefined],
         [() => [Promise.reject(new Proxy({}, { get: () => assert.unreachable() }))], "object"],
@@ -153,26 +154,33 @@ test("a recorded result is that of the function and of all the work that it retu
     { ...patient, logger: { warn: () => undefined } },
   ));
 
-test("a request, a response or a connection leaves no result, although all its bytes are written", () =>
+test("a request leaves no result until its response has been read", () =>
   withClient(
     async (client, node) => {
       const server = createServer().listen(0, "127.0.0.1");
       await once(server, "listening");
       const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
       const unanswered = () => get(address).on("error", () => undefined);
-      const aborted = async () => {
-        const sent = get({ ...address, path: "/aborted" }, () => sent.destroy()).on("error", () => undefined);
-        const [, response] = await once(server, "request");
-        return (response as ServerResponse).end(Buffer.alloc(40_000_000));
+      // Like the response of axios, which contains its request and its form.
+      const answered = (agent: Agent | false) => async () => {
+        server.once("request", (_, response) => response.end());
+        const sent = get({ ...address, agent });
+        await once((await once(sent, "response"))[0].resume(), "end");
+        return { request: sent, form: Object.assign(new Stream(), { write: () => true }) };
       };
       const upload = () => Readable.from("a").pipe(request({ ...address, method: "PUT" }).on("error", () => undefined));
-      const overSocket = () => Readable.from("G").pipe(connectSocket(address).on("error", () => undefined));
+      const cases: readonly (readonly [use: () => unknown, result: unknown])[] = [
+        [answered(new Agent({ keepAlive: true })), true],
+        [answered(false), true],
+        [unanswered, undefined],
+        [upload, undefined],
+      ];
       try {
-        for (const [index, use] of [aborted, unanswered, upload, overSocket].entries()) {
-          await client.withLock("a", { recordResult: true }, use as () => unknown);
-          assert.is(node.values("release").length, index + 1);
-          assert.is(node.values("release").at(-1)?.result, undefined, use.name);
-        }
+        for (const [use] of cases) await client.withLock("a", { recordResult: true }, use);
+        assert.equal(
+          node.values("release").map(({ result }) => result?.outcome?.value),
+          cases.map(([, result]) => result),
+        );
         const fresh: { finishWork: typeof finishWork } = await import(
           `${urlOf(`locks/returned-work.${extension}`)}?request`
         );
@@ -210,47 +218,33 @@ test("work that the lock does not cover has a result only if it has ended", () =
     }
   }, patient));
 
-test("only plain data is a success, and the first other value causes a warning", async () => {
-  const circle: unknown[] = [];
-  circle.push(circle);
-  const start = () => assert.unreachable("the check has run code of the value");
-  const deep = (value: unknown) => Array.from({ length: 20 }).reduce((inner) => [inner], value);
-  const revoked = Proxy.revocable({}, {});
-  revoked.revoke();
-  const data = [
-    ...[undefined, null, "a", 1n, circle, deep(1), Object.create(null), runInNewContext("[{ a: new Map() }]")],
-    { at: new Date(), bytes: Buffer.from("a"), rows: new Map([[{}, new Set([1])]]) },
-  ];
-  const opaque = [
-    new (class Job {})(),
+test("a function that returns has succeeded, whatever its value", async () => {
+  const start = () => assert.unreachable("the client has run code of the value");
+  const values = [
+    undefined,
+    new (class Entity {})(),
     new (class Rows extends Array {})(),
+    new Response("text"),
+    runInNewContext("[{ a: new Map() }]"),
     start,
     { subscribe: start },
-    { [Symbol.asyncIterator]: start },
-    Object.create({ start }),
     Object.defineProperty({}, "rows", { get: start }),
-    Object.assign([], { start }),
     new Proxy({}, {}),
-    new Map([[1, new Set([start])]]),
-    [1].values(),
-    deep(Promise.resolve()),
-    deep(new Array(1_000_001)),
-    deep(Object.create(revoked.proxy)),
+    new Array(1_000_001),
   ];
   for (const coverReturnedWork of [true, false]) {
     const warnings: string[] = [];
     await withClient(
       async (client, node) => {
-        for (const value of [...data, ...opaque]) await client.withLock("a", { recordResult: true }, () => value);
+        for (const value of values) await client.withLock("a", { recordResult: true }, () => value);
         assert.equal(
           node.values("release").map(({ result }) => result?.outcome?.value),
-          [...data.map(() => true), ...opaque.map(() => undefined)],
+          values.map(() => true),
         );
       },
       { ...patient, coverReturnedWork, logger: { warn: (message) => void warnings.push(message) } },
     );
-    assert.is(warnings.length, 1);
-    assert.match(warnings[0] ?? "", 'the result for "a" is not recorded: the function returns an instance of Job,');
+    assert.equal(warnings, []);
   }
 });
 

@@ -60,6 +60,7 @@ test("waiting and holding are spans in the trace of the caller, and the work is 
     new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
     await trace.getTracer("test").startActiveSpan("job", async (job) => {
       await client.withLock(["a", "b"], () => rejection(client.acquire("a", { waitMs: 0 })));
+      await rejection(client.withLock("a", () => client.acquire("a", { waitMs: 0 })));
       job.end();
     });
     const spans = exporter.getFinishedSpans();
@@ -69,10 +70,17 @@ test("waiting and holding are spans in the trace of the caller, and the work is 
       spans.map(({ name, parentSpanContext, attributes }) => [name, nameOf(parentSpanContext?.spanId), attributes]),
       [
         ["lockmgr.acquire", "job", held],
-        ["lockmgr.acquire", "lockmgr.hold", { "lockmgr.locks": ["a"], "error.type": "LOCKED" }],
+        ["lockmgr.acquire", "lockmgr.hold", { "lockmgr.locks": ["a"], "lockmgr.outcome": "busy" }],
         ["lockmgr.hold", "job", held],
+        ["lockmgr.acquire", "job", { "lockmgr.locks": ["a"], "lockmgr.token": 2 }],
+        ["lockmgr.acquire", "lockmgr.hold", { "lockmgr.locks": ["a"], "lockmgr.outcome": "busy" }],
+        ["lockmgr.hold", "job", { "lockmgr.locks": ["a"], "lockmgr.token": 2, "error.type": "LOCKED" }],
         ["job", undefined, {}],
       ],
+    );
+    assert.equal(
+      spans.map(({ status }) => status.code),
+      [0, 0, 0, 0, 0, 2, 0],
     );
   }));
 

@@ -180,7 +180,7 @@ export const parts: readonly Part[] = [
   withLightNodes(folder("cli", commandLine, ["shells", "terminal", "python"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
-  withLightNodes(folder("sdk", commandLine)),
+  withLightNodes(folder("sdk", [...commandLine, "docs/operate/MONITORING.md"])),
   folder("tooling", sdk),
   folder("released", [...commandLine, "tools/migrate/"]),
   suite(

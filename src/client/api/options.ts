@@ -1,5 +1,7 @@
 // The options of all calls of the SDK. Durations are in milliseconds, and their names end in `Ms`.
 
+import type { Observer } from "./observations.ts";
+
 /** A text, or key-value pairs, which others read as JSON text: up to 4096 bytes. */
 export type Metadata = string | Readonly<Record<string, string | number | boolean | undefined>>;
 
@@ -45,6 +47,8 @@ export interface ConnectOptions {
   readonly lease?: boolean;
   /** Receives messages about connections and locks. Default: only `withLock` warns, with `process.emitWarning`. */
   readonly logger?: Logger;
+  /** Gets one event when a request ends, and one when a hold ends. `openTelemetryObserver` turns them into metrics. */
+  readonly observer?: Observer;
   /** The default of this option of `withLock`. Default: true. */
   readonly coverReturnedWork?: boolean;
   /** The default of this option of `withLock`. Default: true. */
@@ -215,7 +219,7 @@ export type WithLockOptions = LockOptions & {
   readonly waitForRelease?: boolean;
   /**
    * True: the history of the first lock records whether the function has returned or thrown, with the class of the error
-   * but not its message. A value that is neither plain data nor finished work leaves no result. Default: false.
+   * but not its message. Default: false.
    */
   readonly recordResult?: boolean;
 };

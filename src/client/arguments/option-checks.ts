@@ -76,6 +76,7 @@ const connectOptionNames: ReadonlySet<string> = new Set(
     requestTimeoutMs: 0,
     signal: 0,
     logger: 0,
+    observer: 0,
     coverReturnedWork: 0,
     waitForRelease: 0,
     followLeader: 0,
@@ -112,7 +113,7 @@ function checked<Options extends object>(options: Options, names: ReadonlySet<st
     if (!names.has(name) && value !== undefined) throw unknownOption(name, names);
     if (name === "signal") signalIn(value);
     if (name === "logger" && value !== undefined) loggerIn(value);
-    if (name.startsWith("on")) functionIn(name, value);
+    if (name.startsWith("on") || name === "observer") functionIn(name, value);
   }
   return options;
 }

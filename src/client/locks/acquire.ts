@@ -6,6 +6,7 @@ import type { ErrorData } from "../threads/messages.ts";
 import { abortedError, type CallMessage, closedError, type Link, toError } from "../threads/worker.ts";
 import { onAbort } from "./abort.ts";
 import { Grant, type LockParts } from "./grant.ts";
+import { observeRequest } from "./observer.ts";
 import { refusalFrom, withHolder } from "./refusals.ts";
 import { type Placed, Tasks } from "./tasks.ts";
 
@@ -15,11 +16,12 @@ const holderMsMax = 500;
 /** Resolves with the grant, or with the ticket of a detached request. */
 export function acquire<Result extends Grant | string = Grant>(
   parts: LockParts & { readonly closed: AbortController },
-  { spec, isNestedByContext }: Placed,
+  request: Placed,
   { signal, onQueued }: Pick<LockOptions, "signal" | "onQueued">,
 ): Promise<Result> {
   const { link, closed } = parts;
-  return new Promise<Result>((resolve, reject) => {
+  const { spec } = request;
+  const result = new Promise<Result>((resolve, reject) => {
     if (signal?.aborted === true) throw abortedError(signal);
     if (closed.signal.aborted) throw closedError();
     const name = spec.demands[0]?.lock ?? "";
@@ -37,7 +39,10 @@ export function acquire<Result extends Grant | string = Grant>(
         const grant = new Grant(parts, spec, message);
         receive = (next) => grant.onMessage(next);
         if (isAbandoned) void untilUndone(grant).then(() => reject(abortedError(signal as AbortSignal)));
-        else resolve(grant as Result);
+        else {
+          grant.observe();
+          resolve(grant as Result);
+        }
         return;
       }
       link.endCall(call);
@@ -45,7 +50,7 @@ export function acquire<Result extends Grant | string = Grant>(
       if (message.type === "detached") return resolve(message.ticket as Result);
       // Closing must not wait for a block that never runs.
       if (message.type === "granted") link.post({ type: "release", call });
-      if (message.type === "refused") return reject(toError(refusalFrom(message.refusal, name, isNestedByContext)));
+      if (message.type === "refused") return reject(toError(refusalFrom(message.refusal, name, request)));
       if (message.type !== "failed" || closed.signal.aborted) return reject(closedError());
       const { error } = message;
       if (error.code === "WAIT_TIMEOUT") void addHolder(link, error, blocker).then(toError).then(reject);
@@ -59,6 +64,8 @@ export function acquire<Result extends Grant | string = Grant>(
     const stopListening = [onAbort(signal, abandon), onAbort(closed.signal, abandon)];
     link.post({ type: "acquire", call, spec });
   });
+  if (parts.observer !== undefined) observeRequest(parts.observer, spec, result);
+  return result;
 }
 
 const untilUndone = (grant: Grant): Promise<unknown> =>

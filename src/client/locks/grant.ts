@@ -2,6 +2,7 @@
 // the keeper, and compares the deadline with the clock. A grant that is lost is never held again.
 
 import type { Ended, LockState } from "../api/interface.ts";
+import type { Observer } from "../api/observations.ts";
 import type { YieldAsked } from "../api/views.ts";
 import { LockError, type LossReason } from "../errors.cts";
 import type { Log } from "../telemetry.ts";
@@ -9,6 +10,7 @@ import { type AcquireSpec, type CallNumber, type Granted, grantGone, unverifiabl
 import { nowMs } from "../threads/monotonic.ts";
 import type { CallMessage, Link } from "../threads/worker.ts";
 import type { HeldLease, HeldLock, HeldLocks } from "./held-locks.ts";
+import { observeHold } from "./observer.ts";
 import { combined, type WorkResult } from "./results.ts";
 
 export interface LockParts {
@@ -16,6 +18,7 @@ export interface LockParts {
   readonly heldLocks: HeldLocks;
   readonly log: Log;
   readonly warn: (message: string) => void;
+  readonly observer?: Observer | undefined;
 }
 
 export const isHeld = (state: LockState): boolean => state === "held" || state === "at-risk";
@@ -40,6 +43,8 @@ export class Grant implements HeldLock {
   readonly #lease: HeldLease;
   readonly #holdDeadline: number;
   #isUnawaited = false;
+  /** The times of a hold that the observer has yet to learn of. */
+  #observed: { readonly beganAt: number; endedAt?: number } | undefined;
   #onEnded!: (ending: Ended) => void;
   readonly #ended = new Promise<Ended>((resolve) => {
     this.#onEnded = resolve;
@@ -61,6 +66,11 @@ export class Grant implements HeldLock {
   /** The level of the cluster's formats, as of the last renewal. 0: the nodes do not name it. */
   get level(): number {
     return this.#lease.view.level;
+  }
+
+  /** The program gets this grant, so it counts as a hold. */
+  observe(): void {
+    if (this.#parts.observer !== undefined) this.#observed = { beganAt: nowMs() };
   }
 
   /** G7: the block of this request has ended. That of an entry only counts after the block that has made the grant. */
@@ -126,6 +136,7 @@ export class Grant implements HeldLock {
     this.#isUnawaited ||= returnsAtOnce;
     const message = { type: "release", call: this.call, isUnawaited: returnsAtOnce } as const;
     const outcome = isHeld(this.state) ? this.result : null;
+    if (this.#observed !== undefined) this.#observed.endedAt ??= nowMs();
     if (isHeld(this.state)) this.#setState("released");
     this.#parts.link.post(outcome === null ? message : { ...message, result: { outcome } });
     return returnsAtOnce ? Promise.resolve("released") : this.#ended;
@@ -162,6 +173,7 @@ export class Grant implements HeldLock {
   /** Unless the call is finished, too, `release` still waits for the service. */
   #signalLoss(reason: LossReason, error: LockError): void {
     this.loss = { reason, error };
+    this.#reportHold(reason);
     this.#setState("lost");
   }
 
@@ -172,7 +184,17 @@ export class Grant implements HeldLock {
     this.#signalLoss("expired", new LockError("LOST", message, { details: { lock, reason: "expired" } }));
   }
 
+  #reportHold(ending: Ended): void {
+    const { observer } = this.#parts;
+    if (observer === undefined || this.#observed === undefined) return;
+    const { beganAt, endedAt = nowMs() } = this.#observed;
+    this.#observed = undefined;
+    observeHold(observer, this.spec, endedAt - beganAt, ending);
+  }
+
   #finish(ending: Ended): void {
+    // A lease that only ends during the release has cost the holder nothing.
+    this.#reportHold(isHeld(this.state) || ending === "forced" || ending === "revoked" ? ending : "released");
     this.#parts.link.endCall(this.call);
     this.#onEnded(this.loss?.reason ?? ending);
   }

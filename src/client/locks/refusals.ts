@@ -6,6 +6,7 @@ import { formatDuration } from "../durations.ts";
 import { endings } from "../enums.ts";
 import { blockerFrom, blockingDelayFrom, waitFrom } from "../queries/responses.ts";
 import type { ErrorData, Refusal } from "../threads/messages.ts";
+import type { Placed } from "./tasks.ts";
 
 const quoted = (name: string): string => JSON.stringify(name);
 
@@ -16,14 +17,22 @@ const holderText = ({ owner, grantedAt, remainingMs }: Blocker): string =>
 
 const taskText = ({ owner, context }: Party): string => (context === "" ? owner : `${owner} (task ${context})`);
 
-/** The client cannot tell which of the two it is. */
-const contextAdvice =
-  "; the call counts as inside each withLock whose asynchronous context it has. If it is a part of that withLock, pass " +
-  "the lock as the option `within` to enter it. A queue, pool or callback can also run a job in the context of " +
-  "another job: then wrap the job in AsyncResource.bind where it is queued, or give the call its own option `context`";
+type Nesting = Pick<Placed, "isNestedByContext" | "isExplicit">;
+
+/** The client cannot tell whether the job is a part of the `withLock` in whose context it runs. */
+function contextAdvice({ isExplicit }: Nesting): string {
+  const cause = isExplicit
+    ? "the lock that the call names counts as inside each withLock in whose asynchronous context it was requested."
+    : "the call counts as inside each withLock whose asynchronous context it has. If it is a part of that withLock, " +
+      "pass the lock as the option `within` to enter it.";
+  return (
+    `; ${cause} A queue, pool or callback can also run a job in the context of another job: then wrap the job in ` +
+    "AsyncResource.bind where it is queued, or give the call its own option `context`"
+  );
+}
 
 /** The error for an acquire that did not end with a grant. */
-export function refusalFrom(result: Refusal, name: string, isNestedByContext = false): ErrorData {
+export function refusalFrom(result: Refusal, name: string, nesting?: Nesting): ErrorData {
   switch (result.$case) {
     case "held": {
       const { lock, holder, delay, queueLength } = result.value;
@@ -46,7 +55,7 @@ export function refusalFrom(result: Refusal, name: string, isNestedByContext = f
     case "deadlock": {
       const cycle = result.value.cycle.map(waitFrom);
       const waits = cycle.map(({ waiter, lock }) => `${taskText(waiter)} waits for ${quoted(lock)}`).join(", ");
-      const advice = isNestedByContext ? contextAdvice : "";
+      const advice = nesting?.isNestedByContext ? contextAdvice(nesting) : "";
       return {
         code: "DEADLOCK",
         message: `deadlock: waiting for ${quoted(name)} would close a cycle: ${waits}${advice}`,

@@ -8,7 +8,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import type { Lock } from "../api/interface.ts";
 import { onAbort } from "./abort.ts";
-import { opaquePartOf } from "./plain-data.ts";
 import { combined, returned, thrown, type WorkResult } from "./results.ts";
 import { searchLimits, type Work, workIn } from "./returned-values.ts";
 
@@ -38,16 +37,9 @@ type Late = keyof typeof lateWork;
 
 let hasWarnedOfLateWork = false;
 
-export interface Findings {
-  readonly work: Work[];
-  readonly values: unknown[];
-}
-
 export interface Cover {
   readonly lock: Pick<Lock, "names" | "signal">;
   readonly warn: (message: string) => void;
-  /** Gets the work that was found, and the value of each promise in it. */
-  readonly findings?: Findings;
   /** Returns a function that cancels the timer. */
   readonly startTimer?: (ms: number, expire: () => void) => () => void;
 }
@@ -60,7 +52,7 @@ function startRealTimer(ms: number, expire: () => void): () => void {
 /** Waits for all work that has started, and returns how it has ended. Its values and errors are left to the caller. */
 export async function finishWork(
   result: unknown,
-  { lock, warn, findings, startTimer = startRealTimer }: Cover,
+  { lock, warn, startTimer = startRealTimer }: Cover,
 ): Promise<WorkResult> {
   if (typeof result !== "object" || result === null) return returned;
   const seen = new Set<object>();
@@ -82,14 +74,11 @@ export async function finishWork(
 
   async function finish(work: Work): Promise<void> {
     pending.add(work);
-    findings?.work.push(work);
     if (work.kind === "promise") {
       const [outcome] = await Promise.allSettled([work.promise]);
       pending.delete(work);
-      if (outcome.status === "fulfilled") {
-        findings?.values.push(outcome.value);
-        await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
-      } else ofAll = combined(ofAll, thrown(outcome.reason));
+      if (outcome.status === "fulfilled") await Promise.all(workIn(outcome.value, work.depth + 1, seen).map(finish));
+      else ofAll = combined(ofAll, thrown(outcome.reason));
     } else {
       const late = await finishOther(work, lock.signal);
       pending.delete(work);
@@ -113,55 +102,39 @@ export async function finishWork(
   }
 }
 
-/**
- * The result to record for the value of a function (G7). It waits for the work in the value if the lock covers that.
- * `onOpaque` gets the part that leaves the result unknown because it is neither data nor known work.
- */
-export async function resultOfValue(
-  value: unknown,
-  cover: Cover | null,
-  onOpaque: (part: string) => void,
-): Promise<WorkResult> {
-  const findings: Findings = { work: cover ? [] : workIn(value, 0, new Set()), values: [value] };
-  const ofWork = cover
-    ? await finishWork(value, { ...cover, findings })
-    : findings.work.map(resultOf).reduce(combined, returned);
-  if (ofWork !== returned) return ofWork;
-  const opaque = opaquePartOf(findings.values, findings.work.flatMap(objectOf));
-  if (opaque === undefined) return returned;
-  onOpaque(opaque);
-  return null;
-}
+/** The result to record for a value whose work the lock does not wait for (G7). */
+export const resultSoFar = (value: unknown): WorkResult =>
+  workIn(value, 0, new Set()).map(resultOf).reduce(combined, returned);
 
-function objectOf(work: Work): object[] {
-  if (work.kind === "promise") return [work.promise];
-  if (work.kind === "stream") return [work.stream];
-  if (work.kind === "source") return [work.source];
-  return work.kind === "task" ? [work.task] : [];
-}
+/** Only the event `exit` has the code of a thread. */
+const failedThreads = new WeakSet<Worker>();
 
-/** Unknown for work that has not ended or was cut off. A promise or a `Worker` does not show how it has ended. */
+/** Unknown for work that has not ended or was cut off. A promise does not show whether it has ended. */
 function resultOf(work: Work): WorkResult {
   if (work.kind === "task") {
-    if (work.task instanceof Worker || isRunning(work.task)) return null;
-    return work.task.exitCode === 0 ? returned : thrown(work.task);
+    const { task } = work;
+    if (isRunning(task)) return null;
+    return (task instanceof Worker ? failedThreads.has(task) : task.exitCode !== 0) ? thrown(task) : returned;
   }
   if (work.kind === "source") return resultOfStream(work.source, work.source.readableEnded);
-  if (work.kind !== "stream") return null;
-  return resultOfStream(work.stream, work.stream.writableFinished && isDelivered(work.stream));
+  return work.kind === "stream" ? resultOfStream(work.stream, isWritten(work.stream)) : null;
 }
 
-/** A connection or an HTTP message is "finished" when its buffers are empty, even if the other end has got nothing. */
-const isDelivered = (stream: Writable): boolean =>
-  "_transform" in stream ? (stream as Transform).readableEnded : "_write" in stream && !("_read" in stream);
+/** An old-style stream, such as the form in a response of axios, has no `writableFinished`. */
+function isWritten(stream: Writable): boolean {
+  if (isRequest(stream)) return stream.res?.readableEnded === true;
+  return stream.writableFinished !== false && !("_transform" in stream && !(stream as Transform).readableEnded);
+}
 
 function resultOfStream({ errored }: Readable | Writable, isComplete: boolean): WorkResult {
   if (errored) return thrown(errored);
   return isComplete ? returned : null;
 }
 
-const isRunning = (child: ChildProcess): boolean =>
-  child.pid !== undefined && child.exitCode === null && child.signalCode === null;
+const isRunning = (task: ChildProcess | Worker): boolean =>
+  task instanceof Worker
+    ? task.threadId >= 0
+    : task.pid !== undefined && task.exitCode === null && task.signalCode === null;
 
 function describe(work: Work): string {
   if (work.kind !== "task") return work.kind === "promise" ? "a promise" : "a stream";
@@ -175,8 +148,10 @@ async function finishOther(work: Exclude<Work, { kind: "promise" }>, lost: Abort
 }
 
 /** Only a `ClientRequest` has `reusedSocket`. Loading node:http for `instanceof` would slow every start. */
+const isRequest = (stream: object): stream is { readonly res?: Readable | null } => "reusedSocket" in stream;
+
 const openRequest = (stream: Writable): Late | undefined =>
-  "reusedSocket" in stream && !stream.destroyed ? "request" : undefined;
+  !stream.destroyed && isRequest(stream) && !isWritten(stream) ? "request" : undefined;
 
 /** No event says that a stream which stays open has written everything, and a listener would hide its errors. */
 const pollMs = 5;
@@ -204,12 +179,9 @@ async function finishReading(source: Readable, lost: AbortSignal): Promise<Late 
 }
 
 function finishRunning(task: ChildProcess | Worker, lost: AbortSignal): Promise<undefined> {
-  if (task instanceof Worker) return waitWhile(() => task.threadId >= 0, lost, task.terminate.bind(task));
-  return waitWhile(
-    () => isRunning(task),
-    lost,
-    () => task.kill(),
-  );
+  if (task instanceof Worker) task.once("exit", (code) => code === 0 || failedThreads.add(task));
+  const stop = () => (task instanceof Worker ? task.terminate() : task.kill());
+  return waitWhile(() => isRunning(task), lost, stop);
 }
 
 /** A file stream emits an error if it is destroyed during a write. That must not crash the program, which gets LOST. */

@@ -5,7 +5,15 @@
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Delay, Holder, Leader, LockErrorCode, LockEvent, LossReason } from "../../../src/client/index.ts";
+import type {
+  Delay,
+  Holder,
+  Leader,
+  LockErrorCode,
+  LockEvent,
+  LossReason,
+  Observation,
+} from "../../../src/client/index.ts";
 import { signalChild } from "../../support/stalls.ts";
 
 /** An absent field means the default of the client. */
@@ -30,6 +38,13 @@ export interface ConnectFields {
   readonly reentrant?: boolean;
   /** For `warnings`: gives a logger to a client that has none by default. */
   readonly hasLogger?: boolean;
+  /**
+   * Gives the client an observer that keeps each event for `observed`. With `observerMs`, its first call then takes that
+   * long. With `observerThrows`, every call then throws the worst that the language has.
+   */
+  readonly hasObserver?: boolean;
+  readonly observerMs?: number;
+  readonly observerThrows?: boolean;
 }
 
 /** Exclusive by default, and a semaphore with `limit`. */
@@ -82,6 +97,10 @@ export interface LockFields extends ModeFields, Workers, Enclosed {
    * `isPlain`, it is unlocked before that block gets another `inside` or its `unlock`.
    */
   readonly inside?: number;
+  /** With `inside`: that block starts a worker (a promise, thread, asyncio task or goroutine), which makes the request. */
+  readonly isWorker?: boolean;
+  /** The id of a `lock` command that `isPlain`. The thread or task that has made that request makes this one next. */
+  readonly after?: number;
   readonly ticket?: string;
   readonly recordResult?: boolean;
 }
@@ -169,6 +188,8 @@ type Operation =
   | { readonly op: "disconnections" }
   /** Responds with `warnings`: those that the client has logged since the last such command. */
   | { readonly op: "warnings" }
+  /** Waits until the observer has `count` events since the last such command, and responds with all as `observed`. */
+  | { readonly op: "observed"; readonly count: number }
   /** Keeps the program busy. */
   | { readonly op: "block"; readonly ms: number }
   /** Responds when closing returns. `inside` is the id of a `lock` command: its block closes, and then stays open. */
@@ -196,6 +217,8 @@ export interface Response {
   readonly limit?: number;
   readonly disconnections?: number;
   readonly warnings?: readonly string[];
+  /** Spelled as in the TypeScript SDK. */
+  readonly observed?: readonly Observation[];
 }
 
 /** `kind` is spelled as in the TypeScript SDK, for example `yield-asked`. */

@@ -15,6 +15,7 @@ import { buildPythonDriver, pythonChecks, pythonPageChecks } from "./python.ts";
 import { reactorChecks } from "./reactor.ts";
 import { runScenarios, type Scenario, type Service } from "./scenario.ts";
 import { accidentScenarios } from "./scenarios/accidents.ts";
+import { blockScenarios } from "./scenarios/blocks.ts";
 import { connectionScenarios } from "./scenarios/connections.ts";
 import { electionScenarios } from "./scenarios/elections.ts";
 import { endingScenarios } from "./scenarios/endings.ts";
@@ -24,6 +25,7 @@ import { holderScenarios } from "./scenarios/holders.ts";
 import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
 import { moveScenarios } from "./scenarios/moves.ts";
+import { observerScenarios } from "./scenarios/observer.ts";
 import { profileScenarios } from "./scenarios/profiles.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
 import { releaseScenarios } from "./scenarios/releases.ts";
@@ -72,6 +74,7 @@ const scenarios = [
   ...moveScenarios,
   ...lifecycleScenarios,
   ...profileScenarios,
+  ...observerScenarios,
 ];
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
@@ -85,6 +88,7 @@ const variantScenarios = [
   ...releaseScenarios,
   ...lifecycleScenarios,
   ...profileScenarios,
+  ...observerScenarios,
 ].filter(({ nodes }) => nodes === undefined);
 
 /** Scenarios mostly wait, so several run at a time on the shared node. */
@@ -102,9 +106,12 @@ export async function runClient(report: Report, name: keyof typeof languages, wo
     all
       .filter(({ rule }) => `${prefix}${rule}`.includes(word))
       .map((scenario) => ({ ...scenario, rule: `${name}: ${prefix}${scenario.rule}` }));
-  const interfaces = [{ command, pending: named(scenarios, "") }];
+  const interfaces = [{ command, pending: named([...scenarios, ...blockScenarios(name)], "") }];
   if (variant !== undefined) {
-    const pending = named(word === variant ? scenarios : variantScenarios, `${variant}: `);
+    const pending = named(
+      [...(word === variant ? scenarios : variantScenarios), ...blockScenarios(name)],
+      `${variant}: `,
+    );
     interfaces.push({ command: [...command, variant], pending });
   }
   const ownChecks = Object.fromEntries(Object.entries(checks).filter(([rule]) => rule.includes(word)));

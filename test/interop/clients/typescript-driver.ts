@@ -1,8 +1,9 @@
 // The driver of the TypeScript SDK. `driver.ts` describes the commands.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { createInterface } from "node:readline";
+import { setImmediate as turn } from "node:timers/promises";
 import { context, defaultTextMapGetter, ROOT_CONTEXT } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import {
@@ -15,6 +16,8 @@ import {
   type Lock,
   LockError,
   type LockEvent,
+  type Observation,
+  type Observer,
   releaseTicket,
   type Wanted,
   type WatchFilter,
@@ -50,6 +53,8 @@ class JobFailed extends Error {}
 let client: Client;
 let disconnections = 0;
 const warnings: string[] = [];
+const observed: Observation[] = [];
+const observing = new EventEmitter();
 let tracing: Promise<void> | undefined;
 const waits = new Map<number, AbortController>();
 const blocks = new Map<number, Block>();
@@ -92,7 +97,10 @@ async function execute(id: number, command: Command): Promise<Response> {
       });
       return {};
     case "lock":
-      return inBlock(command.inside, () => enter(id, fields as LockFields));
+      return inBlock(command.inside, async () => {
+        if (command.isWorker) await turn();
+        return enter(id, fields as LockFields);
+      });
     case "detach": {
       const { op: _op, names, forMs, inside, ...rest } = command;
       const options: object = { ...withMode(rest), ...enclosed(rest), signal: cancellable(id) };
@@ -148,8 +156,11 @@ async function execute(id: number, command: Command): Promise<Response> {
       return { disconnections };
     case "warnings":
       return { warnings: warnings.splice(0) };
+    case "observed":
+      while (observed.length < command.count) await once(observing, "event");
+      return { observed: observed.splice(0) };
     case "block":
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, command.ms);
+      stayBusy(command.ms);
       return {};
     case "close":
       await inBlock(command.inside, () => client.close());
@@ -179,11 +190,28 @@ function wantedOf(names: LockFields["names"]): string | Wanted[] {
   return wanted.length === 1 && typeof wanted[0] === "string" ? wanted[0] : wanted;
 }
 
+const stayBusy = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+function newObserver(firstMs: number, throws: boolean): Observer {
+  let ms = firstMs;
+  observed.length = 0;
+  return (event) => {
+    observed.push(event);
+    observing.emit("event");
+    stayBusy(ms);
+    ms = 0;
+    if (throws && event.kind === "request") throw new RangeError("a broken observer");
+    return throws ? Promise.reject(new RangeError("a broken observer")) : undefined;
+  };
+}
+
 async function open(fields: ConnectFields): Promise<Client> {
-  const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...options } = fields;
+  const { endpoints = [], isLazy, hasLogger, caFile, certFile, keyFile, ...rest } = fields;
+  const { hasObserver, observerMs = 0, observerThrows = false, ...options } = rest;
+  const observer = hasObserver && { observer: newObserver(observerMs, observerThrows) };
   const logger = { warn: (message: string) => void warnings.push(message) };
   const tls = caFile !== undefined && { caFile, ...(certFile && { certFile }), ...(keyFile && { keyFile }) };
-  const all = { ...options, tls, ...(hasLogger && { logger }) };
+  const all = { ...options, tls, ...(hasLogger && { logger }), ...observer };
   return isLazy ? createClient(endpoints, all) : connect(endpoints, all);
 }
 
@@ -214,7 +242,17 @@ async function withPlainLock(name: string, options: object, use: (held: Held) =>
 
 function enter(
   id: number,
-  { names, nested, workers, hasBrokenCallbacks, isPlain, inside: _, ...fields }: LockFields,
+  {
+    names,
+    nested,
+    workers,
+    hasBrokenCallbacks,
+    isPlain,
+    inside: _,
+    isWorker: _isWorker,
+    after: _after,
+    ...fields
+  }: LockFields,
 ): Promise<Response> {
   const options = { ...withMode(fields), ...enclosed(fields), signal: cancellable(id) };
   return new Promise((respond, reject) => {

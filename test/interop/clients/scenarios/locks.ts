@@ -143,6 +143,17 @@ export const lockScenarios: readonly Scenario[] = [
     },
   },
   {
+    rule: "the error of a timed-out wait names the holder, also if that holds the second of two locks",
+    run: async ({ name, request, other }) => {
+      await other.acquire(name);
+      for (const names of [[name], [`${name}/free`, name]]) {
+        const { error, message = "" } = await request({ names, waitMs: 100 }).response;
+        assert.equal(error, "WAIT_TIMEOUT");
+        assert.match(message, /held by other\b/);
+      }
+    },
+  },
+  {
     rule: "an operator can cancel a wait",
     run: async ({ name, enqueue, other }) => {
       await other.acquire(name);
