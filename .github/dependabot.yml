@@ -13,6 +13,7 @@ updates:
     directories:
       [
         /clients/go,
+        /clients/go/otellockmgr,
         /examples/fenced-stores,
         /examples/fenced-write,
         /test/interop/fencing/go,

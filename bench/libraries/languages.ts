@@ -1,6 +1,6 @@
 // Builds the program of each language. The libraries of the peers go into caches, never into a package of lockmgr.
 
-import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { classpathGoal, dependenciesOf, javac, maven } from "../../test/interop/clients/java-build.ts";
@@ -55,6 +55,7 @@ export const go: Language = {
   build: async (release) => {
     const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
     cpSync(join(folder, "go"), cwd, { recursive: true });
+    if (release !== undefined) rmSync(join(cwd, "observer.go"));
     const client = join(await sourcesOf(release), "clients", "go");
     check(problemOf(await run("go", ["mod", "edit", `-replace=lockmgr=${client}`], { cwd })));
     check(await fetchStep("go", ["mod", "download"], { cwd }));

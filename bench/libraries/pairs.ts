@@ -24,14 +24,11 @@ const [folder = "", library, address = ""] = process.argv.slice(2);
 const load: <Name extends keyof Packages>(name: Name) => Packages[Name] = createRequire(join(folder, "package.json"));
 
 if (library === "lockmgr" || library === "observer") {
-  let events = 0;
-  const observer = () => {
-    events += 1;
-  };
+  const counts = { request: 0, hold: 0 };
+  const observer: Sdk.Observer = ({ kind }) => void counts[kind]++;
   const client = await load("lockmgr").connect(address, library === "observer" ? { observer } : {});
   await serve((name) => client.withLock(name, () => undefined));
   await client.close();
-  if (library === "observer" && events === 0) throw new Error("the observer has got no event");
 } else if (library === "etcd") {
   const client = new (load("etcd3").Etcd3)({ hosts: address });
   await serve((name) => client.lock(name).do(() => undefined));

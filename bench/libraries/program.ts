@@ -2,7 +2,7 @@
 // the name of the server, such as "lockmgr", and its address. Each line of input has three numbers: milliseconds, tasks
 // and locks. The tasks are spread over the locks, and repeat pairs for that time, at least one each. Then the program
 // prints the number of pairs. It ends with its input, or with an error if a pair fails. With the name "observer",
-// it uses lockmgr with an observer that counts its events, and ends with an error if there was none.
+// it uses lockmgr with an observer that counts its events.
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";

@@ -19,6 +19,8 @@ const (
 	waitMargin = 250 * time.Millisecond
 	// How long an aborted request waits for the service to confirm its cancellation.
 	abortTimeout = 500 * time.Millisecond
+	// How long a request whose wait is over waits for the name of the holder.
+	holderTimeout = 500 * time.Millisecond
 	// The most tasks that the service accepts around a request.
 	enclosingMax = 64
 )
@@ -62,7 +64,9 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Opti
 }
 
 // acquire returns a lock whose context is derived from ctx. Only that of a block also ends with ctx.
-func (c *Client) acquire(ctx context.Context, names []string, options []Option, isBlock bool) (*Lock, error) {
+func (c *Client) acquire(
+	ctx context.Context, names []string, options []Option, isBlock bool,
+) (granted *Lock, failure error) {
 	parent := ctx
 	if !isBlock {
 		parent = context.WithoutCancel(ctx)
@@ -85,6 +89,11 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 	} else if entry != nil {
 		return c.noteBlock(entry), nil
 	}
+	defer func() {
+		if failure != nil || !r.isDetached {
+			c.observations.request(r, granted, failure)
+		}
+	}()
 	admitted, done, err := c.admit(ctx)
 	if err != nil {
 		return nil, err
@@ -112,7 +121,7 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 		case ctx.Err() != nil:
 			return nil, newError(ErrAborted, "stopped waiting for %q: %w", names, ctx.Err())
 		case !isRepeated || limited.Err() != nil:
-			return nil, c.explain(cmp.Or(err, errNoResponse))
+			return nil, c.withHolder(ctx, r, c.explain(cmp.Or(err, errNoResponse)))
 		}
 		var lock *Lock
 		if lock, err = c.acquireUnderLease(limited, patient, parent, r); err == nil {
@@ -122,6 +131,21 @@ func (c *Client) acquire(ctx context.Context, names []string, options []Option, 
 			r.earlierReleases, err = nil, errOvertaken
 		}
 	}
+}
+
+// withHolder completes the error of a wait that has timed out. A failure to read the holder is not reported.
+func (c *Client) withHolder(ctx context.Context, r *request, err *Error) *Error {
+	if err.Code != ErrWaitTimeout {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, holderTimeout)
+	defer cancel()
+	name := cmp.Or(r.answer.Load().GetQueued().GetObstacle().GetLock(), r.names[0])
+	if info, _ := c.check(limited, c.currentCluster(), name); len(info.Holders) > 0 {
+		err = newError(ErrWaitTimeout, "%s: %q is held by %s", err.Message, name, info.Holders[0].Owner)
+		err.Holder = info.Holders[0].Owner
+	}
+	return err
 }
 
 // noteBlock makes closing wait for the block of the lock, if it has one.

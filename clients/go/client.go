@@ -60,6 +60,7 @@ type Client struct {
 	latestRelease atomic.Pointer[settlement] // Of those that the program does not wait for.
 
 	hasWarnedOfResult atomic.Bool
+	observations      *observations // Nil without an observer.
 
 	patience       time.Duration // How long a node may take before the client also tries another one.
 	closeTimeout   time.Duration // How long Close waits for blocks.

@@ -60,7 +60,7 @@ type Error struct {
 	Code    Code
 	Message string
 	Reason  Reason // Set for ErrLost.
-	Holder  string // For ErrLocked, the owner that holds the lock. Empty if only earlier requests block it.
+	Holder  string // For ErrLocked and ErrWaitTimeout, the owner that holds the lock. Empty if none is known.
 
 	cause         error
 	serviceReason string
@@ -176,9 +176,11 @@ func (r *request) refusal(response *pb.AcquireResponse) *Error {
 		}
 		err := newError(ErrDeadlock, "waiting for %q would cause a deadlock: %s", r.names, strings.Join(cycle, ", "))
 		if len(cycle) == 1 && len(r.enclosing) > 0 {
-			err.Message += ". The request has the context of a lock that blocks it. " +
-				"With Reentrant, it enters a lock that covers all that it asks for. " +
-				"If the holder does not wait for this request, give the request its own Task"
+			err.Message += ". The request has the context of a lock that blocks it. "
+			if r.isReentrant == nil || !*r.isReentrant {
+				err.Message += "With Reentrant, it enters a lock that covers all that it asks for. "
+			}
+			err.Message += "If the holder does not wait for this request, give the request its own Task"
 		}
 		return err
 	case *pb.AcquireResponse_GrantEnded:

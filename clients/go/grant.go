@@ -27,6 +27,7 @@ type grant struct {
 	skipsWait    atomic.Bool // The last entry has ReleaseWithoutWaiting.
 	releaseTrace atomic.Pointer[string]
 	granted      time.Time
+	isObserved   atomic.Bool // The observer has yet to learn of its end.
 	yieldAsked   chan struct{}
 	yieldRequest atomic.Pointer[YieldRequest]
 
@@ -152,6 +153,7 @@ func (g *grant) fail(loss *Error) {
 	for _, entry := range g.openEntries() {
 		entry.cancel(loss)
 	}
+	g.observeEnd(now(), loss)
 	if loss.Reason != Closed {
 		g.client.log(slog.LevelWarn, "lock lost", "locks", g.request.names, "token", g.token, "reason", loss.Reason)
 	}
@@ -170,7 +172,11 @@ func (g *grant) beginRelease(ctx context.Context) <-chan Reason {
 }
 
 // awaitRelease returns the loss, if the lock was lost before its release.
-func (g *grant) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) *Error {
+func (g *grant) awaitRelease(taken <-chan Reason, timeout <-chan time.Time) (loss *Error) {
+	if g.isObserved.Load() {
+		at := now()
+		defer func() { g.observeRelease(at, loss) }()
+	}
 	var reason Reason
 	select {
 	case reason = <-taken:

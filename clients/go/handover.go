@@ -57,8 +57,10 @@ func (c *Client) AcquireDetached(
 		lock.advance(onEnd, nil)
 		lock.endOnce.Do(func() {}) // The grant has ended, so Release sends nothing.
 		_ = lock.Release()
+		c.observations.request(lock.request, nil, nil)
 		return ticket, nil
 	}
+	c.observations.request(lock.request, nil, failure)
 	patient, cancel := context.WithTimeout(c.ctx, abortTimeout)
 	defer cancel()
 	released, onReleased := context.WithCancel(patient)
@@ -89,14 +91,15 @@ func (l *Lock) detach(ctx context.Context, id string, ttl time.Duration) (ticket
 }
 
 // ReleaseTicket releases the locks of [Client.AcquireDetached]. It rejects the same tickets as [Ticket], and fails with
-// [ErrUnknownOutcome] if the service does not respond within RequestTimeout.
+// [ErrUnknownOutcome] if the service does not respond within RequestTimeout. The context only names the trace, so
+// ReleaseTicket also works with one that has ended.
 func (c *Client) ReleaseTicket(ctx context.Context, ticket string) error {
 	if err := checkTicket(ticket); err != nil {
 		return err
 	}
 	release, isSent := &pb.ReleaseTicketRequest{Ticket: ticket, RequestId: rand.Text()}, false
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_ReleaseTicket{ReleaseTicket: release}}
-	switch _, err := c.query(notingSent(ctx, &isSent), c.currentCluster(), message); {
+	switch _, err := c.query(notingSent(context.WithoutCancel(ctx), &isSent), c.currentCluster(), message); {
 	case err == nil:
 		return nil
 	case isSent && (err.Code == ErrUnreachable || err.Code == ErrNoQuorum):

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { outputOf, run } from "./commands.mjs";
 import { copyOf } from "./repository.mjs";
 
+export const goModules = ["clients/go", "clients/go/otellockmgr"];
+
 /** See https://go.dev/ref/mod#vcs-find and https://go.dev/ref/mod#major-version-suffixes. */
 export function modulePath(address, version) {
   // Go rejects `.git` for the hosts that it knows. With it, other hosts need no page for `go get`.
@@ -13,16 +15,23 @@ export function modulePath(address, version) {
   return `${repository}/clients/go${major < 2 ? "" : `/v${major}`}`;
 }
 
-/** Compiles the module under this path, and returns its commit. The same arguments always give the same commit. */
+/** Compiles the modules under this path, and returns their commit. The same arguments always give the same commit. */
 export function commitModule(commit, path) {
   const { folder, git, edit } = copyOf(commit);
   edit("clients/go/go.mod", (text) => text.replace(/(?<=^module )lockmgr$/m, path));
+  const { version } = JSON.parse(git("show", `${commit}:package.json`));
+  edit("clients/go/otellockmgr/go.mod", (text) =>
+    text
+      .replace("module lockmgr/otellockmgr", `module ${path.replace(/(?=(?:\/v\d+)?$)/, "/otellockmgr")}`)
+      .replace("\tlockmgr v0.0.0", `\t${path} v${version}`)
+      .replace("replace lockmgr ", `replace ${path} `),
+  );
   edit("clients/go/buf.gen.yaml", (text) => text.replace(/(?<=value: |module=)lockmgr\b/g, path));
   // Only imports change. The descriptors in the stubs also have the path, but behind its length, and nothing uses it.
   edit("clients/go/*.go", (text) =>
     text.replace(/^import (\(.*?^\)|[^\n]*)/gms, (imports) => imports.replace(/(?<=")lockmgr(?=["/])/g, path)),
   );
-  run(["go", "vet", "-trimpath", "./..."], { cwd: join(folder, "clients", "go") });
+  for (const module of goModules) run(["go", "vet", "-trimpath", "./..."], { cwd: join(folder, module) });
   git("add", "--update");
 
   const [NAME, EMAIL, DATE] = git("show", "--no-show-signature", "-s", "--format=%cn%n%ce%n%cI", commit).split("\n");

@@ -12,7 +12,7 @@ import { npmCommand } from "../processes.mjs";
 import { root } from "../setup.mjs";
 import { checkCredentials, isOnCentral, publish, upload } from "./central.mjs";
 import { fail, outputOf, run } from "./commands.mjs";
-import { commitModule, modulePath } from "./go-module.mjs";
+import { commitModule, goModules, modulePath } from "./go-module.mjs";
 import { buildBundle, checkGroup } from "./maven-bundle.mjs";
 import { pack } from "./pack.mjs";
 import { linkTarball, stagePython } from "./package-pages.mjs";
@@ -32,7 +32,10 @@ checkCommit();
 if (options.publish && group !== undefined) checkCredentials();
 const goCommit = address === undefined ? commit : commitModule(commit, modulePath(address, version));
 // Go finds the versions of a module in a subfolder by tags that begin with its path.
-const tags = { [`v${version}`]: commit, [`clients/go/v${version}`]: goCommit };
+const tags = {
+  [`v${version}`]: commit,
+  ...Object.fromEntries(goModules.map((path) => [`${path}/v${version}`, goCommit])),
+};
 checkTags();
 if (options.publish) run(["npm", "whoami"]);
 const tarballs = pack();

@@ -22,6 +22,9 @@ test("go get fetches version 1, whose commit is the same at any time and leaves 
     await printedAfterGoGet(clone, "git.example.test/team/lockmgr.git/clients/go"),
     "1.99.0 lockmgr.v1.AcquireRequest",
   );
+  const path = "git.example.test/team/lockmgr.git/clients/go";
+  const observer = await must(clone, `git show ${commit}:clients/go/otellockmgr/go.mod`);
+  for (const line of [`module ${path}/otellockmgr\n`, `\t${path} v1.99.0\n`]) assert.match(observer, line);
 });
 
 test.run();

@@ -67,7 +67,16 @@ test("the same command completes the release, with the tarballs that `npm pack` 
   const packed = names.map((name) => readFileSync(tarballOf(name), "base64"));
   const { output, state } = await release("--publish");
   const pushed = [`${image}:${version}`, `${image}:latest`];
-  assert.equal(state, { code: 0, pushed, packages: names, tags: `clients/go/v${version}\nv${version}` }, output);
+  assert.equal(
+    state,
+    {
+      code: 0,
+      pushed,
+      packages: names,
+      tags: `clients/go/otellockmgr/v${version}\nclients/go/v${version}\nv${version}`,
+    },
+    output,
+  );
   const published = names.map((name) => registry.packages.get(name)?._attachments[`${name}-${version}.tgz`]?.data);
   assert.ok(published.join() === packed.join());
 });

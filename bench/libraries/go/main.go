@@ -17,6 +17,9 @@ import (
 	"lockmgr"
 )
 
+// observer.go fills it. That file is left out for a release without observers.
+var connectOptions = map[string][]lockmgr.ConnectOption{}
+
 func main() {
 	ctx := context.Background()
 	library, address := os.Args[1], os.Args[2]
@@ -25,7 +28,7 @@ func main() {
 		if library == "lockmgr-unawaited" {
 			options = append(options, lockmgr.ReleaseWithoutWaiting(check))
 		}
-		client, err := lockmgr.Connect(ctx, address, lockmgr.Config{})
+		client, err := lockmgr.ConnectWith(ctx, address, lockmgr.Config{}, connectOptions[library]...)
 		check(err)
 		// Closing sends the last release.
 		defer client.Close()

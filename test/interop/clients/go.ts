@@ -18,6 +18,8 @@ import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "go");
+/** A module of its own. */
+const otel = "otellockmgr";
 const compileMsMax = 1_800_000;
 
 function stdoutOf({ code, output, stdout }: RunResult): string {
@@ -43,7 +45,7 @@ export async function assertAllTestsFound(module: string): Promise<void> {
     "\n",
   );
   const unrun = readdirSync(module, { recursive: true, encoding: "utf8" }).filter(
-    (path) => path.endsWith("_test.go") && !found.includes(join(module, path)),
+    (path) => path.endsWith("_test.go") && !path.startsWith(`${otel}/`) && !found.includes(join(module, path)),
   );
   assert.ok(unrun.length === 0, `go test ./... does not run ${unrun.join(", ")}`);
 }
@@ -86,6 +88,20 @@ export const goChecks = {
     await assertAllTestsFound(folder);
     const packages = (await go("list", ["./..."])).split("\n").filter((name) => name !== "" && name !== kit);
     await goTest(packages, { env: { LOCKMGR_ENDPOINTS: endpoint } });
+  },
+  "the observer for OpenTelemetry passes its tests and go vet, and the example of GO.md compiles": async (
+    endpoint: string,
+  ) => {
+    const cwd = join(folder, otel);
+    stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));
+    await assertAllTestsFound(cwd);
+    await go("vet", ["./..."], { cwd });
+    assert.match(await goTest(["./..."], { cwd, env: { LOCKMGR_ENDPOINTS: endpoint } }), /^--- PASS/m);
+    const page = blocksOf(readFileSync(join(root, "docs/use/GO.md"), "utf8"));
+    const example = join(temporaryDirectory(), "example.go");
+    const imports = 'import ("context"; "go.opentelemetry.io/otel"; "lockmgr"; "lockmgr/otellockmgr")';
+    writeFileSync(example, `package example\n${imports}\n${page.find(({ text }) => text.includes(`${otel}.`))?.text}`);
+    await go("vet", [example], { cwd });
   },
 };
 
@@ -138,7 +154,7 @@ const fragmentImports = [
 
 /** A fragment has functions that are only compiled. Each becomes a package, with the imports that it uses. */
 function fragmentsOf(page: string): string[] {
-  const fragments = blocksOf(page).filter(({ language }) => language === "go fragment");
+  const fragments = blocksOf(page).filter(({ language, text }) => language === "go fragment" && !text.includes(otel));
   return fragments.map(({ text }) => {
     const used = fragmentImports.filter((path) => new RegExp(`\\b${basename(path)}\\.[A-Z]`).test(text));
     return ["package fragment", ...used.map((path) => `import "${path}"`), text].join("\n");

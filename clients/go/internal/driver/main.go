@@ -34,7 +34,9 @@ type command struct {
 	TTLMs, ConnectTimeoutMs, RequestTimeoutMs int
 	Names                                     []wanted
 	Priority                                  int
-	Ms, ForMs                                 int
+	Ms, ForMs, ObserverMs, Count              int
+	HasObserver, ObserverThrows               bool
+	IsWorker, After                           any // Each request has a goroutine of its own.
 	LockDelayMs, HoldAtLeastMs                *int
 	Reentrant                                 *bool
 	WaitMs, Inside, Within                    *int
@@ -169,7 +171,9 @@ func execute(ctx context.Context, c command) response {
 		}
 		return response{"ticket": ticket}
 	case "releaseTicket":
-		return result(client.Load().ReleaseTicket(ctx, *c.Ticket))
+		ended, cancel := context.WithCancel(ctx)
+		cancel() // As in a handler whose caller has hung up.
+		return result(client.Load().ReleaseTicket(ended, *c.Ticket))
 	case "unlock":
 		if !c.Throws {
 			return result(b.leave(nil))
@@ -202,6 +206,8 @@ func execute(ctx context.Context, c command) response {
 		logged := warnings
 		warnings = []string{}
 		return response{"warnings": logged}
+	case "observed":
+		return response{"observed": takeObserved(c.Count)}
 	case "atRisk":
 		<-lockmgr.AtRisk(b.ctx)
 	case "asked":
@@ -264,6 +270,9 @@ func connect(ctx context.Context, c command) (*lockmgr.Client, error) {
 	}
 	if c.Profile != nil {
 		options = append(options, lockmgr.Profile(*c.Profile))
+	}
+	if c.HasObserver {
+		options = append(options, lockmgr.Observer(newObserver(ms(c.ObserverMs), c.ObserverThrows)))
 	}
 	config := lockmgr.Config{
 		Owner: c.Owner, TTL: ms(c.TTLMs), ConnectTimeout: ms(c.ConnectTimeoutMs), RequestTimeout: ms(c.RequestTimeoutMs),
