@@ -5,6 +5,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import lockmgr.Dialer.Outage;
 import lockmgr.LockException.Code;
+import lockmgr.Observation.Outcome;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.AcquireResponse;
 import lockmgr.v1.Lock.CancelRequest;
@@ -33,6 +35,7 @@ final class Acquisition implements Waiters.Waiter {
   private final String traceparent = Tracing.traceparent();
   private final long startedAt = Clock.now();
   private final Ancestry ancestry;
+  private final Timing timing;
   private final Executor positions;
   private final CompletableFuture<Void> undone = new CompletableFuture<>();
   private final Loop.Step undo;
@@ -66,6 +69,10 @@ final class Acquisition implements Waiters.Waiter {
     this.ancestry = ancestry;
     undo = keeper.loop.step(this::undo);
     this.request = request;
+    timing =
+        request.options.timing() == null
+            ? keeper.observations.time(request)
+            : request.options.timing();
     positions = keeper.workers.inOrder();
   }
 
@@ -223,8 +230,9 @@ final class Acquisition implements Waiters.Waiter {
     } else if (response.hasGranted()) {
       if (grant == null) {
         long token = response.getGranted().getToken();
-        grant = new Grant(keeper, lease, request, sent, ancestry, token, traceparent);
+        grant = new Grant(keeper, lease, request, sent, ancestry, token, traceparent, timing);
       }
+      timing.endRequest(Outcome.GRANTED);
       grant.release.undo = request.isBlock ? this::undo : null;
       grant.register(lease.gaps != gaps);
       end();
@@ -288,6 +296,9 @@ final class Acquisition implements Waiters.Waiter {
 
   private void fail(LockException error) {
     end();
+    if (request.options.timing() == null) {
+      timing.failRequest(error);
+    }
     result.completeExceptionally(error);
   }
 

@@ -12,6 +12,7 @@ import lockmgr.LockException.Code;
 import lockmgr.internal.Cluster;
 import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.CheckRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ReleaseTicketRequest;
@@ -302,6 +303,7 @@ final class Client implements LockClient, RawCalls {
       leftovers.forEach(
           (name, rest) ->
               Leftovers.warn(Workers.LOGGER, name, rest, "its release was not confirmed"));
+      keeper.observations.flush();
     }
   }
 
@@ -341,6 +343,11 @@ final class Client implements LockClient, RawCalls {
   }
 
   @Override
+  public Timing time(LockRequest request) {
+    return keeper.observations.time(request);
+  }
+
+  @Override
   public Watch<LockEvent> startWatch(WatchRequest request) {
     var subscription = new Subscription(keeper, request, false);
     keeper.submit(subscription::start);
@@ -373,9 +380,10 @@ final class Client implements LockClient, RawCalls {
 
   private Detachment startDetached(LockRequest request, Duration span, boolean blocks) {
     long ttlMs = Checks.span("the time of a detached lock", span, 1000, Integer.MAX_VALUE);
-    var acquisition = start(Checks.present("the request", request).asDetached(), blocks);
+    var timing = time(Checks.present("the request", request));
+    var acquisition = start(request.asDetached(), blocks);
     try {
-      return new Detachment(keeper, acquisition, ttlMs);
+      return new Detachment(keeper, acquisition, ttlMs, timing);
     } catch (Error failure) {
       acquisition.abandon();
       throw failure;

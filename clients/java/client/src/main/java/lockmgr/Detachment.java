@@ -4,6 +4,8 @@ import java.lang.System.Logger.Level;
 import java.util.concurrent.CompletableFuture;
 import lockmgr.Dialer.Outage;
 import lockmgr.LockException.Code;
+import lockmgr.Observation.Outcome;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.CancelRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.DetachRequest;
@@ -19,6 +21,7 @@ final class Detachment implements Waiters.Waiter {
   private final Keeper keeper;
   private final Acquisition acquisition;
   private final long ttlMs;
+  private final Timing timing;
   private final String requestId = Keeper.newId();
   private final String traceparent = Tracing.traceparent();
   private final CompletableFuture<Void> undone = new CompletableFuture<>();
@@ -30,7 +33,8 @@ final class Detachment implements Waiters.Waiter {
   private boolean hasFailed;
 
   /** Runs on the thread of the caller, which has the trace context. */
-  Detachment(Keeper keeper, Acquisition acquisition, long ttlMs) {
+  Detachment(Keeper keeper, Acquisition acquisition, long ttlMs, Timing timing) {
+    this.timing = timing;
     this.keeper = keeper;
     this.acquisition = acquisition;
     this.ttlMs = ttlMs;
@@ -97,6 +101,7 @@ final class Detachment implements Waiters.Waiter {
     if (error == null) {
       end();
       grant.forget();
+      timing.endRequest(Outcome.GRANTED);
       ticket.complete(response.getDetached().getTicket());
     } else if (Errors.isLeaseGone(error)
         || error.code() == Code.NOT_HELD
@@ -117,6 +122,7 @@ final class Detachment implements Waiters.Waiter {
       return;
     }
     end();
+    timing.failRequest(error);
     undone.thenRun(() -> ticket.completeExceptionally(error));
     var undoing =
         call == null

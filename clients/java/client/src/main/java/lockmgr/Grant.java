@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import lockmgr.GrantState.Loss;
 import lockmgr.GrantState.Phase;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Types.Holder;
 
@@ -52,7 +53,8 @@ final class Grant {
       AcquireRequest sent,
       Ancestry ancestry,
       long token,
-      String traceparent) {
+      String traceparent,
+      Timing timing) {
     this.keeper = keeper;
     this.lease = lease;
     this.request = request;
@@ -60,7 +62,7 @@ final class Grant {
     holdDeadline = request.holdAtMostMs == 0 ? NEVER : grantedAt + request.holdAtMostMs;
     value = request.message.getMetadata();
     result = request.recordsResult() ? new BlockResult() : null;
-    release = new Release(this, lease, sent, traceparent);
+    release = new Release(this, lease, sent, traceparent, timing);
     logLoss = keeper.loop.step(this::logLoss);
     first = new Entry(this, request, ancestry);
     entries = new Entry[] {first};

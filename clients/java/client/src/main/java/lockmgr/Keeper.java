@@ -8,6 +8,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import lockmgr.LockException.Code;
 import lockmgr.internal.net.Directory;
 import lockmgr.v1.Lock;
@@ -31,6 +32,7 @@ final class Keeper {
 
   final Settings settings;
   final Workers workers;
+  final Observations observations;
   final Loop loop;
   final Calls calls;
   final Waiters waiters;
@@ -67,6 +69,16 @@ final class Keeper {
   private Map<String, Duration> leftovers;
 
   Keeper(Settings settings, Directory directory, Workers workers) {
+    this(settings, directory, workers, null);
+  }
+
+  /** The observer may be null. */
+  Keeper(
+      Settings settings,
+      Directory directory,
+      Workers workers,
+      Consumer<? super Observation> observer) {
+    observations = new Observations(observer, workers);
     this.settings = settings;
     this.workers = workers;
     loop = new Loop(workers.daemons("lockmgr-loop"), this::watch, this::repair);

@@ -4,6 +4,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 import lockmgr.internal.net.Credentials;
 import lockmgr.internal.net.Directory;
@@ -33,6 +34,7 @@ public final class LockClientBuilder {
   private String token;
   private Path tokenFile;
   private Path profile;
+  private Consumer<? super Observation> observer;
 
   LockClientBuilder(String endpoints) {
     this.endpoints = Checks.present("the endpoints", endpoints);
@@ -127,6 +129,16 @@ public final class LockClientBuilder {
   }
 
   /**
+   * Sets a function that gets one event when a request ends, and one when a hold ends. It runs on a
+   * thread of the client, and delays no lock. If it is 100,000 events behind, it misses further
+   * ones. The package {@code lockmgr.metrics} has observers that record metrics.
+   */
+  public LockClientBuilder observer(Consumer<? super Observation> observer) {
+    this.observer = Checks.present("the observer", observer);
+    return this;
+  }
+
+  /**
    * Turns on TLS, as do {@link #caFile}, {@link #certificate} and an endpoint with {@code
    * https://}.
    */
@@ -213,7 +225,7 @@ public final class LockClientBuilder {
               closeTimeoutMs,
               closesAtOnce == null ? Checks.flagVariable("LOCKMGR_CLOSE_AT_ONCE") : closesAtOnce);
       return start.apply(
-          new Keeper(settings, directory, new Workers()),
+          new Keeper(settings, directory, new Workers(), observer),
           new Tasks(
               sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask,
               isReentrant));

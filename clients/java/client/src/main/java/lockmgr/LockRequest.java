@@ -9,6 +9,7 @@ import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Types.Demand;
 import lockmgr.v1.Types.Mode;
@@ -36,7 +37,7 @@ public final class LockRequest {
           true,
           0,
           false,
-          new Options(null, null, false, null, Map.of()));
+          new Options(null, null, false, null, Map.of(), null));
 
   final AcquireRequest message;
   final boolean hasWaitLimit;
@@ -59,13 +60,15 @@ public final class LockRequest {
    * @param isThreadBound whether the thread may enter the grant without {@code withLock}
    * @param ticket null unless the request takes its locks over
    * @param terms the options of the grant that the program has set, by name
+   * @param timing null unless the request is one step of a call that reports its own failure
    */
   record Options(
       HeldLock within,
       Boolean isReentrant,
       boolean isThreadBound,
       String ticket,
-      Map<String, Object> terms) {}
+      Map<String, Object> terms,
+      Timing timing) {}
 
   private LockRequest(
       AcquireRequest message,
@@ -267,7 +270,13 @@ public final class LockRequest {
    */
   public LockRequest reentrant(boolean enters) {
     return with(
-        new Options(options.within, enters, options.isThreadBound, options.ticket, options.terms));
+        new Options(
+            options.within,
+            enters,
+            options.isThreadBound,
+            options.ticket,
+            options.terms,
+            options.timing));
   }
 
   /**
@@ -277,7 +286,13 @@ public final class LockRequest {
    */
   public LockRequest threadBound(boolean isBound) {
     return with(
-        new Options(options.within, options.isReentrant, isBound, options.ticket, options.terms));
+        new Options(
+            options.within,
+            options.isReentrant,
+            isBound,
+            options.ticket,
+            options.terms,
+            options.timing));
   }
 
   /**
@@ -289,7 +304,12 @@ public final class LockRequest {
     var checked = Checks.ticket(ticket);
     return with(
         new Options(
-            options.within, options.isReentrant, options.isThreadBound, checked, options.terms));
+            options.within,
+            options.isReentrant,
+            options.isThreadBound,
+            checked,
+            options.terms,
+            options.timing));
   }
 
   /** Returns the names of the locks. */
@@ -364,7 +384,7 @@ public final class LockRequest {
           "acquireDetached takes no lockDelay, holdAtLeast, holdAtMost or ticket:"
               + " set them in the request that takes the lock over");
     }
-    return reentrant(false);
+    return reentrant(false).withTiming(Timing.NONE);
   }
 
   /** Null removes the term. */
@@ -373,14 +393,35 @@ public final class LockRequest {
     terms.compute(name, (key, before) -> value);
     return with(
         new Options(
-            options.within, options.isReentrant, options.isThreadBound, options.ticket, terms));
+            options.within,
+            options.isReentrant,
+            options.isThreadBound,
+            options.ticket,
+            terms,
+            options.timing));
   }
 
   /** The lock may be null. */
   LockRequest withEnclosing(HeldLock lock) {
     return with(
         new Options(
-            lock, options.isReentrant, options.isThreadBound, options.ticket, options.terms));
+            lock,
+            options.isReentrant,
+            options.isThreadBound,
+            options.ticket,
+            options.terms,
+            options.timing));
+  }
+
+  LockRequest withTiming(Timing timing) {
+    return with(
+        new Options(
+            options.within,
+            options.isReentrant,
+            options.isThreadBound,
+            options.ticket,
+            options.terms,
+            timing));
   }
 
   private LockRequest with(Options changed) {

@@ -1,6 +1,7 @@
 package lockmgr;
 
 import java.util.List;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.Enclosing;
 import lockmgr.v1.Lock.PartyId;
 
@@ -18,6 +19,11 @@ public final class Nesting {
    */
   public static LockRequest asBlock(LockRequest request) {
     return request.asBlock();
+  }
+
+  /** Returns a request that tells this timing of its grant and its hold, but not of a failure. */
+  public static LockRequest timed(LockRequest request, Timing timing) {
+    return timing == Timing.NONE ? request : request.withTiming(timing);
   }
 
   /** Returns a request that these 1 to 64 tasks of the lease wait for, too. */

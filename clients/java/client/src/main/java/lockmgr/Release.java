@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import lockmgr.GrantState.Loss;
 import lockmgr.GrantState.Phase;
+import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ReleaseRequest;
@@ -42,13 +43,15 @@ final class Release {
   private final Keeper keeper;
   private final Lease lease;
   private final AcquireRequest sent;
+  private final Timing timing;
 
   /** The next step towards the release after the longest hold, if the request names one. */
   private Loop.Step notice;
 
   private Calls.Call call;
 
-  Release(Grant grant, Lease lease, AcquireRequest sent, String traceparent) {
+  Release(Grant grant, Lease lease, AcquireRequest sent, String traceparent, Timing timing) {
+    this.timing = timing;
     this.grant = grant;
     this.lease = lease;
     this.sent = sent;
@@ -67,6 +70,9 @@ final class Release {
 
   private void followUp() {
     grant.announceEnd();
+    if (grant.state().loss() != Loss.NONE) {
+      timing.endHold(grant.state().loss().reason.orElseThrow());
+    }
     if (grant.state().isReleased()) {
       send();
     }
@@ -103,6 +109,7 @@ final class Release {
   }
 
   private void onLeaving() {
+    timing.stopHold();
     if (notice != null) {
       lease.holdLimits.remove(grant);
       notice.cancel();
@@ -221,6 +228,8 @@ final class Release {
         ofLease == LossReason.REVOKED || isDetached && !isConfirmed && ofLease != LossReason.CLOSED;
     var late = Loss.of(taken == null && counts ? ofLease : taken);
     var known = grant.state().loss();
+    boolean isTaken = late == Loss.FORCED || late == Loss.REVOKED;
+    timing.endHold((known == Loss.NONE && isTaken ? late : known).reason.orElse(null));
     outcome.complete((known == Loss.NONE ? late : known).reason);
     left.complete(outcome.join());
     if (late != Loss.NONE && known == Loss.NONE && left.join().isEmpty()) {

@@ -3,6 +3,7 @@ package lockmgr;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import lockmgr.LockException.Code;
+import lockmgr.internal.Timing;
 import org.junit.jupiter.api.Test;
 
 class HandOverTest extends NodeTestBase {
@@ -28,7 +29,7 @@ class HandOverTest extends NodeTestBase {
   void ticketThatArrivesTooLateLeavesNoLock() throws Exception {
     var keeper = ((Entry) client.acquire(name + "/other")).keeper;
     var acquisition = new Acquisition(keeper, request, new Ancestry(false));
-    var detachment = new Detachment(keeper, acquisition, 3_600_000);
+    var detachment = new Detachment(keeper, acquisition, 3_600_000, Timing.NONE);
     keeper.submit(acquisition::start);
     detachment.ticket.get();
     detachment.abandon();

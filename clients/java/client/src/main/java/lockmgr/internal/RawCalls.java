@@ -3,6 +3,7 @@ package lockmgr.internal;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import lockmgr.LockEvent;
+import lockmgr.LockRequest;
 import lockmgr.Watch;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ServerMessage;
@@ -35,6 +36,11 @@ public interface RawCalls {
    */
   CompletableFuture<Response> call(
       ClientMessage message, Cluster cluster, Duration timeout, Runnable onQueued);
+
+  /** Begins a request of an adapter, which the observer of the client learns of. */
+  default Timing time(LockRequest request) {
+    return Timing.NONE;
+  }
 
   /** Returns a watch without waiting until it is active. */
   Watch<LockEvent> startWatch(WatchRequest request);
