@@ -1,8 +1,8 @@
 // F8: rolls back, or else closes the connection. A failed ROLLBACK can leave a working connection in its transaction,
 // where PostgreSQL would acknowledge later writes and never commit them: after `query_timeout`, node-postgres drops a
-// statement that is still queued. Every wait here has a limit, because the caller usually holds a lock.
+// statement that is still queued. The repeats have a limit, because the caller usually holds a lock.
 
-import type { NodePostgresClient, PostgresConnection } from "./postgres-connection.cts";
+import { isNodePostgres, type NodePostgresClient, type PostgresConnection } from "./postgres-connection.cts";
 
 /** The first ROLLBACK always gets this long, so that a small limit does not close a healthy connection. */
 const firstMsMin = 1_000;
@@ -12,11 +12,21 @@ const timerMsMax = 2 ** 31 - 1;
 /** The connections whose ROLLBACK has failed. */
 export const broken: WeakSet<PostgresConnection> = new WeakSet();
 
+export interface RollbackLimits {
+  readonly msMax: number;
+  /** The pool destroys the connection if it is `broken`. */
+  readonly isClosedByPool: boolean;
+  readonly isTestDouble: boolean;
+}
+
 /**
- * With `mustWait`, a failed rollback is repeated until it succeeds, `end` has closed the connection, or `msMax` has
+ * Through a wrapper, a failed rollback is repeated until it succeeds, `end` has closed the connection, or `msMax` has
  * passed. Never rejects, because the caller must get the error that caused the rollback.
  */
-export async function rollBack(client: NodePostgresClient, msMax: number, mustWait: boolean): Promise<void> {
+export async function rollBack(
+  client: NodePostgresClient,
+  { msMax, isClosedByPool, isTestDouble }: RollbackLimits,
+): Promise<void> {
   const deadline = performance.now() + msMax;
   let failure: unknown = "no response in time";
   const attempt = async (): Promise<boolean> => {
@@ -28,14 +38,18 @@ export async function rollBack(client: NodePostgresClient, msMax: number, mustWa
       return false;
     }
   };
-  if (await within(Math.max(msMax, firstMsMin), attempt())) return;
+  // The program's own client may still run a long statement, and must stay usable. Its driver sets the limit.
+  const isOwnClient = isNodePostgres(client) && !isClosedByPool;
+  if (await (isOwnClient ? attempt() : within(Math.max(msMax, firstMsMin), attempt()))) return;
   broken.add(client);
   const warn = (outcome: string): void =>
     process.emitWarning(`lockmgr: the rollback of a fenced transaction failed (${failure}): ${outcome}`, {
       code: "LOCKMGR_ROLLBACK",
     });
+  if (isClosedByPool) return warn("the guard closes the connection");
   const closed = close(client, warn);
-  if (!mustWait) return;
+  // node-postgres refuses statements as soon as `end` is called. Up to version 8.9, that call may never settle.
+  if (isOwnClient || isTestDouble) return;
   while (!(await within(pauseMs, closed))) {
     const leftMs = deadline - performance.now();
     if (leftMs <= 0) return warn(`rollbackMsMax (${msMax}) has passed. Close the connection, or it may lose writes`);

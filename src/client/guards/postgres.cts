@@ -9,7 +9,6 @@ import {
   hasSqlState,
   type IdleConnection,
   inFailedTransaction,
-  isNodePostgres,
   lend,
   type PooledPostgresConnection,
   type PostgresConnection,
@@ -141,9 +140,7 @@ async function useAlone<Result>(
   try {
     const idle = await checkIdle(connection);
     if (idle === null) throw alreadyOpen();
-    // node-postgres refuses statements as soon as `end` is called. Up to version 8.9, that call may never settle.
-    const mustWait = !(isNodePostgres(connection) || isClosedByPool || idle.isTestDouble);
-    const undo = () => rollBack(connection, rollbackMsMax, mustWait);
+    const undo = () => rollBack(connection, { msMax: rollbackMsMax, isClosedByPool, isTestDouble: idle.isTestDouble });
     const result = await runTransaction(connection, idle, undo, options, change);
     // F9: after a failure the listener stays, because a broken connection emits again when its socket closes.
     stopListening();

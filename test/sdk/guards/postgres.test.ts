@@ -8,6 +8,7 @@ import {
   type PostgresResult,
   raisePostgresFence,
 } from "../../../src/client/guards/index.cts";
+import { broken } from "../../../src/client/guards/postgres-rollback.cts";
 import { patienceMs } from "../../support/patience.ts";
 import { rejection } from "../../support/promises.ts";
 
@@ -154,6 +155,15 @@ test("a limit of 0 does not close a connection whose rollback only takes a momen
   const connection = { ...wrapper(() => setTimeout(20)), end: () => ends++ };
   await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax: 0 }, noRoom));
   assert.is(ends, 0);
+});
+
+test("a client of node-postgres stays open if its rollback waits longer than the limit for a running statement", async () => {
+  const connection = Object.assign(
+    wrapper(() => setTimeout(1_200)),
+    nativeClient,
+  );
+  await rejection(fencedPostgresTransaction(connection, { ...fence, rollbackMsMax: 0 }, noRoom));
+  assert.not(broken.has(connection));
 });
 
 for (const rollbackMsMax of [-1, Number.NaN, "5", null] as number[]) {
