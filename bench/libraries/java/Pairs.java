@@ -2,6 +2,8 @@ import java.util.ArrayList;
 import java.util.Scanner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Consumer;
 import lockmgr.LockClient;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
@@ -23,6 +25,7 @@ final class Pairs {
   public static void main(String[] args) throws Exception {
     switch (args[0]) {
       case "lockmgr" -> useLockmgr(args[1]);
+      case "observer" -> useObserver(args[1]);
       case "zookeeper" -> useCurator(args[1]);
       case "redis" -> useRedisson(args[1]);
       default -> throw new IllegalArgumentException("unknown server: " + args[0]);
@@ -32,6 +35,20 @@ final class Pairs {
   private static void useLockmgr(String address) throws Exception {
     try (var client = LockClient.connect(address)) {
       serve(name -> client.acquire(name).close());
+    }
+  }
+
+  private static void useObserver(String address) throws Exception {
+    var events = new LongAdder();
+    Consumer<Object> observer = event -> events.increment();
+    var builder = LockClient.builder(address);
+    // This file must also compile with releases that lack the method.
+    builder.getClass().getMethod("observer", Consumer.class).invoke(builder, observer);
+    try (var client = builder.connect()) {
+      serve(name -> client.acquire(name).close());
+    }
+    if (events.sum() == 0) {
+      throw new IllegalStateException("the observer has got no event");
     }
   }
 

@@ -118,6 +118,12 @@ export const javaPageChecks = {
   "the programs of docs/use/JAVA*.md, also the released ones, do what they say, also with other gRPC and Protobuf": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),
+  "the example for metrics in docs/use/JAVA.md compiles": async () => {
+    const example = blocksOf(readPage()).find(({ language }) => language === "java metrics");
+    const cwd = temporaryDirectory();
+    writeFileSync(join(cwd, "Clients.java"), example?.text ?? assert.fail("no metrics are shown"));
+    await javac(clientClasspath(), cwd, [join(cwd, "Clients.java")]);
+  },
   "the test of docs/use/TESTING.md passes in a new project, in several JVMs at once": runKitExample,
 };
 

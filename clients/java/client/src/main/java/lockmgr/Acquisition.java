@@ -10,11 +10,13 @@ import lockmgr.internal.Timing;
 import lockmgr.v1.Lock.AcquireRequest;
 import lockmgr.v1.Lock.AcquireResponse;
 import lockmgr.v1.Lock.CancelRequest;
+import lockmgr.v1.Lock.CheckRequest;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.Queued;
 import lockmgr.v1.Lock.ServerMessage;
 import lockmgr.v1.Lock.TakeOverRequest;
 import lockmgr.v1.Lock.WaitEnd;
+import lockmgr.v1.Types.Holder;
 
 /**
  * A request for locks. It keeps its id, and with it its queue position, for as long as its lease
@@ -27,6 +29,9 @@ final class Acquisition implements Waiters.Waiter {
 
   /** How long a failed request waits for the service to confirm its cancellation. */
   static final long CANCEL_MS_MAX = 500;
+
+  /** How long a request that has timed out waits for the name of the holder. */
+  private static final long HOLDER_MS_MAX = 500;
 
   final CompletableFuture<Entry> result = new CompletableFuture<>();
 
@@ -164,12 +169,18 @@ final class Acquisition implements Waiters.Waiter {
     gaps = lease.gaps;
     long waitMs = request.message.getWaitMs();
     long leftMs = Math.min(waitMs, Math.max(waitMs - (Clock.now() - startedAt), 1));
-    sent =
+    var acquire =
         request.message.toBuilder()
             .setLeaseId(lease.id)
             .setRequestId(Keeper.newId())
-            .setWaitMs(request.hasWaitLimit ? leftMs : LockRequest.WAIT_MS_MAX)
-            .build();
+            .setWaitMs(request.hasWaitLimit ? leftMs : LockRequest.WAIT_MS_MAX);
+    if (ancestry.context != null) {
+      acquire.setContext(ancestry.context);
+    }
+    if (ancestry.within != null) {
+      acquire.setWithin(ancestry.within);
+    }
+    sent = acquire.build();
     var message = Calls.traced(message(), traceparent);
     var next = new Calls.Call(message, lease.cluster, this::onEnd);
     next.claim = sent;
@@ -240,8 +251,10 @@ final class Acquisition implements Waiters.Waiter {
     } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT && !request.hasWaitLimit) {
       call = null;
       proceed();
+    } else if (waitEnd == WaitEnd.WAIT_END_TIMEOUT) {
+      timeOut();
     } else {
-      fail(Errors.refusal(request, ancestry, response, queued.getObstacle()));
+      fail(Errors.refusal(request, ancestry, response));
     }
   }
 
@@ -276,11 +289,31 @@ final class Acquisition implements Waiters.Waiter {
     isOver = true;
     withdraw(keeper.settings.requestTimeoutMs())
         .thenAccept(
-            isConfirmed ->
-                fail(
-                    isConfirmed
-                        ? Errors.waitTimeout(request, queued.getObstacle())
-                        : keeper.outages.timeoutError(null)));
+            isConfirmed -> {
+              if (isConfirmed) {
+                timeOut();
+              } else {
+                fail(keeper.outages.timeoutError(null));
+              }
+            });
+  }
+
+  /** The holder may have changed since the request was queued. */
+  private void timeOut() {
+    end();
+    var obstacle = queued.getObstacle();
+    var name = obstacle.getLock().isEmpty() ? request.names().get(0) : obstacle.getLock();
+    var check = CheckRequest.newBuilder().setLock(name);
+    var query = new Query(keeper, ClientMessage.newBuilder().setCheck(check));
+    query.result.whenComplete(
+        (response, unknown) -> {
+          var holders =
+              response == null
+                  ? List.<Holder>of()
+                  : response.message().getChecked().getLock().getHoldersList();
+          fail(Errors.waitTimeout(request, name, holders, obstacle));
+        });
+    query.start(null, HOLDER_MS_MAX);
   }
 
   private void onTimeout() {

@@ -1,6 +1,7 @@
 package lockmgr;
 
 import java.util.List;
+import lockmgr.v1.Lock.Enclosing;
 
 /**
  * Where the program has requested a lock. The entry empties the lists at its end, because a chain
@@ -26,6 +27,12 @@ final class Ancestry {
 
   /** Whether the thread has decided the task of the request, or what it is nested in. */
   boolean isOfThread;
+
+  /** What {@link Parties} has chosen in place of the request's task, or null. */
+  String context;
+
+  /** The same for the parties that the request is nested in. */
+  Enclosing within;
 
   /** Runs on the thread that makes the request. */
   Ancestry(boolean isBlocking) {

@@ -2,7 +2,6 @@ package lockmgr;
 
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -249,26 +248,13 @@ final class Entry implements Leadership {
     // After its own release, the function has gone on without the lock.
     if (grant.result != null && hasBlockBegun && isOpen()) {
       if (failure == null) {
-        warnOfOpaque(ReturnedWork.note(value, grant.result, this == grant.first));
+        ReturnedWork.note(value, grant.result, this == grant.first);
       } else {
         grant.result.note(this == grant.first, failure.getClass(), true);
       }
       hasNotedResult = true;
     }
     return leave(waits);
-  }
-
-  private void warnOfOpaque(Class<?> type) {
-    if (type != null && this == grant.first && !keeper.hasWarnedOfOpaque.getAndSet(true)) {
-      keeper.workers.log(
-          Level.WARNING,
-          "the result for "
-              + grant.request
-              + " is not recorded: the function returns an instance of "
-              + type.getName()
-              + ", which may be work that has yet to run. Finish the work inside the function, and"
-              + " return nothing or plain data. This warning appears once per client.");
-    }
   }
 
   /** Is the release at the end of {@code withLock}. The future may complete on the loop. */

@@ -10,8 +10,8 @@ import lockmgr.LockException.Code;
 import lockmgr.internal.net.NetException;
 import lockmgr.v1.Lock.AcquireResponse;
 import lockmgr.v1.Lock.CallError;
-import lockmgr.v1.Lock.WaitEnd;
 import lockmgr.v1.Types.Ending;
+import lockmgr.v1.Types.Holder;
 import lockmgr.v1.Types.Obstacle;
 import lockmgr.v1.Types.Wait;
 
@@ -56,9 +56,18 @@ final class Errors {
     return new LockException(Code.LOST, message, null, reason, null, "");
   }
 
-  static LockException waitTimeout(LockRequest request, Obstacle obstacle) {
+  /** The holders are the present ones of the lock that was the obstacle when the wait began. */
+  static LockException waitTimeout(
+      LockRequest request, String lock, List<Holder> holders, Obstacle obstacle) {
     var message = "timed out after " + request.message.getWaitMs() + " ms waiting for " + request;
-    return withHolder(Code.WAIT_TIMEOUT, message, obstacle);
+    if (holders.isEmpty() && !obstacle.hasHolder()) {
+      return new LockException(Code.WAIT_TIMEOUT, message);
+    }
+    var owner = (holders.isEmpty() ? obstacle.getHolder() : holders.get(0)).getOwner();
+    message +=
+        " (%s %s held by %s)"
+            .formatted(Checks.quote(lock), holders.isEmpty() ? "was" : "is", owner);
+    return new LockException(Code.WAIT_TIMEOUT, message, null, null, owner, "");
   }
 
   static LockException of(NetException failure) {
@@ -158,15 +167,12 @@ final class Errors {
     };
   }
 
-  /** Returns the error for a response without a grant. The obstacle is the last one reported. */
-  static LockException refusal(
-      LockRequest request, Ancestry ancestry, AcquireResponse response, Obstacle obstacle) {
+  /** Returns the error for a response that is neither a grant nor a timeout. */
+  static LockException refusal(LockRequest request, Ancestry ancestry, AcquireResponse response) {
     return switch (response.getResultCase()) {
       case HELD -> held(response.getHeld());
       case WAIT_ENDED ->
-          response.getWaitEnded().getReason() == WaitEnd.WAIT_END_TIMEOUT
-              ? waitTimeout(request, obstacle)
-              : new LockException(Code.ABORTED, "the request for " + request + " was cancelled");
+          new LockException(Code.ABORTED, "the request for " + request + " was cancelled");
       case DEADLOCK -> deadlock(request, ancestry, response.getDeadlock().getCycleList());
       case GRANT_ENDED -> lost(request, lossOf(response.getGrantEnded().getHow()), "");
       default -> new LockException(Code.INTERNAL, "the service sent an unknown response");
@@ -175,13 +181,17 @@ final class Errors {
 
   private static LockException deadlock(LockRequest request, Ancestry ancestry, List<Wait> cycle) {
     var waits = cycle.stream().map(Errors::describe).collect(Collectors.joining(", "));
-    var remedy =
-        cycle.size() > 1
-            ? ""
-            : ". Locks are not re-entrant by default: to enter a lock that is held in the same mode,"
-                + " pass it to LockRequest.within, or use LockRequest.reentrant on the thread of"
-                + " withLock or of a threadBound request. Name another task with"
-                + " LockRequest.task if the holder does not wait for this request";
+    var remedy = "";
+    if (cycle.size() == 1) {
+      remedy =
+          ancestry.isWithin
+              ? ". The request is inside that lock, but does not enter it"
+              : ". Locks are not re-entrant by default: to enter a lock that is held in the same mode,"
+                  + " pass it to LockRequest.within, or use LockRequest.reentrant on the thread of"
+                  + " withLock or of a threadBound request";
+      remedy +=
+          ". Name another task with LockRequest.task if the holder does not wait for this request";
+    }
     if (ancestry.isOfThread) {
       remedy +=
           ". This request counts as a part of the job that holds a lock on its thread. A queue, a"
@@ -195,8 +205,9 @@ final class Errors {
   private static LockException held(Obstacle obstacle) {
     var name = Checks.quote(obstacle.getLock());
     if (obstacle.hasHolder()) {
-      var owner = Checks.quote(obstacle.getHolder().getOwner());
-      return withHolder(Code.LOCKED, name + " is held by " + owner, obstacle);
+      var owner = obstacle.getHolder().getOwner();
+      return new LockException(
+          Code.LOCKED, name + " is held by " + Checks.quote(owner), null, null, owner, "");
     }
     if (obstacle.hasDelay()) {
       long remainingMs = obstacle.getDelay().getRemainingMs();
@@ -204,11 +215,6 @@ final class Errors {
           Code.LOCK_DELAYED, name + " is unavailable for another " + remainingMs + " ms");
     }
     return new LockException(Code.LOCKED, name + " is reserved for requests that wait already");
-  }
-
-  private static LockException withHolder(Code code, String message, Obstacle obstacle) {
-    var holder = obstacle.hasHolder() ? obstacle.getHolder().getOwner() : null;
-    return new LockException(code, message, null, null, holder, "");
   }
 
   private static String describe(Wait wait) {

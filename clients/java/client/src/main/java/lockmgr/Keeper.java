@@ -6,7 +6,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import lockmgr.LockException.Code;
@@ -62,9 +61,6 @@ final class Keeper {
 
   /** Whether the client has warned that the cluster drops results. */
   boolean hasWarnedOfResult;
-
-  /** Whether it has warned of a value that leaves no result. Any thread may set it. */
-  final AtomicBoolean hasWarnedOfOpaque = new AtomicBoolean();
 
   private Map<String, Duration> leftovers;
 

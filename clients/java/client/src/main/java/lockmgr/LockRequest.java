@@ -237,8 +237,8 @@ public final class LockRequest {
    * Sets whether the history of the first lock shows that the function of {@code withLock}, {@code
    * callWithLock} or {@code withLockAsync} has returned or thrown. For a stage, its completion
    * counts. The history has the class of an exception, and never its message. A lock that is lost,
-   * or that the function releases itself, has no result. Nor has a function whose value is neither
-   * plain data nor finished work. The default is false. Other methods reject true.
+   * or that the function releases itself, has no result. Nor has a function that returns a future,
+   * a process or a thread that still runs. The default is false. Other methods reject true.
    */
   public LockRequest recordResult(boolean records) {
     return withTerm("recordResult", records ? true : null);
@@ -357,6 +357,19 @@ public final class LockRequest {
             || held.getMode() == Mode.MODE_EXCLUSIVE && wanted.getMode() == Mode.MODE_SHARED)
         && held.getLimit() == wanted.getLimit()
         && held.getPermits() >= wanted.getPermits();
+  }
+
+  /** Whether both name a lock, and one of them needs it exclusively. */
+  boolean excludes(LockRequest other) {
+    for (var held : message.getDemandsList()) {
+      for (var wanted : other.message.getDemandsList()) {
+        if (held.getLock().equals(wanted.getLock())
+            && (held.getMode() == Mode.MODE_EXCLUSIVE || wanted.getMode() == Mode.MODE_EXCLUSIVE)) {
+          return true;
+        }
+      }
+    }
+    return false;
   }
 
   /** Throws if entering the grant of the outer request would ignore an option (N4). */

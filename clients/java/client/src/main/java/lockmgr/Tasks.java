@@ -8,7 +8,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import lockmgr.v1.Lock.Enclosing;
-import lockmgr.v1.Lock.PartyId;
 import lockmgr.v1.Types.Mode;
 
 /**
@@ -17,12 +16,10 @@ import lockmgr.v1.Types.Mode;
  * request with a future may run beside others, so it is a task of its own, also inside a lock. The
  * same tasks decide which blocks a re-entrant request enters. A plain lock may have been passed to
  * another thread, so it counts as a block only if it is {@link LockRequest#threadBound}. A request
- * with {@link LockRequest#within} is a task of its own, inside the lock that it names.
+ * with {@link LockRequest#within} is a task of its own, inside the lock that it names. {@link
+ * Parties} decides how the service sees a task.
  */
 final class Tasks {
-  /** The longest list of enclosing tasks that the service accepts. */
-  private static final int DEPTH_MAX = 64;
-
   private record Task(String name, int grants) {
     /** Returns null after the last grant. */
     Task plus(int more) {
@@ -31,6 +28,7 @@ final class Tasks {
   }
 
   private final Map<Thread, Task> byThread = new ConcurrentHashMap<>();
+  private final Parties parties = new Parties();
 
   /** Whether a request with a future joins the task of the lock around it, too. */
   private final boolean isShared;
@@ -63,6 +61,7 @@ final class Tasks {
     var parent = Scope.entry().orElse(null);
     var ancestry = new Ancestry(blocks);
     var assigned = inTask(keeper, request, parent, ancestry);
+    parties.place(keeper, assigned, ancestry, blocks && ancestry.isOfThread && !isShared);
     var acquisition = new Acquisition(keeper, assigned, ancestry);
     boolean mayEnter = request.mayEnter(isReentrant);
     if (mayEnter || request.isBlock && parent != null) {
@@ -99,6 +98,7 @@ final class Tasks {
     } else if (name.isEmpty()) {
       assigned = assigned.task(Keeper.newId());
     }
+    parties.place(keeper, assigned, ancestry, false);
     var acquisition = new Acquisition(keeper, assigned, ancestry);
     var covering = covering(keeper, request, ancestry.enterable);
     if (!request.mayEnter(isReentrant) || covering.isEmpty()) {
@@ -195,15 +195,15 @@ final class Tasks {
     var parties =
         ancestry.enclosing.stream()
             .filter(entry -> entry.keeper == keeper)
-            .flatMap(Tasks::partiesOf)
+            .flatMap(Parties::of)
             .distinct()
             .toList();
-    boolean joins = sharesTask || parties.size() >= DEPTH_MAX;
+    boolean joins = sharesTask || parties.size() >= Parties.DEPTH_MAX;
     var name = joins ? parent.task : Keeper.newId();
     var within =
         parties.stream()
             .filter(party -> !party.getContext().equals(name))
-            .limit(DEPTH_MAX)
+            .limit(Parties.DEPTH_MAX)
             .toList();
     var message = request.message.toBuilder().setContext(name);
     if (!within.isEmpty()) {
@@ -212,13 +212,11 @@ final class Tasks {
     return request.with(message);
   }
 
-  private static Stream<PartyId> partiesOf(Entry entry) {
-    return Stream.of(entry.task, entry.grant.first.task)
-        .map(task -> PartyId.newBuilder().setLeaseId(entry.leaseId()).setContext(task).build());
-  }
-
   /** Notes that a blocking request of this thread has got the entry, and returns it. */
   Entry hold(LockRequest request, Entry entry) {
+    if (!isShared && request.message.getContext().isEmpty()) {
+      parties.add(entry);
+    }
     boolean isOfThread = belongsToThread(request);
     if (isOfThread) {
       var thread = Thread.currentThread();

@@ -6,19 +6,17 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.google.common.collect.Lists;
 import io.grpc.Status;
+import java.io.File;
 import java.io.IOException;
-import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.FutureTask;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.stream.Stream;
 import lockmgr.LockException.Code;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ServerMessage;
@@ -26,8 +24,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import reactor.core.publisher.Flux;
-import reactor.core.publisher.Mono;
 
 /** The results of the blocks that the shared scripts cannot express. */
 @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -35,11 +31,6 @@ class BlockResultTest {
   private static final LockRequest REQUEST = LockRequest.of("a").recordResult(true);
 
   private record Row(Object cell) {}
-
-  private record Job() implements Runnable {
-    @Override
-    public void run() {}
-  }
 
   private FakeService service;
   private LockClient client;
@@ -96,11 +87,12 @@ class BlockResultTest {
   }
 
   @Test
-  void returnedWorkHasAResultOnlyIfItsEndIsKnown() throws IOException, InterruptedException {
+  void aValueIsASuccessUnlessItHasWorkThatHasFailedOrStillRuns()
+      throws IOException, InterruptedException {
     var pending = new CompletableFuture<Object>();
     var failed = CompletableFuture.failedFuture(new IOException("secret"));
     var running = new ProcessBuilder("cat").start();
-    var lazy = Lists.transform(List.of(1), row -> row);
+    var lazy = Lists.transform(List.of(1), row -> failed);
     List<Map.Entry<Object, String>> cases =
         List.of(
             Map.entry(List.of(1, CompletableFuture.completedStage(1)), "returned"),
@@ -110,20 +102,12 @@ class BlockResultTest {
             Map.entry(pending.minimalCompletionStage(), "none"),
             Map.entry(Map.of("a", new Object[] {new FutureTask<>(() -> 1)}), "none"),
             Map.entry(CompletableFuture.completedFuture(pending), "none"),
-            Map.entry(new Thread(() -> {}), "none"),
+            Map.entry(Thread.currentThread(), "none"),
             Map.entry(running, "none"),
-            Map.entry(Stream.of(1), "none"),
-            Map.entry(Mono.error(new IOException("secret")), "none"),
-            Map.entry(Optional.of(new Row(Flux.just(1))), "none"),
-            Map.entry((Callable<Integer>) () -> 1, "none"),
-            Map.entry(new Job(), "none"),
-            Map.entry(lazy, "none"),
-            Map.entry(Collections.unmodifiableList(lazy), "none"),
-            Map.entry(lazy.subList(0, 1), "none"),
-            Map.entry(Collections.singletonMap(1, Collections.emptyList()), "returned"),
-            Map.entry(List.of(Mono.empty(), new Row(failed)), "java.io.IOException"),
-            Map.entry(Mono.just(1).toFuture(), "returned"),
-            Map.entry(Map.of(Code.LOST, new Row(Instant.EPOCH), "a", new int[1]), "returned"));
+            Map.entry(Optional.of(new Row(failed)), "java.io.IOException"),
+            Map.entry(List.of(new Object(), new File("report")), "returned"),
+            Map.entry(Collections.unmodifiableList(lazy), "returned"),
+            Map.entry(lazy, "returned"));
     int releases = 0;
     try {
       for (var each : cases) {

@@ -12,6 +12,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import lockmgr.LockException.Code;
+import lockmgr.v1.Lock.ClientMessage;
+import lockmgr.v1.Lock.ServerMessage;
+import lockmgr.v1.Lock.WaitEnd;
 import org.junit.jupiter.api.Test;
 
 class TaskTest extends NodeTestBase {
@@ -82,6 +85,104 @@ class TaskTest extends NodeTestBase {
       var failure = assertThrows(ExecutionException.class, nest(depth, name + "/" + depth)::get);
       assertEquals(Code.DEADLOCK, ((LockException) failure.getCause()).code());
       assertTrue(failure.getMessage().contains("not re-entrant"), failure.getMessage());
+    }
+  }
+
+  private void onAnotherThread(Callable<?> work) throws Exception {
+    var task = new FutureTask<>(work);
+    new Thread(task).start();
+    task.get();
+  }
+
+  @Test
+  void workersWithinALockWaitForALaterLockOfItsThread() throws Exception {
+    try (var outer = client.acquire(name + "/outer")) {
+      var request = LockRequest.of(name).within(outer);
+      var later = client.acquire(name);
+      var future = client.withLockAsync(request, CompletableFuture::completedFuture);
+      var nested =
+          new FutureTask<>(
+              () ->
+                  client.callWithLock(
+                      LockRequest.of(name + "/worker").within(outer),
+                      lock -> client.acquire(name).release()));
+      new Thread(nested).start();
+      until(() -> future.isDone() || nested.isDone() || other.check(name).queueLength() == 2);
+      later.close();
+      future.get();
+      nested.get();
+    }
+  }
+
+  @Test
+  void whatTheHolderOfSeveralLocksWaitsForFails() throws Exception {
+    // A semaphore, because a request for an exclusive lock of the task would join its holder.
+    var request = LockRequest.semaphore(name, 1, 1).reentrant(false);
+    client.withLock(
+        LockRequest.of(name + "/outer").task("job"),
+        outer -> {
+          try (var held = client.acquire(request);
+              var later = client.acquire(name + "/later")) {
+            assertFails(Code.DEADLOCK, () -> client.acquire(request));
+            assertFails(Code.DEADLOCK, () -> client.acquire(request.within(outer)));
+            assertFails(Code.DEADLOCK, () -> client.acquire(request.task("job")));
+            assertFails(Code.DEADLOCK, () -> Futures.join(client.acquireAsync(request)));
+            onAnotherThread(
+                () -> assertFails(Code.DEADLOCK, () -> client.acquire(request.within(later))));
+          }
+        });
+  }
+
+  @Test
+  void eachOfManyLocksOfAThreadCountsAsWaiting() throws Exception {
+    for (int lock = 0; lock < 70; lock++) {
+      client.acquire(name + "/" + lock);
+    }
+    other.acquire(name);
+    for (int lock : new int[] {0, 1, 31, 32, 69}) {
+      var crossing = other.acquireAsync(LockRequest.of(name + "/" + lock).task(taskOf(name)));
+      until(() -> other.check(name + "/" + lock).queueLength() == 1);
+      assertFails(Code.DEADLOCK, () -> client.acquire(name));
+      crossing.cancel(true);
+      until(() -> other.check(name + "/" + lock).queueLength() == 0);
+    }
+  }
+
+  @Test
+  void aRequestForALockOfItsThreadNeedsNoNestingOnTheService() throws Exception {
+    try (var service = new FakeService();
+        var ofOldNodes = patient(service.endpoint()).connect()) {
+      ofOldNodes.acquire(name);
+      ofOldNodes.acquire(name);
+      var contexts =
+          service.calls(ClientMessage::hasAcquire).stream()
+              .map(it -> it.message().getAcquire().getContext())
+              .toList();
+      assertEquals(contexts.get(0), contexts.get(1));
+    }
+  }
+
+  @Test
+  void aTimedOutWaitNamesTheEarlierHolderIfItsCheckFails() throws Exception {
+    try (var service = new FakeService();
+        var waiter = patient(service.endpoint()).connect()) {
+      service.holdsBack = ClientMessage::hasAcquire;
+      var request = waiter.acquireAsync(LockRequest.of(name).waitAtMost(LONG));
+      var queued = ServerMessage.newBuilder();
+      queued
+          .getQueuedBuilder()
+          .setPosition(1)
+          .getObstacleBuilder()
+          .setLock(name)
+          .getHolderBuilder()
+          .setOwner("first");
+      var ended = ServerMessage.newBuilder();
+      ended.getAcquiredBuilder().getWaitEndedBuilder().setReason(WaitEnd.WAIT_END_TIMEOUT);
+      List.of(queued, ended).forEach(service.await(ClientMessage::hasAcquire, 1)::respond);
+      service.await(ClientMessage::hasCheck, 1);
+      // The check gets no response.
+      var message = assertFails(Code.WAIT_TIMEOUT, () -> Futures.join(request)).getMessage();
+      assertTrue(message.endsWith(" was held by first)"), message);
     }
   }
 

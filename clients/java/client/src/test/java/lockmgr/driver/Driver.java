@@ -18,6 +18,8 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.logging.Level;
@@ -29,6 +31,7 @@ import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
+import lockmgr.Observation;
 import lockmgr.Watch;
 import lockmgr.YieldAsked;
 
@@ -45,6 +48,8 @@ public final class Driver {
   private final Map<Long, HeldLock> locks = new ConcurrentHashMap<>();
   private final Map<Long, Block> blocks = new ConcurrentHashMap<>();
   private final Map<Long, Reader> readers = new ConcurrentHashMap<>();
+  private final Map<Long, BlockingQueue<Runnable>> sequels = new ConcurrentHashMap<>();
+  private final BlockingQueue<JsonObject> observed = new LinkedBlockingQueue<>();
   private final Logger log = Logger.getLogger("lockmgr");
   private final AtomicInteger disconnections = new AtomicInteger();
   private final BlockingQueue<String> warnings = new LinkedBlockingQueue<>();
@@ -93,19 +98,43 @@ public final class Driver {
   }
 
   private void start(Command command) {
-    if (command.field("inside").isPresent() && !command.text("op").equals("close")) {
-      blocks
-          .get(command.number("inside"))
-          .steps()
+    var inside = command.field("inside").filter(id -> !command.text("op").equals("close"));
+    var steps =
+        inside
+            .map(id -> blocks.get(id.getAsLong()).steps())
+            .or(() -> command.field("after").map(id -> sequels.get(id.getAsLong())));
+    if (steps.isEmpty()) {
+      startThread(command);
+    } else if (command.flag("isWorker")) {
+      steps.get().add(() -> startThread(command));
+    } else {
+      steps
+          .get()
           .add(
               () -> {
                 threads.put(command.number("id"), Thread.currentThread());
                 run(command);
               });
-      return;
     }
-    var thread = new Thread(() -> run(command));
-    threads.put(command.number("id"), thread);
+  }
+
+  private void startThread(Command command) {
+    long id = command.number("id");
+    var sequel = new LinkedBlockingQueue<Runnable>();
+    sequels.put(id, sequel);
+    var thread =
+        new Thread(
+            () -> {
+              run(command);
+              if (command.flag("isPlain")) {
+                try {
+                  sequel.take().run();
+                } catch (InterruptedException lateCancel) {
+                  // No request follows one that was cancelled.
+                }
+              }
+            });
+    threads.put(id, thread);
     thread.start();
   }
 
@@ -139,9 +168,21 @@ public final class Driver {
   private JsonObject execute(Command command) throws InterruptedException {
     long id = command.number("id");
     switch (command.text("op")) {
-      case "connect" ->
-          client =
-              command.flag("isLazy") ? command.settings().create() : command.settings().connect();
+      case "connect" -> {
+        var settings = command.settings();
+        if (command.flag("hasObserver")) {
+          settings.observer(observerOf(command));
+        }
+        client = command.flag("isLazy") ? settings.create() : settings.connect();
+      }
+      case "observed" -> {
+        var events = new ArrayList<JsonObject>();
+        while (events.size() < command.number("count")) {
+          events.add(observed.take());
+        }
+        observed.drainTo(events);
+        return object("observed", events);
+      }
       case "lock" -> {
         if (command.flag("isPlain")) {
           locks.put(id, client.acquire(within(command, command.locks())));
@@ -243,6 +284,22 @@ public final class Driver {
       default -> throw new IllegalArgumentException("unknown command " + command);
     }
     return object();
+  }
+
+  private Consumer<Observation> observerOf(Command command) {
+    var firstCallMs =
+        new AtomicLong(command.field("observerMs").map(it -> it.getAsLong()).orElse(0L));
+    return event -> {
+      observed.add(Responses.observation(event));
+      try {
+        Thread.sleep(firstCallMs.getAndSet(0));
+      } catch (InterruptedException unexpected) {
+        throw new IllegalStateException(unexpected);
+      }
+      if (command.flag("observerThrows")) {
+        explode(event);
+      }
+    };
   }
 
   private HeldLock lockOf(Command command) {

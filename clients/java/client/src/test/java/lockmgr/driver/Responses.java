@@ -11,6 +11,7 @@ import lockmgr.Leader;
 import lockmgr.LockEvent;
 import lockmgr.LockException;
 import lockmgr.LockInfo;
+import lockmgr.Observation;
 import lockmgr.Verdict;
 
 /** Translates the results of the client into responses. */
@@ -69,6 +70,22 @@ final class Responses {
             "queueLength", event.queueLength(),
             "revision", event.revision(),
             "resumeAfter", event.resumeAfter()));
+  }
+
+  static JsonObject observation(Observation event) {
+    return object(
+        "kind",
+        event instanceof Observation.Hold ? "hold" : "request",
+        "names",
+        event.names(),
+        "mode",
+        event.mode(),
+        "durationMs",
+        event.duration().toNanos() / 1e6,
+        "outcome",
+        event instanceof Observation.Request request ? request.outcome() : null,
+        "ending",
+        event instanceof Observation.Hold hold ? hold.ending() : null);
   }
 
   static JsonObject leader(Optional<Leader> leader) {

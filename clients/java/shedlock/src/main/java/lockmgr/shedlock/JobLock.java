@@ -7,6 +7,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
+import lockmgr.LossReason;
 
 /**
  * What a running job knows about its lock. Any thread may use it. The methods read the clock, so
@@ -22,6 +23,7 @@ public final class JobLock {
   private final Queue<Runnable> listeners = new ConcurrentLinkedQueue<>();
   private long deadline;
   private String loss;
+  private LossReason lossReason;
   private boolean isUnlocked;
 
   JobLock(LongSupplier clock, String name, long token, long deadline) {
@@ -99,16 +101,22 @@ public final class JobLock {
   /** Returns why the lock was lost, or null. */
   synchronized String loss() {
     if (loss == null && !isUnlocked && nanosLeft() <= 0) {
-      lose("lockAtMostFor is over, or its extension could not be renewed");
+      lose(LossReason.EXPIRED, "lockAtMostFor is over, or its extension could not be renewed");
     }
     return loss;
   }
 
-  synchronized void lose(String reason) {
+  synchronized void lose(LossReason reason, String description) {
     if (loss == null && !isUnlocked) {
-      loss = reason;
+      lossReason = reason;
+      loss = description;
       notifyAll();
     }
+  }
+
+  /** Returns null unless a loss has been noticed. */
+  synchronized LossReason lossReason() {
+    return lossReason;
   }
 
   synchronized long nanosLeft() {

@@ -12,7 +12,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockRequest;
+import lockmgr.Observation.Outcome;
 import lockmgr.internal.RawCalls;
+import lockmgr.internal.Timing;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
@@ -93,10 +95,11 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
   public Optional<SimpleLock> lock(LockConfiguration configuration) {
     String name = configuration.getName();
     check(configuration);
+    var timing = Timing.NONE;
     try {
       // This checks the name.
-      LockRequest.of(name);
-      var tenure = new Tenure(calls, name);
+      timing = calls.time(LockRequest.of(name));
+      var tenure = new Tenure(calls, name, timing);
       synchronized (tenures) {
         if (isClosed) {
           throw new LockException(LockException.Code.CLOSED, "the lock provider is closed");
@@ -105,12 +108,17 @@ public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCl
         tenures.add(tenure);
       }
       if (!tenure.acquire(client.owner(), configuration)) {
+        timing.endRequest(Outcome.BUSY);
         return Optional.empty();
       }
       runningJobs().addLast(tenure.job());
       return Optional.of(new Handle(tenure));
     } catch (LockException e) {
+      timing.failRequest(e);
       throw failure("cannot acquire the lock \"" + name + "\"", e);
+    } finally {
+      // It only counts if nothing else has ended the request.
+      timing.endRequest(Outcome.ERROR);
     }
   }
 

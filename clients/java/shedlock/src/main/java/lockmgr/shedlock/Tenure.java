@@ -12,8 +12,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
 import lockmgr.LockException;
+import lockmgr.LossReason;
+import lockmgr.Observation.Outcome;
 import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
+import lockmgr.internal.Timing;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 
 /**
@@ -33,6 +36,7 @@ final class Tenure {
 
   private final RawCalls calls;
   private final String name;
+  private final Timing timing;
   private final Semaphore wakeUp = new Semaphore(0);
   private Thread upkeep;
 
@@ -56,7 +60,8 @@ final class Tenure {
 
   private volatile boolean hasEnded;
 
-  Tenure(RawCalls calls, String name) {
+  Tenure(RawCalls calls, String name, Timing timing) {
+    this.timing = timing;
     this.calls = calls;
     this.name = name;
   }
@@ -102,8 +107,9 @@ final class Tenure {
       atLeastUntil = lease.renewedAt() + nanos(least);
       minimumHoldUntil = atLeastUntil;
       var granted = new JobLock(calls::nanoTime, name, token, deadline());
-      watcher = Background.start(() -> Background.persist(granted::watch));
+      watcher = Background.start(() -> Background.persist(() -> watch(granted)));
       job = granted;
+      timing.endRequest(Outcome.GRANTED);
       return true;
     } finally {
       calling.unlock();
@@ -150,6 +156,7 @@ final class Tenure {
   void unlock() {
     try {
       String loss = job.unlock();
+      timing.endHold(job.lossReason());
       if (loss != null) {
         Background.LOG.log(
             Level.WARNING, "the lock " + job + " was lost before its job ended: " + loss);
@@ -177,6 +184,11 @@ final class Tenure {
       long rest = later(lease.mayLastUntil(), minimumHoldUntil) - now();
       Leftovers.warn(Background.LOG, name, Duration.ofNanos(rest), reason);
     }
+  }
+
+  private void watch(JobLock granted) {
+    granted.watch();
+    timing.endHold(granted.lossReason());
   }
 
   private void keepUntilEnd() {
@@ -311,7 +323,8 @@ final class Tenure {
         throw e;
       }
       // The service may still have the grant, which then stays for as long as the job may use it.
-      job.lose("it can no longer be verified, because the right to it was withdrawn");
+      job.lose(
+          LossReason.FORCED, "it can no longer be verified, because the right to it was withdrawn");
     }
   }
 
@@ -322,7 +335,9 @@ final class Tenure {
     }
     // If the deadline has passed, that is the reason.
     if (job.isHeld()) {
-      job.lose("the service no longer has it: it was released by force, revoked or forgotten");
+      job.lose(
+          LossReason.FORCED,
+          "the service no longer has it: it was released by force, revoked or forgotten");
     }
     atLeastUntil = minimumHoldUntil;
     atMostUntil = now();

@@ -1,6 +1,7 @@
 package lockmgr.shedlock;
 
 import lockmgr.LockRequest;
+import lockmgr.LossReason;
 
 /**
  * Gives {@link LockmgrLockProvider#currentLock()} a result in a unit test. It needs no node, and
@@ -33,7 +34,7 @@ public final class TestJob implements AutoCloseable {
 
   /** Lets the job lose its lock, and starts its listeners. Any thread may call it. */
   public synchronized void lose() {
-    lock.lose("the test has taken it away");
+    lock.lose(LossReason.FORCED, "the test has taken it away");
     lock.watch();
   }
 

@@ -26,6 +26,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -35,6 +36,9 @@ import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
 import lockmgr.LockInfo;
+import lockmgr.Observation;
+import lockmgr.Observation.Ending;
+import lockmgr.Observation.Outcome;
 import lockmgr.internal.RawCalls;
 import lockmgr.v1.Lock.ClientMessage;
 import lockmgr.v1.Lock.ForceReleaseRequest;
@@ -104,6 +108,36 @@ class LockmgrLockProviderTest {
     var next = lock(provider, ofHours(5), ZERO).orElseThrow();
     assertTrue(LockmgrLockProvider.currentLock().token() > job.token());
     next.unlock();
+  }
+
+  @Test
+  void theObserverLearnsOfEachRunSkipAndLossOnce() throws InterruptedException {
+    var events = new LinkedBlockingQueue<Enum<?>>();
+    var observed =
+        LockClient.builder(ENDPOINT)
+            .requestTimeout(ofMinutes(2))
+            .observer(
+                it ->
+                    events.add(
+                        it instanceof Observation.Hold hold
+                            ? hold.ending()
+                            : ((Observation.Request) it).outcome()))
+            .create();
+    try (observed;
+        var jobs = new LockmgrLockProvider(observed)) {
+      var run = lock(jobs, ofHours(5), ZERO).orElseThrow();
+      assertTrue(lock(jobs, ofHours(5), ZERO).isEmpty());
+      run.extend(ofHours(6), ZERO).orElseThrow().unlock();
+      var overdue =
+          lock(jobs, ofHours(5), ZERO).orElseThrow().extend(ofMillis(1), ZERO).orElseThrow();
+      for (var expected :
+          List.of(
+              Outcome.GRANTED, Outcome.BUSY, Ending.RELEASED, Outcome.GRANTED, Ending.EXPIRED)) {
+        assertEquals(expected, events.take());
+      }
+      overdue.unlock();
+    }
+    assertEquals(List.of(), List.copyOf(events));
   }
 
   @Test

@@ -14,6 +14,7 @@ import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.LossReason;
 import lockmgr.Nesting;
+import lockmgr.Observation.Outcome;
 
 /**
  * A fair lock that is re-entrant per thread, and has a fencing token. The object has no state: all
@@ -44,79 +45,28 @@ public final class FencedLock implements Lock {
    */
   @Override
   public void lock() {
-    if (holds.reenter(name)) {
-      return;
-    }
-    try (var ticket = holds.admission.join(name)) {
-      ticket.awaitUninterruptibly();
-      while (!waitWithoutLimit(LockClient::acquireUninterruptibly)) {
-        boolean wasInterrupted = Thread.interrupted();
-        LockSupport.parkNanos(PAUSE_NANOS);
-        if (wasInterrupted) {
-          Thread.currentThread().interrupt();
-        }
-      }
-    }
+    enterOrRequest(this::waitUninterruptibly, Outcome.ERROR);
   }
 
   /** Is {@link #lock}, but an interrupt ends the wait. */
   @Override
   public void lockInterruptibly() throws InterruptedException {
     throwIfInterrupted();
-    if (holds.reenter(name)) {
-      return;
-    }
-    try (var ticket = holds.admission.join(name)) {
-      ticket.await(Long.MAX_VALUE);
-      while (!waitWithoutLimit(LockClient::acquire)) {
-        TimeUnit.NANOSECONDS.sleep(PAUSE_NANOS);
-      }
-    }
+    enterOrRequest(this::waitInterruptibly, Outcome.ERROR);
   }
 
   @Override
   public boolean tryLock() {
-    if (holds.reenter(name)) {
-      return true;
-    }
-    Optional<HeldLock> grant = holds.client().tryAcquire(request.task(ThreadTasks.name(0)));
-    grant.ifPresent(held -> holds.enter(name, held, 0));
-    return grant.isPresent();
+    return enterOrRequest(this::tryOnce, Outcome.BUSY);
   }
 
   @Override
   public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
     throwIfInterrupted();
     long waitNanos = unit.toNanos(time);
-    if (waitNanos <= 0) {
-      return tryLock();
-    }
-    if (holds.reenter(name)) {
-      return true;
-    }
-    long start = System.nanoTime();
-    int task = ThreadTasks.unused();
-    var inTask = request.task(ThreadTasks.name(task));
-    boolean isKnownAsHeld = false;
-    try (var ticket = holds.admission.join(name)) {
-      ticket.await(waitNanos);
-      for (long left; (left = waitNanos - (System.nanoTime() - start)) > 0; ) {
-        try {
-          var wait = Duration.ofNanos(Math.min(left, WAIT_NANOS_MAX));
-          holds.enter(name, holds.client().acquire(inTask.waitAtMost(wait)), task);
-          return true;
-        } catch (LockException e) {
-          switch (e.code()) {
-            case WAIT_TIMEOUT -> {}
-            case DEADLOCK, OVERLOADED -> TimeUnit.NANOSECONDS.sleep(Math.min(left, PAUSE_NANOS));
-            default -> throw e;
-          }
-          isKnownAsHeld = e.code() != LockException.Code.OVERLOADED;
-        }
-      }
-    }
-    // Only the service may say that the lock is held. A check needs no place among the requests.
-    return !isKnownAsHeld && holds.client().check(name).holders().isEmpty() && tryLock();
+    return waitNanos <= 0
+        ? tryLock()
+        : enterOrRequest(timed -> waitAtMost(timed, waitNanos), Outcome.TIMED_OUT);
   }
 
   /**
@@ -184,15 +134,93 @@ public final class FencedLock implements Lock {
     return "FencedLock " + request;
   }
 
+  private interface Steps<E extends Exception> {
+    boolean acquire(LockRequest timed) throws E;
+  }
+
+  /** The observer learns of one request, however many the steps send. */
+  private <E extends Exception> boolean enterOrRequest(Steps<E> steps, Outcome ifFalse) throws E {
+    if (holds.reenter(name)) {
+      return true;
+    }
+    var timing = holds.time(request);
+    try {
+      boolean isGranted = steps.acquire(Nesting.timed(request, timing));
+      if (!isGranted) {
+        timing.endRequest(ifFalse);
+      }
+      return isGranted;
+    } catch (Throwable failure) {
+      timing.failRequest(failure);
+      throw failure;
+    }
+  }
+
+  private boolean waitUninterruptibly(LockRequest timed) {
+    try (var ticket = holds.admission.join(name)) {
+      ticket.awaitUninterruptibly();
+      while (!waitWithoutLimit(timed, LockClient::acquireUninterruptibly)) {
+        boolean wasInterrupted = Thread.interrupted();
+        LockSupport.parkNanos(PAUSE_NANOS);
+        if (wasInterrupted) {
+          Thread.currentThread().interrupt();
+        }
+      }
+    }
+    return true;
+  }
+
+  private boolean waitInterruptibly(LockRequest timed) throws InterruptedException {
+    try (var ticket = holds.admission.join(name)) {
+      ticket.await(Long.MAX_VALUE);
+      while (!waitWithoutLimit(timed, LockClient::acquire)) {
+        TimeUnit.NANOSECONDS.sleep(PAUSE_NANOS);
+      }
+    }
+    return true;
+  }
+
+  private boolean tryOnce(LockRequest timed) {
+    Optional<HeldLock> grant = holds.client().tryAcquire(timed.task(ThreadTasks.name(0)));
+    grant.ifPresent(held -> holds.enter(name, held, 0));
+    return grant.isPresent();
+  }
+
+  private boolean waitAtMost(LockRequest timed, long waitNanos) throws InterruptedException {
+    long start = System.nanoTime();
+    int task = ThreadTasks.unused();
+    var inTask = timed.task(ThreadTasks.name(task));
+    boolean isKnownAsHeld = false;
+    try (var ticket = holds.admission.join(name)) {
+      ticket.await(waitNanos);
+      for (long left; (left = waitNanos - (System.nanoTime() - start)) > 0; ) {
+        try {
+          var wait = Duration.ofNanos(Math.min(left, WAIT_NANOS_MAX));
+          holds.enter(name, holds.client().acquire(inTask.waitAtMost(wait)), task);
+          return true;
+        } catch (LockException e) {
+          switch (e.code()) {
+            case WAIT_TIMEOUT -> {}
+            case DEADLOCK, OVERLOADED -> TimeUnit.NANOSECONDS.sleep(Math.min(left, PAUSE_NANOS));
+            default -> throw e;
+          }
+          isKnownAsHeld = e.code() != LockException.Code.OVERLOADED;
+        }
+      }
+    }
+    // Only the service may say that the lock is held. A check needs no place among the requests.
+    return !isKnownAsHeld && holds.client().check(name).holders().isEmpty() && tryOnce(timed);
+  }
+
   private interface Wait<E extends Exception> {
     HeldLock acquire(LockClient client, LockRequest request) throws E;
   }
 
   /** Returns false if the client or the service has no room for the request now. */
-  private <E extends Exception> boolean waitWithoutLimit(Wait<E> wait) throws E {
+  private <E extends Exception> boolean waitWithoutLimit(LockRequest timed, Wait<E> wait) throws E {
     var client = holds.client();
     try {
-      holds.enter(name, wait.acquire(client, ThreadTasks.inAll(request, client)), 0);
+      holds.enter(name, wait.acquire(client, ThreadTasks.inAll(timed, client)), 0);
       return true;
     } catch (LockException e) {
       if (e.code() == LockException.Code.OVERLOADED) {

@@ -13,6 +13,7 @@ import lockmgr.LockRequest;
 import lockmgr.LossReason;
 import lockmgr.internal.Leftovers;
 import lockmgr.internal.RawCalls;
+import lockmgr.internal.Timing;
 
 /**
  * The grants of one registry, and how often their threads have entered them. It keeps nothing of a
@@ -60,6 +61,11 @@ final class Holds {
       throw closed();
     }
     return client;
+  }
+
+  /** Begins a request for the observer of the client. */
+  Timing time(LockRequest request) {
+    return client instanceof RawCalls calls ? calls.time(request) : Timing.NONE;
   }
 
   /** Records a new grant of this thread. */

@@ -40,6 +40,9 @@ import lockmgr.LockClient;
 import lockmgr.LockClientBuilder;
 import lockmgr.LockException;
 import lockmgr.LossReason;
+import lockmgr.Observation;
+import lockmgr.Observation.Ending;
+import lockmgr.Observation.Outcome;
 import lockmgr.v1.Lock.ForceReleaseRequest;
 import lockmgr.v1.LockServiceGrpc;
 import org.junit.jupiter.api.AfterAll;
@@ -101,6 +104,44 @@ class LockmgrLockRegistryTest {
     assertFalse(lock.isHeldByCurrentThread());
     assertEquals(List.of(), client.check(PREFIX + key).holders());
     assertThrows(IllegalMonitorStateException.class, lock::unlock);
+  }
+
+  @Test
+  void theObserverLearnsOfEachCallAndHoldOnce() throws Exception {
+    var events = new LinkedBlockingQueue<Enum<?>>();
+    var settings =
+        builder()
+            .observer(
+                it ->
+                    events.add(
+                        it instanceof Observation.Hold hold
+                            ? hold.ending()
+                            : ((Observation.Request) it).outcome()));
+    try (var observed = settings.connect()) {
+      var locks = new LockmgrLockRegistry(observed, PREFIX, ZERO);
+      var own = locks.obtain(key);
+      lock.lock();
+      assertFalse(own.tryLock());
+      assertFalse(own.tryLock(50, TimeUnit.MILLISECONDS));
+      // This wait is over before a request is sent.
+      assertFalse(own.tryLock(1, TimeUnit.NANOSECONDS));
+      lock.unlock();
+      own.lock();
+      assertTrue(own.tryLock());
+      own.unlock();
+      own.unlock();
+      locks.close();
+      assertThrows(LockException.class, own::lock);
+    }
+    assertEquals(
+        List.of(
+            Outcome.BUSY,
+            Outcome.TIMED_OUT,
+            Outcome.TIMED_OUT,
+            Outcome.GRANTED,
+            Ending.RELEASED,
+            Outcome.CANCELLED),
+        List.copyOf(events));
   }
 
   @Test
