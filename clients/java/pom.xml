@@ -21,6 +21,7 @@
     <module>client</module>
     <module>junit</module>
     <module>shedlock</module>
+    <module>spring-boot-starter</module>
     <module>spring-integration</module>
   </modules>
 

@@ -1,0 +1,45 @@
+package lockmgr.spring;
+
+import java.util.ArrayDeque;
+import java.util.Deque;
+import lockmgr.HeldLock;
+
+/** The lock of the {@link WithLock} method that runs on this thread. */
+public final class CurrentLock {
+  /** The innermost is the first. */
+  private static final ThreadLocal<Deque<HeldLock>> LOCKS = new ThreadLocal<>();
+
+  private CurrentLock() {}
+
+  /**
+   * Returns the lock of the innermost such method.
+   *
+   * @throws IllegalStateException if there is none
+   */
+  public static HeldLock get() {
+    var locks = LOCKS.get();
+    if (locks == null) {
+      throw new IllegalStateException(
+          "this thread holds no lock of @WithLock: call the annotated method from another bean,"
+              + " and pass its lock on to other threads");
+    }
+    return locks.element();
+  }
+
+  /** Returns whether the lock is a new grant, and not that of an enclosing method. */
+  static boolean enter(HeldLock lock) {
+    if (LOCKS.get() == null) {
+      LOCKS.set(new ArrayDeque<>());
+    }
+    boolean isNew = LOCKS.get().stream().noneMatch(outer -> outer.token() == lock.token());
+    LOCKS.get().push(lock);
+    return isNew;
+  }
+
+  static void leave() {
+    LOCKS.get().pop();
+    if (LOCKS.get().isEmpty()) {
+      LOCKS.remove();
+    }
+  }
+}

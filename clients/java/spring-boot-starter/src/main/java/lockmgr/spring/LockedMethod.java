@@ -1,0 +1,171 @@
+package lockmgr.spring;
+
+import java.lang.reflect.Method;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicBoolean;
+import lockmgr.HeldLock;
+import lockmgr.LockClient;
+import lockmgr.LockException;
+import lockmgr.LockException.Code;
+import lockmgr.LockRequest;
+import org.aopalliance.intercept.MethodInvocation;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.core.env.Environment;
+import org.springframework.util.Assert;
+import org.springframework.util.ReflectionUtils;
+
+/** Runs the calls of one method as blocks of the client, always on the caller's thread. */
+final class LockedMethod {
+  private static final Set<Code> BUSY = Set.of(Code.LOCKED, Code.LOCK_DELAYED, Code.WAIT_TIMEOUT);
+
+  private final Method method;
+  private final WithLock options;
+  private final List<NameTemplate> templates;
+  private final AtomicBoolean hasWarned = new AtomicBoolean();
+
+  // Each is null unless it is set.
+  private final Integer limit;
+  private final Duration waitAtMost;
+  private final Duration holdAtLeast;
+  private final Duration holdAtMost;
+  private final Duration lockDelay;
+
+  LockedMethod(Method method, WithLock options, Environment environment, BeanFactory beans) {
+    this.method = method;
+    this.options = options;
+    templates =
+        Arrays.stream(options.value())
+            .map(environment::resolveRequiredPlaceholders)
+            .map(template -> new NameTemplate(template, method, beans))
+            .toList();
+    String total = environment.resolveRequiredPlaceholders(options.limit());
+    Assert.isTrue(
+        options.limit().isEmpty() || total.matches("\\d{1,9}"),
+        "the limit \"" + total + "\" is not a number of permits");
+    limit = total.isEmpty() ? null : Integer.valueOf(total);
+    var wait = durationOf(options.waitAtMost(), environment);
+    waitAtMost = wait == null && options.skipIfBusy() ? Duration.ZERO : wait;
+    holdAtLeast = durationOf(options.holdAtLeast(), environment);
+    holdAtMost = durationOf(options.holdAtMost(), environment);
+    lockDelay = durationOf(options.lockDelay(), environment);
+    Assert.notEmpty(templates, "it needs a name");
+    Assert.isTrue(limit == null || !options.shared(), "choose either shared or a limit");
+    Assert.isTrue(limit != null || options.permits() == 1, "permits needs a limit");
+    // The client checks the ranges.
+    requestFor(List.of("any"));
+  }
+
+  static String describe(Method method) {
+    return "@WithLock on " + method.getDeclaringClass().getName() + "." + method.getName();
+  }
+
+  private static Duration durationOf(String text, Environment environment) {
+    return text.isEmpty()
+        ? null
+        : DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(text));
+  }
+
+  private LockRequest requestFor(List<String> names) {
+    LockRequest request;
+    if (limit == null) {
+      request = options.shared() ? LockRequest.shared(names) : LockRequest.of(names);
+    } else {
+      request = LockRequest.semaphore(names.get(0), options.permits(), limit);
+      for (var name : names.subList(1, names.size())) {
+        request = request.andSemaphore(name, options.permits(), limit);
+      }
+    }
+    request = waitAtMost == null ? request : request.waitAtMost(waitAtMost);
+    request = holdAtLeast == null ? request : request.holdAtLeast(holdAtLeast);
+    request = holdAtMost == null ? request : request.holdAtMost(holdAtMost);
+    request = lockDelay == null ? request : request.lockDelay(lockDelay);
+    request = options.reentrant() ? request.reentrant(true) : request;
+    return request.priority(options.priority()).recordResult(options.recordResult());
+  }
+
+  private LockRequest requestFor(Object[] arguments) {
+    try {
+      return requestFor(
+          templates.stream().flatMap(it -> it.namesFor(arguments).stream()).distinct().toList());
+    } catch (RuntimeException problem) {
+      throw new LockException(
+          Code.INVALID, describe(method) + ": " + problem.getMessage(), problem);
+    }
+  }
+
+  Object invoke(LockClient client, MethodInvocation invocation) throws Exception {
+    var call = new Call(client, requestFor(invocation.getArguments()), invocation);
+    try {
+      Object value = client.callWithLock(call.request, call);
+      return call.future == null ? value : call.future;
+    } catch (LockException failure) {
+      if (options.skipIfBusy() && !call.hasBegun && BUSY.contains(failure.code())) {
+        return null;
+      }
+      throw failure;
+    } catch (InterruptedException interrupt) {
+      if (call.hasBegun || ReflectionUtils.declaresException(method, InterruptedException.class)) {
+        throw interrupt;
+      }
+      Thread.currentThread().interrupt();
+      throw new LockException(
+          Code.ABORTED, "interrupted while waiting for " + call.request, interrupt);
+    } finally {
+      call.returned.complete(null);
+    }
+  }
+
+  private final class Call implements LockClient.Call<Object, Exception> {
+    final LockClient client;
+    final LockRequest request;
+    final MethodInvocation invocation;
+    final CompletableFuture<Void> returned = new CompletableFuture<>();
+    boolean hasBegun;
+
+    /** What the caller gets in place of the method's stage, or null. */
+    CompletableFuture<?> future;
+
+    Call(LockClient client, LockRequest request, MethodInvocation invocation) {
+      this.client = client;
+      this.request = request;
+      this.invocation = invocation;
+    }
+
+    @Override
+    public Object call(HeldLock lock) throws Exception {
+      hasBegun = true;
+      Object value;
+      boolean isNewGrant = CurrentLock.enter(lock);
+      try {
+        if (isNewGrant) {
+          Transactions.warnIfOpen(request, hasWarned);
+        }
+        value = invocation.proceed();
+      } catch (Throwable failure) {
+        throw LockedMethod.<Exception>unchanged(failure);
+      } finally {
+        CurrentLock.leave();
+      }
+      if (value instanceof CompletionStage<?> stage
+          && method.getReturnType().isAssignableFrom(CompletableFuture.class)) {
+        // An inner block keeps the lock. It ends after this one, so its failure is the result of
+        // the run. The caller gets a copy, whose cancellation cannot end that block.
+        var inner = request.within(lock).reentrant(true);
+        future = client.withLockAsync(inner, held -> returned.thenCompose(none -> stage)).copy();
+        return null;
+      }
+      return value;
+    }
+  }
+
+  @SuppressWarnings("unchecked")
+  private static <E extends Throwable> E unchanged(Throwable failure) throws E {
+    throw (E) failure;
+  }
+}

@@ -1,0 +1,114 @@
+package lockmgr.spring;
+
+import java.lang.reflect.Method;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.context.expression.BeanFactoryResolver;
+import org.springframework.core.DefaultParameterNameDiscoverer;
+import org.springframework.expression.Expression;
+import org.springframework.expression.ParserContext;
+import org.springframework.expression.common.CompositeStringExpression;
+import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.CompoundExpression;
+import org.springframework.expression.spel.ast.PropertyOrFieldReference;
+import org.springframework.expression.spel.ast.VariableReference;
+import org.springframework.expression.spel.standard.SpelExpression;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.expression.spel.support.StandardEvaluationContext;
+import org.springframework.util.Assert;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ObjectUtils;
+
+/** Turns the arguments of a call into names. It parses only the template, and never an argument. */
+final class NameTemplate {
+  private final List<Expression> parts;
+  private final BeanFactory beans;
+
+  /** The position of the parameter that each variable stands for. */
+  private final Map<String, Integer> variables = new HashMap<>();
+
+  NameTemplate(String template, Method method, BeanFactory beans) {
+    this.beans = beans;
+    Assert.hasLength(template, "a name is empty");
+    var whole =
+        new SpelExpressionParser().parseExpression(template, ParserContext.TEMPLATE_EXPRESSION);
+    parts =
+        whole instanceof CompositeStringExpression composite
+            ? List.of(composite.getExpressions())
+            : List.of(whole);
+    String[] names = new DefaultParameterNameDiscoverer().getParameterNames(method);
+    for (int index = 0; index < method.getParameterCount(); index++) {
+      variables.putIfAbsent("p" + index, index);
+      variables.putIfAbsent("a" + index, index);
+      if (names != null) {
+        variables.put(names[index], index);
+      }
+    }
+    String remedy =
+        names == null
+            ? "compile with -parameters, or write #p0 for the first parameter"
+            : "the parameters are " + Arrays.toString(names);
+    for (var part : parts) {
+      if (part instanceof SpelExpression expression) {
+        var tree = expression.getAST();
+        var first = tree instanceof CompoundExpression ? tree.getChild(0) : tree;
+        Assert.isTrue(
+            !(first instanceof PropertyOrFieldReference),
+            "a parameter begins with #: write #{#" + part.getExpressionString() + "}");
+        requireVariables(tree, remedy);
+      }
+    }
+  }
+
+  private void requireVariables(SpelNode node, String remedy) {
+    if (node instanceof VariableReference) {
+      String name = node.toStringAST().substring(1);
+      Assert.isTrue(
+          variables.containsKey(name) || name.equals("this"),
+          "unknown variable #" + name + ": " + remedy);
+    }
+    for (int index = 0; index < node.getChildCount(); index++) {
+      requireVariables(node.getChild(index), remedy);
+    }
+  }
+
+  List<String> namesFor(Object[] arguments) {
+    var context = new StandardEvaluationContext();
+    context.setBeanResolver(new BeanFactoryResolver(beans));
+    variables.forEach((name, index) -> context.setVariable(name, arguments[index]));
+    var names = List.of("");
+    for (var part : parts) {
+      var texts = elementsOf(part.getValue(context)).map(value -> textOf(part, value)).toList();
+      names = names.stream().flatMap(start -> texts.stream().map(start::concat)).toList();
+    }
+    return names;
+  }
+
+  private static Stream<?> elementsOf(Object value) {
+    if (ObjectUtils.isEmpty(value)) {
+      return Stream.of("");
+    }
+    if (value instanceof Object[] array) {
+      return Arrays.stream(array);
+    }
+    return value instanceof Collection<?> elements ? elements.stream() : Stream.of(value);
+  }
+
+  private static String textOf(Expression part, Object element) {
+    Object value = ObjectUtils.unwrapOptional(element);
+    String text = value == null ? "" : value.toString();
+    Assert.hasLength(text, () -> "#{" + part.getExpressionString() + "} is null or empty");
+    // The text of Object.toString differs between replicas, so they would not exclude each other.
+    Assert.isTrue(
+        ClassUtils.getMethod(value.getClass(), "toString").getDeclaringClass() != Object.class,
+        () ->
+            "#{%s} is a %s, which has no toString: name its id"
+                .formatted(part.getExpressionString(), value.getClass().getSimpleName()));
+    return text;
+  }
+}

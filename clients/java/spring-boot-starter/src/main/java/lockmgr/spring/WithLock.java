@@ -1,0 +1,61 @@
+package lockmgr.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import lockmgr.LockRequest;
+
+/**
+ * Runs a method of a bean as a block under a lock, and outside its transaction. If the method
+ * returns a {@code CompletionStage}, the lock is held until that has completed. The method gets its
+ * lock from {@link CurrentLock}. A call from within the same bean takes no lock.
+ *
+ * <p>All texts may contain <code>${placeholders}</code>. Durations are written as in properties,
+ * such as {@code "500ms"} or {@code "5m"}.
+ */
+@Documented
+@Retention(RetentionPolicy.RUNTIME)
+@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+public @interface WithLock {
+  /**
+   * The names of the locks, such as <code>"order/#{#order.id}"</code>. A part in braces is an
+   * expression over the parameters. If it is null or empty, the call fails with {@code INVALID}. A
+   * collection gives one name for each element.
+   */
+  String[] value();
+
+  /** See {@link LockRequest#waitAtMost}. The default is no limit, or 0 with {@link #skipIfBusy}. */
+  String waitAtMost() default "";
+
+  /** Whether a {@code void} method is skipped if its lock is busy. Other failures still throw. */
+  boolean skipIfBusy() default false;
+
+  /** Whether the locks are held together with other shared holders. */
+  boolean shared() default false;
+
+  /** Makes each lock a semaphore with this total number of permits. */
+  String limit() default "";
+
+  /** How many permits of the {@link #limit} a call takes. */
+  int permits() default 1;
+
+  /** See {@link LockRequest#holdAtLeast}. */
+  String holdAtLeast() default "";
+
+  /** See {@link LockRequest#holdAtMost}. */
+  String holdAtMost() default "";
+
+  /** See {@link LockRequest#lockDelay}. */
+  String lockDelay() default "";
+
+  /** See {@link LockRequest#priority}. */
+  int priority() default 0;
+
+  /** See {@link LockRequest#recordResult}. */
+  boolean recordResult() default false;
+
+  /** Whether a call enters the lock if a caller on its thread holds it, instead of failing. */
+  boolean reentrant() default false;
+}
