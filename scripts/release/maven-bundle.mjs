@@ -10,7 +10,7 @@ import { copyOf, homepageOf } from "./repository.mjs";
 import { version } from "./versions.mjs";
 
 /** The published folders of clients/java. Their artifacts are `lockmgr-FOLDER`. */
-const modules = ["client", "junit", "shedlock", "spring-integration"];
+const modules = ["client", "junit", "shedlock", "spring-boot-starter", "spring-integration"];
 
 export function checkGroup(group) {
   if (!/^[a-z0-9][\w-]*(\.[\w-]+)+$/.test(group)) {

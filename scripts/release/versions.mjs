@@ -8,7 +8,7 @@ const read = (path) => readFileSync(join(root, path), "utf8");
 const afterName = /"name": "lockmgr(?:-server)?",\s+"version": "/;
 const inChart = /^(?:version|appVersion): /;
 const inRenderedChart = /chart: lockmgr-(?:istio-)?|io\/version: "/;
-const artifact = "lockmgr-(?:parent|client|junit|shedlock|spring-integration)";
+const artifact = "lockmgr-(?:parent|client|junit|shedlock|spring-boot-starter|spring-integration)";
 /** In a POM, or in the short form of Gradle. */
 const afterArtifact = new RegExp(`<artifactId>lockmgr-[\\w-]+</artifactId>\\s*<version>|:${artifact}:`);
 

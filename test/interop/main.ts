@@ -40,7 +40,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   console: () => runConsole(report),
   go: () => runClient(report, "go", word),
   typescript: () => runClient(report, "typescript", word),
-  spring: () => runSpring(report),
+  spring: () => runSpring(report, word),
   proxies: () => runProxies(report, word),
   pages: () => runPages(report, word),
   released: () => runReleased(report, word),

@@ -91,7 +91,9 @@ test("other contents are not released under a published version", async () => {
 const group = "test.example.locks";
 const everything = `--repository ${repository} --maven-group ${group}`;
 const nothing = { pushed: [], packages: [], tags: "" };
-const libraries = ["client", "junit", "shedlock", "spring-integration"].map((name) => `lockmgr-${name}`);
+const libraries = ["client", "junit", "shedlock", "spring-boot-starter", "spring-integration"].map(
+  (name) => `lockmgr-${name}`,
+);
 const publishedFile = (artifact: string, end: string) =>
   join(central.folder, ...group.split("."), artifact, version, `${artifact}-${version}${end}`);
 

@@ -131,7 +131,14 @@ function partsOf(language: keyof typeof clients): Part[] {
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
-      inputs: [...withNodes, "deploy/proxies/", "examples/", "bench/libraries/", "packages/wheel/"],
+      inputs: [
+        ...withNodes,
+        "deploy/proxies/",
+        "examples/",
+        "bench/libraries/",
+        "packages/wheel/",
+        ...(language === "java" ? ["test/interop/spring/shop/"] : []),
+      ],
       tools: [...tools, "proxies", "stores"],
     }),
     {
@@ -214,8 +221,8 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...server, ...clients.java.sources],
-      tools: ["java"],
+      inputs: [...server, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md"],
+      tools: ["java", "stores"],
     }),
   ),
   withLightNodes(

@@ -49,6 +49,12 @@
       <version>3.7.19</version>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>org.jetbrains.kotlin</groupId>
+      <artifactId>kotlin-stdlib</artifactId>
+      <version>1.9.25</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

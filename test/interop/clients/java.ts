@@ -136,6 +136,7 @@ export function clientClasspath(): string {
 async function lint(): Promise<void> {
   const cwd = emptyBuildFolder("java-lint");
   cpSync(replica, join(cwd, "src/test/java/Replica.java"));
+  cpSync(join(root, "test/interop/spring/shop"), join(cwd, "src/test/java/shop"), { recursive: true });
   cpSync(join(javaFolder, "checkstyle.xml"), join(cwd, "checkstyle.xml"));
   const path = `<relativePath>${relative(cwd, javaFolder)}</relativePath>`;
   const parent = `<parent>${coordinatesOf("lockmgr:lockmgr-parent:[0,1000)")}${path}</parent>`;

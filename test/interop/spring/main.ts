@@ -1,6 +1,7 @@
 // Tests the provider for ShedLock and the registry for Spring Integration with both major versions of these frameworks,
 // in instances of a Spring Boot application. This test decides when a tick happens and when a job ends, so no rule
-// depends on a clock. The part `java` runs the JUnit tests of both artifacts with the older frameworks.
+// depends on a clock. The part `java` runs the JUnit tests of these artifacts and of the starter with the older
+// frameworks. The word "shop" selects the application with the starter.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -17,6 +18,8 @@ import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
 import { buildJava, dependenciesOf, downloadLibraries, javac, javaFolder, quickStart } from "../clients/java-build.ts";
+import { resultsOf } from "./results.ts";
+import { runShop, starterClasses } from "./shop.ts";
 
 interface Frameworks {
   readonly boot: string;
@@ -41,18 +44,20 @@ export const programs = ["Application.java", "Examples.java"].map((name) => join
 const modules = ["shedlock", "spring-integration"];
 const lockName = "hourly report/eu";
 
-export async function runSpring(report: Report): Promise<void> {
+export async function runSpring(report: Report, word: string): Promise<void> {
   const { reason } = await buildJava();
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
+  await runShop(report, [older.boot, newer.boot]);
+  if (word === "shop") return;
   for (const frameworks of [older, newer]) await download(frameworks);
   const olderPath = await compile(older, programs);
-  const newerPath = await compile(newer, [...programs, ...modules.flatMap(testsOf)]);
+  const newerPath = await compile(newer, [...programs, ...[...modules, "spring-boot-starter"].flatMap(testsOf)]);
   await withCluster({ size: 3 }, async (cluster) => {
     const endpoints = cluster.sites.map(({ grpc }) => grpc).join(",");
     const instances = [olderPath, newerPath, newerPath].map((classpath) => start(classpath, endpoints));
     try {
       await report.rule(`spring: the JUnit tests pass with Boot ${newer.boot} and ShedLock ${newer.shedlock}`, () =>
-        runJunit(newerPath, at(cluster.sites, 0).grpc),
+        runJunit([newerPath, starterClasses].join(delimiter), at(cluster.sites, 0).grpc),
       );
       for (const instance of instances) await instance.next("started");
       const operator = await connect(endpoints, {
@@ -171,19 +176,6 @@ async function runApplications(
   report.pass("spring: an outage is an error, and no skipped job");
 }
 
-/** Waits until the history has this many ended holds, and returns their results, the newest first. */
-async function resultsOf(cluster: Cluster, lock: string, count: number): Promise<unknown[]> {
-  type Page = { records: { ended_at_ms?: unknown; hold?: { returned?: true; error_type?: string } }[] };
-  let results: unknown[] = [];
-  await until(`the history has ${count} holds of ${lock}`, async () => {
-    const response = await fetch(`${at(cluster.sites, 0).http}/v1/history?lock=${encodeURIComponent(lock)}`);
-    const ended = ((await response.json()) as Page).records.filter((record) => record.ended_at_ms !== undefined);
-    results = ended.flatMap(({ hold }) => (hold === undefined ? [] : [hold.returned ?? hold.error_type]));
-    return results.length >= count;
-  });
-  return results;
-}
-
 function tick(...instances: readonly Instance[]): readonly Instance[] {
   for (const instance of instances) instance.send("tick");
   return instances;
@@ -279,7 +271,7 @@ export function springClasspath(folder: string = javaFolder, frameworks: Framewo
 async function compile(frameworks: Frameworks, files: readonly string[]): Promise<string> {
   const classes = emptyBuildFolder(`spring-${frameworks.boot}`);
   const classpath = [classes, springClasspath(javaFolder, frameworks)].join(delimiter);
-  await javac(classpath, classes, files);
+  await javac([classpath, starterClasses].join(delimiter), classes, ["-parameters", ...files]);
   return classpath;
 }
 
@@ -331,7 +323,7 @@ export async function runReleasedApplication(release: Release, folder: string, e
 
 async function runJunit(classpath: string, endpoint: string): Promise<void> {
   const launcher = ["org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-banner"];
-  const packages = ["--select-package=lockmgr.shedlock", "--select-package=lockmgr.integration"];
+  const packages = ["shedlock", "integration", "spring"].map((name) => `--select-package=lockmgr.${name}`);
   const { code, output } = await run("java", [...quickStart, "-cp", classpath, ...launcher, ...packages], {
     env: { LOCKMGR_TEST_ENDPOINT: endpoint },
     withinMs: 4 * patienceMs,

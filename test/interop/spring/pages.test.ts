@@ -7,12 +7,18 @@ import { suite } from "uvu";
 import { blocksOf } from "../../docs/page.ts";
 import { root } from "../../support/run.ts";
 import { programs } from "./main.ts";
+import { shopPrograms } from "./shop.ts";
 
 const test = suite("spring/pages");
 
 const withoutSpace = (text: string) => text.replace(/\s/g, "");
-const tested = withoutSpace(programs.map((file) => readFileSync(file, "utf8")).join(""));
-const pages = { "migration/SHEDLOCK.md": "java", "migration/REDISSON-CURATOR.md": "java", "JAVA.md": "java spring" };
+const tested = withoutSpace([...programs, ...shopPrograms].map((file) => readFileSync(file, "utf8")).join(""));
+const pages = {
+  "migration/SHEDLOCK.md": "java",
+  "migration/REDISSON-CURATOR.md": "java",
+  "JAVA.md": "java spring",
+  "SPRING.md": "java",
+};
 
 for (const [page, marker] of Object.entries(pages)) {
   test(`the code of ${page} is in test/interop/spring`, () => {

@@ -1,0 +1,21 @@
+package shop;
+
+import lockmgr.spring.LockGroups;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+import org.springframework.scheduling.annotation.EnableScheduling;
+
+/** An application with the starter, JPA and Actuator. It has the examples of SPRING.md. */
+@SpringBootApplication
+@EnableScheduling
+public class Shop {
+  public static void main(String[] args) {
+    SpringApplication.run(Shop.class, args);
+  }
+
+  @Bean
+  LockGroups lockGroups() {
+    return name -> name.split("/")[0];
+  }
+}
