@@ -145,6 +145,11 @@ class StartUpTest {
     void run() {}
   }
 
+  static class LongDelay {
+    @WithLock(value = "a", lockDelay = "2h")
+    void run() {}
+  }
+
   static class TwoModes {
     @WithLock(value = "a", shared = true, limit = "2")
     void run() {}
@@ -165,6 +170,7 @@ class StartUpTest {
         arguments(Unresolved.class, "missing"),
         arguments(NoDuration.class, "soon"),
         arguments(OutOfRange.class, "the priority"),
+        arguments(LongDelay.class, "the lock-delay"),
         arguments(TwoModes.class, "either shared or a limit"));
   }
 

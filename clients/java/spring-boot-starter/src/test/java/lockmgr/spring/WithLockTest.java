@@ -34,15 +34,20 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
+import org.springframework.aop.Advisor;
+import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.aop.support.NameMatchMethodPointcutAdvisor;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.cache.CacheManager;
 import org.springframework.cache.annotation.Cacheable;
 import org.springframework.cache.annotation.EnableCaching;
 import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Role;
 import org.springframework.core.Ordered;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
@@ -329,6 +334,28 @@ class WithLockTest {
       saved = store.saveLater();
     }
     assertNotEquals(Thread.currentThread(), saved.get());
+  }
+
+  /** Calls a method twice, with the order that Spring Retry has. */
+  static class Retries {
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static Advisor twice() {
+      MethodInterceptor twice =
+          call -> {
+            var first = ((ProxyMethodInvocation) call).invocableClone().proceed();
+            return first.equals(call.proceed()) ? -1L : Long.MAX_VALUE;
+          };
+      var advisor = new NameMatchMethodPointcutAdvisor(twice);
+      advisor.setMappedName("enter");
+      advisor.setOrder(Ordered.LOWEST_PRECEDENCE - 1);
+      return advisor;
+    }
+  }
+
+  @Test
+  void eachAttemptOfARetryGetsANewToken() {
+    assertEquals(Long.MAX_VALUE, start(Service.class, Retries.class).enter());
   }
 
   @Test
