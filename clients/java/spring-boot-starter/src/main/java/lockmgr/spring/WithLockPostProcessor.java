@@ -60,6 +60,13 @@ final class WithLockPostProcessor
     return advise(bean, name);
   }
 
+  /** Rejects a final class before Spring fails to make a proxy of it for its transactions. */
+  @Override
+  public Object postProcessBeforeInitialization(Object bean, String name) {
+    methodsOf(AopProxyUtils.ultimateTargetClass(bean));
+    return bean;
+  }
+
   @Override
   public Object postProcessAfterInitialization(Object bean, String name) {
     return name != null && early.remove(name) ? bean : advise(bean, name);

@@ -19,6 +19,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.transaction.annotation.Transactional;
 import reactor.core.publisher.Mono;
 
 /** No test here has a node, and none makes a request. */
@@ -88,6 +89,7 @@ class StartUpTest {
     final void run() {}
   }
 
+  @Transactional
   static final class FinalClass {
     @WithLock("a")
     void run() {}
@@ -177,7 +179,7 @@ class StartUpTest {
   @ParameterizedTest
   @MethodSource("mistakes")
   void aMistakeNamesTheMethodAndTheRemedy(Class<?> bean, String remedy) {
-    String failure = failureOf(List.of(ENDPOINTS), bean);
+    String failure = failureOf(List.of(ENDPOINTS), bean, WithLockTest.Features.class);
     assertTrue(failure.contains("@WithLock on " + bean.getName() + ".run: "), failure);
     assertTrue(failure.contains(remedy), failure);
   }
