@@ -9,6 +9,7 @@ import type { AlarmId, Command } from "../core/messages.ts";
 import { after, between, type Instant, type LeaseId, type Millis, millis, type Term } from "../core/scalars.ts";
 import { isHoldAlarm } from "../rules/alarms.ts";
 import { type SpanId, silenceOf } from "../rules/leader-time.ts";
+import { cutLongSteps, leftAfterStep } from "./minimum-holds.ts";
 import {
   allowance,
   isExpiring,
@@ -40,8 +41,6 @@ const undecidedMax = 2_048;
 const undecidedWhileRenewingMax = 512;
 /** If a tick was due and no message has arrived for longer than this, the event loop was stalled. */
 const stallMsMin = millis(2 * tickMsMax);
-/** The shortest step of a minimum hold, except for its last one. Every step costs a log entry. */
-const holdStepMsMin = 5_000;
 
 /**
  * The clock for deadlines: the machine's clock without the time during which the event loop was stalled. So a stall
@@ -79,7 +78,8 @@ export function startTimers(state: LeaseState, now: Instant): Effects {
   const deadlines = noDeadlines<LeaseId | AlarmId>();
   const paused = between(pause?.clock ?? now, now);
   const reports = pause === null ? startReports(state, now) : pause.reports;
-  state.timing = { deadlines, stalled: millis(0), paused, tickAt: null, lastReceive: now, undecided: 0, reports };
+  const times = { stalled: millis(0), paused, tickAt: null, lastReceive: now, holdsCheckedAt: pause?.clock ?? now };
+  state.timing = { ...times, deadlines, undecided: 0, reports };
   state.pause = null;
   const startOf = (id: SpanId): Instant => after(now, millis(-(silenceOf(state, id) ?? 0)));
   const commands: Command[] = [];
@@ -123,18 +123,12 @@ export function startLeaseTimer(state: LeaseState, lease: TimedLease, now: Insta
   if (state.timing !== null) addDeadline(state.timing.deadlines, lease.id, lease.deadline);
 }
 
-/**
- * What is left of an alarm's span at its deadline. A minimum hold can last a day, so it is counted down through the log
- * in steps, and a new leader repeats at most the current step.
- */
-const leftAtDeadline = ({ alarm, span }: TimedAlarm): Millis =>
-  millis(isHoldAlarm(alarm) ? Math.max(span - Math.max(Math.ceil(span / 10), holdStepMsMin), 0) : 0);
-
 /** Starts the span of an alarm. Only a minimum hold has an allowance for clock errors: clients rely on its length. */
 export function startAlarmTimer(state: LeaseState, alarm: TimedAlarm, now: Instant): void {
   const clock = clockOf(state, now);
   if (clock === null) return;
-  const step = millis(alarm.span - leftAtDeadline(alarm));
+  alarm.left = leftAfterStep(alarm.alarm, alarm.span);
+  const step = millis(alarm.span - alarm.left);
   const span = isHoldAlarm(alarm.alarm) ? millis(step + allowance(state, step)) : step;
   alarm.deadline = after(clock, span);
   if (state.timing !== null) addDeadline(state.timing.deadlines, alarm.alarm, alarm.deadline);
@@ -171,7 +165,7 @@ export function remainingOfAlarm(state: LeaseState, id: AlarmId, now: Instant): 
   if (alarm === undefined) return millis(0);
   if (state.timing === null) return alarm.span;
   const left = between(leaseClock(state.timing, now), alarm.deadline);
-  return millis(Math.min(Math.max(left, 0) + leftAtDeadline(alarm), alarm.span));
+  return millis(Math.min(Math.max(left, 0) + alarm.left, alarm.span));
 }
 
 /**
@@ -197,6 +191,8 @@ export function onTick(state: LeaseState, now: Instant): Effects {
     const command = typeof due === "string" ? proposeAlarm(state, due, leading) : proposeExpiry(state, due, leading);
     commands.push(command);
   }
+  const cut = cutLongSteps(state, timing, clock, Math.min(room, proposalsMax) - commands.length);
+  for (const { alarm } of cut) commands.push(proposeAlarm(state, alarm, leading));
   timing.undecided += commands.length;
   return [...propose([...commands, ...dueReports(state, leading, clock)]), ...armTick(state, now)];
 }
@@ -244,7 +240,7 @@ const expireCommand = ({ id, renewals }: TimedLease, term: Term): Command => ({
 
 const alarmCommand = (timed: TimedAlarm, term: Term): Command =>
   isHoldAlarm(timed.alarm)
-    ? { type: "countdown", alarm: timed.alarm, left: leftAtDeadline(timed) }
+    ? { type: "countdown", alarm: timed.alarm, left: timed.left }
     : { type: "alarm", alarm: timed.alarm, term };
 
 const propose = (commands: readonly Command[]): Effects =>

@@ -7,6 +7,7 @@ import type { Behaviour, Effect, Inbox } from "../core/actor.ts";
 import { invariant } from "../core/invariant.ts";
 import type { LeaseChange, RequestResult } from "../core/messages.ts";
 import type { Instant, Term } from "../core/scalars.ts";
+import { isHoldAlarm } from "../rules/alarms.ts";
 import { trackChange } from "../rules/leader-time.ts";
 import {
   armTick,
@@ -22,6 +23,7 @@ import {
   startTimers,
   stopTimers,
 } from "./expiry.ts";
+import { leftAfterStep } from "./minimum-holds.ts";
 import { type TimeLeft, withRemainingTime } from "./remaining-time.ts";
 import { onConfirmed, onLeases, onRenew, releaseHeld, respond, takeUnacknowledged } from "./renewals.ts";
 import { isExpiring, type LeaseState, startLease, type TimedAlarm, type TimedLease } from "./state.ts";
@@ -100,7 +102,9 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
         releaseHeld(state, change.lease, results);
         break;
       case "alarmSet": {
-        const alarm: TimedAlarm = { alarm: change.alarm, span: change.span, deadline: now, proposedIn: null };
+        const { alarm: id, span } = change;
+        const alarm: TimedAlarm = { alarm: id, span, left: leftAfterStep(id, span), deadline: now, proposedIn: null };
+        if (isHoldAlarm(id)) state.holds.set(id, true);
         noteDecided(state, state.alarms.get(change.alarm));
         state.alarms.set(change.alarm, alarm);
         startAlarmTimer(state, alarm, now);
@@ -109,6 +113,7 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
       case "alarmCancelled":
         noteDecided(state, state.alarms.get(change.alarm));
         state.alarms.delete(change.alarm);
+        if (isHoldAlarm(change.alarm)) state.holds.delete(change.alarm);
         break;
       case "termBegun":
         state.begun = change.term;
@@ -120,6 +125,7 @@ function onChanged(state: LeaseState, changes: readonly LeaseChange[], now: Inst
       case "cleared":
         state.leases.clear();
         state.alarms.clear();
+        state.holds.clear();
         if (state.timing !== null) state.timing = { ...state.timing, deadlines: noDeadlines(), undecided: 0 };
     }
   }

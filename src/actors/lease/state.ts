@@ -27,6 +27,8 @@ export interface TimedLease {
 export interface TimedAlarm {
   readonly alarm: AlarmId;
   readonly span: Millis;
+  /** What is left of the span at the deadline. Only a minimum hold has more than one step. */
+  left: Millis;
   /** As in `TimedLease`. */
   deadline: Instant;
   /** The term in which it was proposed. In any other term that proposal is void. */
@@ -49,6 +51,8 @@ export interface Timing {
   lastReceive: Instant;
   /** The number of expiries and alarms that are proposed, and that the log has not decided yet. */
   undecided: number;
+  /** When the steps of the minimum holds were last looked at, by the lease clock. */
+  holdsCheckedAt: Instant;
   /** Null if nothing was silent when the term began. */
   readonly reports: TimeReports | null;
 }
@@ -76,6 +80,8 @@ export interface LeaseState extends LeaderTimeOwner {
   readonly clockAllowanceMs: Millis;
   readonly leases: LargeMap<LeaseId, TimedLease>;
   readonly alarms: LargeMap<AlarmId, TimedAlarm>;
+  /** Those of the alarms that are minimum holds. */
+  readonly holds: LargeMap<AlarmId, true>;
   /** The term in which this node leads. */
   leading: Term | null;
   /** The last term whose first entry has been applied. */
@@ -109,6 +115,7 @@ export const startLease = ({ cluster, node }: Config): LeaseState => ({
   clockAllowanceMs: cluster.clockAllowanceMs,
   leases: new LargeMap(node.hashSeed),
   alarms: new LargeMap(node.hashSeed),
+  holds: new LargeMap(node.hashSeed),
   leading: null,
   begun: term(0),
   timing: null,

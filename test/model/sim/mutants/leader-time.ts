@@ -18,6 +18,20 @@ export const leaderTimeMutants: Mutants = {
       { by: "alarmsOutlastLeaders", seeds: 3, says: late },
     ],
   },
+  "hold-steps-uncut": {
+    bug: "a long minimum hold is counted down only by tenths",
+    file: "actors/lease/minimum-holds.ts",
+    search: "passed < cutMs || ",
+    replace: "true || ",
+    hunts: [{ by: "holdsOutlastLeaders", seeds: 3, says: /adds at most 30 s/ }],
+  },
+  "hold-cut-without-allowance": {
+    bug: "a step that is cut short allows for no clock error",
+    file: "actors/lease/minimum-holds.ts",
+    search: " / (1 + state.clockRateErrorMax)",
+    replace: "",
+    hunts: [{ by: "holdsOutlastLeaders", seeds: 3, says: /only time that has passed/ }],
+  },
   "silent-renewal-unlogged": {
     bug: "the renewal of a silent lease is acknowledged before the log has it",
     file: "actors/lease/renewals.ts",

@@ -132,3 +132,35 @@ export function alarmsOutlastLeaders(seed: number): void {
   take(cluster, holder, acquireJob(lease, { demands: [{ ...job, hold: span }] }));
   outlast(cluster, span, hasRung("h:"));
 }
+
+/** Minimum holds of a quarter of an hour, whose tenth is longer than most terms. */
+export function holdsOutlastLeaders(seed: number): void {
+  const cluster = begin(seed, { level: leaderTimeLevel, regions: [seed % 3 === 0 ? 1 : 3] });
+  const { timetable, ledger } = cluster;
+  const [hold, lease] = [millis(840_000), open(cluster, holder, 5_000)];
+  const demands = (from: number) =>
+    Array.from({ length: 50 }, (_, index) => ({ ...job, lock: `${from + index}`, hold }));
+  const began = timetable.now;
+  for (const from of [0, 50]) take(cluster, holder, acquireJob(lease, { demands: demands(from) }));
+  const left = new Map<string, number>();
+  let read = 0;
+  const longestLeft = (): number => {
+    for (const { command } of ledger.committed.slice(read))
+      if ("left" in command) left.set(command.alarm, command.left);
+    read = ledger.committed.length;
+    return left.size < 100 ? hold : Math.max(...left.values());
+  };
+  for (let before: number = hold; before > 0; before = longestLeft()) {
+    const termMs = 25_000 + 15_000 * ((seed + ledger.leaders.size) % 5);
+    pass(cluster, termMs);
+    changeLeader(cluster);
+    const seen = (): string => `${before} ms were left, and ${longestLeft()} after a term of ${termMs}`;
+    check(
+      longestLeft() <= Math.max(before - termMs + 30_000, 0),
+      "a change of leader adds at most 30 s to a hold",
+      seen,
+    );
+    const shortest = Math.min(...left.values());
+    check(timetable.now - began >= hold - shortest, "no minimum hold ends early", seen);
+  }
+}

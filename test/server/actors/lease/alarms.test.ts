@@ -7,6 +7,7 @@ import {
   alarmCancelled,
   alarmSet,
   changed,
+  type Effects,
   ended,
   following,
   leader,
@@ -148,6 +149,40 @@ test("a minimum hold is counted down by a tenth, at least 5 seconds, with the al
     const commands = [{ type: "countdown", alarm: "h:1:x", left }];
     assert.equal(passTime(replica, due), [{ type: "send", to: "raft", message: { type: "propose", commands } }]);
   }
+});
+
+const day = 86_400_000;
+const holds = (count: number) => Array.from({ length: count }, (_, index) => `h:${index}:x`);
+const countdowns = (effects: Effects) =>
+  effects.flatMap((effect) => ("message" in effect && "commands" in effect.message ? effect.message.commands : []));
+
+test("up to 100 long holds are counted down after 20 seconds, by the time that has passed on every clock", () => {
+  const replica = leader();
+  receive(replica, changed(...holds(100).map((alarm) => alarmSet(alarm, day))));
+  assert.equal(passTime(replica, 23_999), []);
+  const expected = holds(100).map((alarm) => ({ type: "countdown", alarm, left: day - 21_727 }));
+  assert.equal(new Set(countdowns(passTime(replica, 60_000))), new Set(expected));
+});
+
+test("a step that was cut short is proposed again unchanged after a failed transfer, and is whole in a new term", () => {
+  const replica = leaderWith("h:1:x", day);
+  receive(replica, changed({ type: "leaderTimeLoaded", part: firstLeaderTime }));
+  const proposed = countdowns(passTime(replica, 24_000));
+  receive(replica, following(1));
+  assert.equal([proposed.length, countdowns(receive(replica, leading(1)))], [1, proposed]);
+  receive(replica, leading(2));
+  receive(replica, changed(termBegun(2)));
+  const later = countdowns(passTime(replica, 60_000)).filter(({ type }) => type === "countdown");
+  assert.equal(later, proposed);
+});
+
+test("100,000 holds are counted down only by tenths, until most of them have ended", () => {
+  const replica = leader();
+  const all = holds(100_000);
+  for (const alarm of all) receive(replica, changed(alarmSet(alarm, day)));
+  assert.equal(passTime(replica, day / 10), []);
+  for (const alarm of all.slice(100)) receive(replica, changed(alarmCancelled(alarm)));
+  assert.is(countdowns(passTime(replica, day / 10 + 2_000)).length, 100);
 });
 
 test.run();
