@@ -8,7 +8,14 @@ import { gapDocument, writeGaps } from "./gaps.ts";
 import { formatPeriod, periodDocument, periodOf, timesHelp } from "./period.ts";
 import { holdIn, recordDocument, writeRecords } from "./records.ts";
 import { type JoinedHistory, outageText, readHistory } from "./sources.ts";
-import { modes, strongestMode, type Verdict, verdictOf } from "./success.ts";
+import {
+  hasOnlyReleasesWithoutResult,
+  hasSuccessWithPermit,
+  modes,
+  strongestMode,
+  type Verdict,
+  verdictOf,
+} from "./success.ts";
 import { formatTime, parseTime } from "./times.ts";
 
 export const addHistoryCommand = (program: Command): void =>
@@ -92,7 +99,9 @@ async function expectSuccess(call: Call, lock: string, wantedMode: string | unde
     for (const mode of wantedMode === undefined && found.isCut ? modes : []) {
       const ofMode = await read(mode);
       if (!ofMode.isCut && !ofMode.records.some(holdIn)) continue;
-      found = ofMode;
+      const isMaintenance = mode === "exclusive" && !ofMode.isCut && hasOnlyReleasesWithoutResult(ofMode.records);
+      const permits = isMaintenance ? await read("semaphore") : ofMode;
+      found = hasSuccessWithPermit(permits.records) ? permits : ofMode;
       break;
     }
   } catch (error) {

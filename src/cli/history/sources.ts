@@ -10,7 +10,7 @@ import {
   type ListHistoryResponse,
 } from "../../transport/generated/lockmgr/v1/history.ts";
 import { type Call, textOf } from "../command.ts";
-import { endpointsOf } from "../connection.ts";
+import { endpointsOf, untilServing } from "../connection.ts";
 import { CommandError, exitCodes } from "../exit.ts";
 import { whileAlive } from "../node-client.ts";
 import { type Answer, pageSizeMax, readPages } from "./pages.ts";
@@ -59,6 +59,7 @@ export async function readHistory(call: Call, { mode, ...query }: Selection): Pr
       (page) => ({ ...query, ...page, ...(isFiltered && { pageSize: pageSizeMax }) }),
       ({ records }) => records.filter(isSelected),
     );
+  await untilServing(call.shared);
   const { own, rest } = await firstSource(call, read);
   const { presence } = own.first;
   const isWhole = own.gaps.length === 0 && presence?.absences.length === 0 && presence.sinceMs <= query.sinceMs;

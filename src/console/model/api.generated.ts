@@ -1769,7 +1769,7 @@ export interface components {
       readonly request_id?: string | null;
       /** @description On a session: the holder itself asks for this release, so the stream needs no event after the response. */
       readonly without_event?: boolean | null;
-      /** @description How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the other locks of the grant. The release does not depend on it; see `result_recorded`. */
+      /** @description How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the other locks of the grant. With an invalid result, the request is rejected, and the lock stays held. A valid one may be dropped; see `result_recorded`. */
       readonly result?: {
         readonly exit_code: unknown;
         readonly signal?: null;

@@ -40,21 +40,34 @@ export async function readHistory(
   const records: HistoryRecord[] = [];
   /** Several pages can name the same gap. */
   const gaps = new Map<string, Gap>();
-  let token = "";
+  let page: HistoryPage | undefined;
   let known: Pick<LockHistory, "presence"> = {};
   for (let pages = 0; pages < pagesMax && records.length < recordsMax; pages += 1) {
-    const page = await get(withQuery("v1/history", { ...query, page_token: token }));
+    const path = withQuery("v1/history", { ...query, page_token: page?.next_page_token ?? "" });
+    page = await (page === undefined ? get(path) : getFromNode(() => get(path), page.node_id));
     if (page.presence) known = { presence: page.presence };
     records.push(...page.records);
     for (const gap of page.gaps) gaps.set(JSON.stringify(gap), gap);
-    token = page.next_page_token;
-    if (token === "") return { sinceMs, untilMs, records, gaps: [...gaps.values()], ...known };
+    if (page.next_page_token === "") return { sinceMs, untilMs, records, gaps: [...gaps.values()], ...known };
   }
   // A hold that has begun before all these records can last until the first exclusive hold among them.
   const first = records.findLast(({ hold, mode, ended_at_ms }) => hold && mode === "exclusive" && ended_at_ms);
   const readSinceMs = "lock" in selection ? first?.began_at_ms : undefined;
   const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: readSinceMs ?? untilMs };
   return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread], ...known };
+}
+
+const callsPerPageMax = 100;
+
+/** A load balancer may send each request to another node, which has another history and rejects the token. */
+async function getFromNode(get: () => Promise<HistoryPage>, nodeId: string): Promise<HistoryPage> {
+  for (let calls = 0; calls < callsPerPageMax; calls += 1) {
+    const page = await get().catch((error: { status?: number }) =>
+      error.status === 400 ? null : Promise.reject(error),
+    );
+    if (page?.node_id === nodeId) return page;
+  }
+  throw new Error(`no request has reached ${nodeId}`);
 }
 
 /** Leaves out the empty time before the first record or outage, apart from a margin. */

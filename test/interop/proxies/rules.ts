@@ -24,6 +24,7 @@ import {
   untilEvent,
   withDeployment,
 } from "./deployment.ts";
+import { runPages } from "./pages.ts";
 
 /** `word` selects the client libraries whose name contains it, or as "foreign" the rules for other clients. */
 export async function runProxies(report: Report, word: string): Promise<void> {
@@ -52,6 +53,7 @@ async function runForeignClients(report: Report, deployment: Deployment): Promis
       await runGrpcurl(report, proxy, deployment);
     }),
   ]);
+  await runPages(report, deployment);
   await report.rule("both proxies: locks and calls survive the loss of a node", () => loseNode(deployment));
 }
 

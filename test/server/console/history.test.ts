@@ -37,6 +37,13 @@ test("reading continues after an empty page, and keeps each gap once", async () 
   assert.equal(await read([{ gaps }, { gaps }, { records }]), { sinceMs: 100, untilMs: 1_000, records, gaps });
 });
 
+test("a page of another node is never used, and reading fails if the first node stays away", async () => {
+  const failure = await read([{}, { node_id: "node-2", records: [holdOf("a")] }]).catch(
+    (error: Error) => error.message,
+  );
+  assert.is(failure, "no request has reached node-1");
+});
+
 test("pages that are not read become a gap, and a full last page does not", async () => {
   const full = { records: Array(recordsMax).fill(holdOf("a")) };
   assert.equal((await read([full])).gaps, []);

@@ -1429,7 +1429,8 @@ type ReleaseRequest struct {
 	// On a session: the holder itself asks for this release, so the stream needs no event after the response.
 	WithoutEvent *bool `protobuf:"varint,5,opt,name=without_event,json=withoutEvent,proto3,oneof" json:"without_event,omitempty"`
 	// How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the
-	// other locks of the grant. The release does not depend on it; see `result_recorded`.
+	// other locks of the grant. With an invalid result, the request is rejected, and the lock stays held. A valid one may
+	// be dropped; see `result_recorded`.
 	Result        *RunResult `protobuf:"bytes,6,opt,name=result,proto3,oneof" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

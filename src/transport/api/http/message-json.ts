@@ -79,7 +79,8 @@ export function readMessage(given: object, schema: Schema, path = ""): Message |
     const other = chosen.get(field.oneof);
     if (other !== undefined) {
       const problem = `${path}${field.name} cannot be combined with ${other.name}`;
-      return { problem, isConflict: true };
+      // Inside a field, the two make its value invalid.
+      return path === "" ? { problem, isConflict: true } : decodeError(problem);
     }
     chosen.set(field.oneof, field);
     message[field.oneof.localName] = { $case: field.localName, value: read };

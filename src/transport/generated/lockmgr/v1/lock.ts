@@ -322,7 +322,8 @@ export interface ReleaseRequest {
   withoutEvent?: boolean | undefined;
   /**
    * How the work under the lock has ended, for the history of `lock`. It requires that field, and does not count for the
-   * other locks of the grant. The release does not depend on it; see `result_recorded`.
+   * other locks of the grant. With an invalid result, the request is rejected, and the lock stays held. A valid one may
+   * be dropped; see `result_recorded`.
    */
   result?: RunResult | undefined;
 }

@@ -130,6 +130,12 @@ test("an invalid request gets an error that names the field, and does not reach 
       { ...under, demands: [{ lock: "a" }, { lock: 1 }] },
       /^demands\[1\]\.lock must be a string/,
     ],
+    [
+      "POST /v1/locks/a:release",
+      { lease_id: 7, token: 1, result: { exit_code: 0, returned: true } },
+      /^result\.returned cannot be combined with exit_code/,
+    ],
+    ["POST /v1/locks/a:release", { lease_id: 7, token: 1, result: { exit_code: -9 } }, /exit_code: -9/],
     ["POST /v1/locks/a:yield", { reason: "r", force: "true" }, /^force must be true or false/],
     ["POST /v1/locks/a:yield", { reason: "r", problem: 1 }, /^unknown field "problem"/],
     ["POST /v1/leases/x:renew", undefined, /^lease_id must be an integer/],
