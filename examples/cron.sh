@@ -1,12 +1,18 @@
 #!/bin/sh
-# Runs a job on only one of the hosts that start it within five minutes. The others skip it, and succeed.
+# Runs a job on only one of the hosts that start it within a time, by default five minutes. The others skip it, and
+# succeed.
 #
-#   cron.sh LOCK COMMAND…
+#   cron.sh [--hold-at-least TIME] LOCK COMMAND…
 
+hold=5m
+if [ "$1" = --hold-at-least ]; then
+  hold=$2
+  shift 2
+fi
 lock=$1
 shift
 # 11 means that another host has the lock. An outage of the service has another code, and stays a failure.
-lockmgr run "$lock" --hold-at-least 5m -- "$@" || {
+lockmgr run "$lock" --hold-at-least "$hold" -- "$@" || {
   code=$?
   [ "$code" -eq 11 ] || exit "$code"
 }

@@ -11,7 +11,7 @@ const resource = "shop/schema";
 const steps = ["CREATE TABLE shop_orders (id int PRIMARY KEY)", "ALTER TABLE shop_orders ADD COLUMN total numeric"];
 
 const database = new pg.Client();
-const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
+const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090", { connectTimeoutMs: 120_000 });
 try {
   await client.withLock(resource, { waitMs: 10 * 60_000 }, async ({ token, signal }) => {
     await database.connect();

@@ -40,6 +40,10 @@ export const addGlobalOptions = (program: Command): Command =>
         "LOCKMGR_TOKEN_FILE",
       ),
     )
+    .option(
+      "--connect-timeout <duration>",
+      "wait this long for a service that is starting (default: 10s, but a refused connection fails at once)",
+    )
     .option("--json", "JSON output (one object per line for streams)");
 
 export function setAction(command: Command, action: Action): Command {
@@ -49,7 +53,7 @@ export function setAction(command: Command, action: Action): Command {
     const call: Call = {
       // Only commands that connect read the profile, because the others may be about to create it.
       get shared() {
-        shared ??= { ...options, ...profileOptions(command, process.env) };
+        shared ??= { ...options, ...profileOptions(command, process.env), ...connectTimeoutOf(call) };
         return shared;
       },
       output: newOutput({ isJson: options.json === true }),
@@ -59,6 +63,11 @@ export function setAction(command: Command, action: Action): Command {
     process.exitCode = (await action(call)) ?? 0;
   });
 }
+
+const connectTimeoutOf = (call: Call): Pick<GlobalOptions, "connectTimeoutMs"> =>
+  call.options.connectTimeout === undefined
+    ? {}
+    : { connectTimeoutMs: durationOf(call, "connectTimeout", "--connect-timeout") };
 
 /** The value of an option; "" if it was not given. */
 export const textOf = ({ options }: Call, name: string): string => {
@@ -89,6 +98,7 @@ const durationLimits: Readonly<Record<string, { readonly min?: string; readonly 
   "--hold-at-least": { max: "1d" },
   "--hold-at-most": { min: "1ms", max: "1d" },
   "--delay": { max: "1h" },
+  "--connect-timeout": { min: "1ms", max: "1d" },
   "--timeout": { min: "1s", max: "1d" },
 };
 

@@ -12,6 +12,7 @@ export interface GlobalOptions {
   readonly key?: string;
   readonly tokenFile?: string;
   readonly json?: true;
+  readonly connectTimeoutMs?: number;
 }
 
 type SecurityOptions = Pick<ConnectOptions, "tls" | "token" | "tokenFile">;
@@ -53,12 +54,31 @@ function defaultOwner(): string {
 /** The arguments for `connect` of the SDK. */
 export const connectArguments = (shared: GlobalOptions, options: ConnectOptions): [string[], ConnectOptions] => [
   endpointsOf(shared),
-  { owner: defaultOwner(), followLeader: false, ...securityOptions(shared), ...options },
+  {
+    owner: defaultOwner(),
+    followLeader: false,
+    ...(shared.connectTimeoutMs !== undefined && { connectTimeoutMs: shared.connectTimeoutMs }),
+    ...securityOptions(shared),
+    ...options,
+  },
 ];
 
+let hasWaited: Promise<void> | undefined;
+
 export async function connectTo(shared: GlobalOptions, options: ConnectOptions = {}): Promise<Client> {
+  hasWaited ??= Promise.resolve();
   const { connect } = await import("../client/index.ts");
   return connect(...connectArguments(shared, options));
+}
+
+/**
+ * With `--connect-timeout`, calls without a session wait for the service as the SDK does, once for the whole command.
+ * If it does not come, each call reports its own error.
+ */
+export async function untilServing(shared: GlobalOptions): Promise<void> {
+  if (shared.connectTimeoutMs === undefined) return;
+  hasWaited ??= withClient(shared, {}, async () => undefined).catch(() => undefined);
+  await hasWaited;
 }
 
 /**

@@ -17,7 +17,7 @@ import { hostAndPortOf } from "../system/hosts.ts";
 import { lookUp, settledWithin } from "../system/names.ts";
 import { fallbackWarning, type HttpProxy, proxyLookUpMsMax, shownWay, waysTo } from "../system/proxy.ts";
 import { warnOfFallback } from "../system/proxy-warning.ts";
-import { endpointsOf, type GlobalOptions, securityOptions } from "./connection.ts";
+import { endpointsOf, type GlobalOptions, securityOptions, untilServing } from "./connection.ts";
 import { CommandError, exitCodes, upgradeAdvice, usageError } from "./exit.ts";
 import { escaped } from "./output.ts";
 
@@ -49,6 +49,7 @@ export async function withNode<Result>(
   onlyAddress?: string,
 ): Promise<Result> {
   if (!/:\d+$/.test(endpoint)) throw usageError(`--endpoints: "${escaped(endpoint)}" is not host:port`);
+  await untilServing(shared);
   const security = securityOf([endpoint], securityOptions(shared));
   const server = hostAndPortOf(endpoint);
   const ways = waysTo(server);

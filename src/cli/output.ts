@@ -110,10 +110,12 @@ const snake = (name: string): string => name.replace(/[A-Z]/g, (capital) => `_${
 /** Returns an `onQueued` that notes once, on a terminal, that the command waits for the lock `name`. */
 export function reportQueued(output: Output, name: string): (queued: Queued) => void {
   let isReported = false;
-  return ({ position, owner }) => {
+  return (queued) => {
     if (isReported || output.isJson || process.stderr.isTTY !== true) return;
     isReported = true;
-    const holder = owner === null ? "" : `, held by ${escaped(owner)}`;
-    output.note(`waiting for ${escaped(name)}: position ${position} in the queue${holder}`);
+    output.note(queuedText(name, queued));
   };
 }
+
+export const queuedText = (name: string, { position, owner }: Queued): string =>
+  `waiting for ${escaped(name)}: position ${position} in the queue${owner === null ? "" : `, held by ${escaped(owner)}`}`;

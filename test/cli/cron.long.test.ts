@@ -1,8 +1,12 @@
 // Scheduled jobs on the command line, and what an operator sees of them: owners, times and limits.
 
+import { writeFileSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 import { endCommands, startCommand } from "./commands.ts";
 
@@ -28,6 +32,16 @@ test("with --hold-at-least a later host neither waits nor runs the job, until it
   assert.match((await lockmgr("check job")).stdout, `minimum hold of ${userInfo().username}@${hostname()} (token`);
   assert.is((await lockmgr("force-release job --reason again")).code, 0);
   assert.equal(await job(), [0, "done\n"]);
+});
+
+test("cron.sh holds the lock for the given time, and for five minutes without one", async () => {
+  const folder = temporaryDirectory();
+  writeFileSync(join(folder, "lockmgr"), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
+  const env = { PATH: `${folder}:${process.env.PATH}` };
+  const printed = async (...args: string[]) =>
+    (await run("sh", [join(root, "examples/cron.sh"), ...args], { env })).output;
+  assert.is(await printed("--hold-at-least", "2m", "job", "true"), "run job --hold-at-least 2m -- true\n");
+  assert.is(await printed("job", "true"), "run job --hold-at-least 5m -- true\n");
 });
 
 test("watch shows when an event happened, not when it was read", async () => {

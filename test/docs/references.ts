@@ -23,7 +23,9 @@ const sources = tracked
 
 const languages = [
   "",
-  ..."text mermaid sh console ts js go python java kotlin json sql yaml xml proto diff".split(" "),
+  ..."text mermaid sh console ts js go python java kotlin json sql yaml xml proto diff promql ini dockerfile".split(
+    " ",
+  ),
 ];
 const commandStart = /^(npm|npx|node|curl|grpcurl|lockmgr|docker|docker-compose|helm|kubectl) /m;
 

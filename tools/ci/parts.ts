@@ -184,7 +184,7 @@ export const parts: readonly Part[] = [
 
   ...(["java", "python", "typescript", "go"] as const).flatMap(partsOf).map(withLightNodes),
   folder("cluster", commandLine),
-  withLightNodes(folder("cli", commandLine, ["shells", "terminal", "python"])),
+  withLightNodes(folder("cli", [...commandLine, "examples/cron.sh"], ["shells", "terminal", "python"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
   withLightNodes(folder("sdk", [...commandLine, "docs/operate/MONITORING.md"])),
@@ -228,7 +228,7 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("queues", ["queues"], {
       tests: ["test/interop/queues/"],
-      inputs: [...server, ...sdk, ...clients.python.sources, "examples/"],
+      inputs: [...commandLine, ...clients.python.sources, "examples/", "docs/use/RECIPES.md"],
       tools: ["python", "stores"],
     }),
   ),
@@ -253,7 +253,7 @@ export const parts: readonly Part[] = [
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
   interop("foreign", ["stubs", "proxies foreign"], {
     tests: ["test/interop/foreign/", "test/interop/proxies/"],
-    inputs: [...commandLine, "deploy/proxies/"],
+    inputs: [...product, "deploy/proxies/"],
     tools: ["python", "go", "proxies", "terminal"],
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),

@@ -1,6 +1,6 @@
 // The arguments and options of `lockmgr run`.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { setAction } from "../command.ts";
 import { addModeOptions } from "../mode-options.ts";
 import { run } from "./run.ts";
@@ -35,6 +35,14 @@ export function addRunCommand(program: Command): void {
       "10s",
     )
     .option("--grace <duration>", "time between SIGTERM and SIGKILL when the command is stopped", "5s")
+    .addOption(
+      new Option(
+        "--forward-to <target>",
+        "who gets a signal that run receives: all processes, or the command alone and the others when it has ended",
+      )
+        .choices(["all", "command"])
+        .default("all"),
+    )
     .option("--delay <duration>", "how long the lock stays unavailable after it was lost", "0")
     .option(
       "--leave-daemons",

@@ -36,6 +36,8 @@ export interface StartOptions {
   readonly graceMs: number;
   /** Whether daemons cease to be processes of the command when it ends by itself. */
   readonly leavesDaemons: boolean;
+  /** Whether a forwarded signal reaches the other processes only after the command has ended. */
+  readonly signalsCommandFirst?: boolean;
 }
 
 export type ToGuardian =

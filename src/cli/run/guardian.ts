@@ -26,6 +26,7 @@ import {
   namesOf,
   type Processes,
   signalGroup,
+  signalProcess,
   survivorsOf,
   visibleProcesses,
   withoutDaemons,
@@ -93,6 +94,8 @@ interface Supervising {
   stop: Stop;
   /** The last signal that has arrived after the end of the command. */
   lateSignal?: NodeJS.Signals;
+  /** Passes the last signal that only the command has had on to the other processes. */
+  forwardToRest?: () => void;
   /** How many adopted processes had failed before the command began to exit. */
   earlyFailures: number;
 }
@@ -190,6 +193,7 @@ function beginLingering(): void {
   const { exit, isStopped, reportAtNs } = state.command;
   state.command = { type: "lingering", exit, reportAtNs };
   if (state.options.leavesDaemons && !isStopped && state.stop.type === "none") leaveDaemons(state);
+  state.forwardToRest?.();
   supervise();
 }
 
@@ -287,6 +291,11 @@ function forward(signal: NodeJS.Signals, reachedGroup: number | null): void {
   if (reachedGroup === null) noteIfLate(signal);
   const { command, processes, group } = state;
   const isDue = (entry: ProcessEntry) => isOfCommand(entry) && entry.group !== reachedGroup;
+  if (command.type === "running" && state.options.signalsCommandFirst) {
+    if (reachedGroup === null || readProcess(command.pid)?.group !== reachedGroup) signalProcess(command.pid, signal);
+    if (!groupSignals.includes(signal)) state.forwardToRest = () => processes.signal(signal, isDue);
+    return;
+  }
   if (command.type !== "running" || !groupSignals.includes(signal)) return processes.signal(signal, isDue);
   if (group !== null) return signalGroup(group, signal);
   // An interactive shell moves to a group of its own.

@@ -67,6 +67,8 @@ export function visibleProcesses(leader: number | null, known: readonly ProcessE
   };
 }
 
+export const signalProcess = (pid: number, signal: NodeJS.Signals): void => void kill(pid, signal);
+
 interface Origin {
   /** The session in which the command has started. */
   readonly session: number;

@@ -9,7 +9,7 @@ import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
 import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
-import { escaped, reportQueued } from "../output.ts";
+import { escaped } from "../output.ts";
 import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
 import { commandEndOf, type Ending, exitCodeOf } from "./ending.ts";
@@ -17,6 +17,7 @@ import { checkSurroundings, type GuardianLink, interruptingSignals, startGuardia
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
 import { releaseWithResult } from "./result.ts";
 import { becomeSubreaper } from "./subreaper.ts";
+import { reportWaiting } from "./waiting.ts";
 
 interface Plan {
   readonly name: string;
@@ -33,6 +34,7 @@ interface Plan {
   readonly holdAtLeastMs: number;
   readonly holdAtMostMs: number | null;
   readonly leavesDaemons: boolean;
+  readonly signalsCommandFirst: boolean;
 }
 
 export async function run(call: Call): Promise<number> {
@@ -119,6 +121,7 @@ function planOf(call: Call): Plan {
     graceMs: durationOf(call, "grace", "--grace"),
     delayMs: durationOf(call, "delay", "--delay"),
     leavesDaemons: call.options.leaveDaemons === true || isOn("LOCKMGR_LEAVE_DAEMONS"),
+    signalsCommandFirst: call.options.forwardTo === "command",
   };
   if (plan.others.includes("")) throw usageError("--lock must not be empty");
   if (holdAtLeastMs > 0 && plan.waitMs > 0) {
@@ -153,7 +156,8 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
   const { metadata } = ownerAndMetadata(call);
   const names = [plan.name, ...plan.others];
   const wanted = names.map((name) => ({ name, ...plan.mode }));
-  const lock = await client.acquireMany(wanted, {
+  const waiting = reportWaiting(call.output, client, names.join(", "));
+  const acquiring = client.acquireMany(wanted, {
     context: runContext,
     within: enclosingRuns(client.clusterUid),
     ...(metadata === undefined ? {} : { metadata }),
@@ -162,8 +166,9 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
     lockDelayMs: plan.delayMs,
     holdAtLeastMs: plan.holdAtLeastMs,
     signal: interrupts.signal,
-    onQueued: reportQueued(call.output, names.join(", ")),
+    onQueued: waiting.onQueued,
   });
+  const lock = await acquiring.finally(waiting.end);
   // The signal arrived at the same time as the grant.
   if (interrupts.first() === null) return lock;
   await lock.release();
@@ -173,7 +178,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
 /** Runs the command. Resolves when none of its processes runs any more, or the lock is lost and some survive. */
 async function hold(
   call: Call,
-  { command, name, ttlMs, graceMs, delayMs, holdAtMostMs, leavesDaemons }: Plan,
+  { command, name, ttlMs, graceMs, delayMs, holdAtMostMs, leavesDaemons, signalsCommandFirst }: Plan,
   client: Client,
   lock: Lock,
   guardian: GuardianLink,
@@ -193,6 +198,7 @@ async function hold(
     marginMs: margin,
     graceMs,
     leavesDaemons,
+    signalsCommandFirst,
   });
   const heartbeat = setInterval(() => {
     if (lock.state !== "lost") guardian.setDeadline(deadlineNs());

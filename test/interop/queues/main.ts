@@ -8,6 +8,7 @@ import { root } from "../../support/run.ts";
 import { installExamples, pythonEnvironment } from "../../support/toolchains.ts";
 import { buildPythonDriver, develop, mypyCache } from "../clients/python.ts";
 import { start } from "../guards/recipes.ts";
+import { checkGracefulStop } from "./replicas.ts";
 import { atLeastOnce, atMostOnce, producerScenes, type Scenes } from "./scenes.ts";
 import { type Stage, withStage } from "./stage.ts";
 
@@ -49,6 +50,12 @@ export async function runQueues(report: Report, word: string): Promise<void> {
     }),
   );
   await Promise.all(plays);
+  const { folder: bin } = celery;
+  if ("replicas".includes(word)) {
+    await report.rule("a Celery worker under run finishes its task before the next replica starts", () =>
+      checkGracefulStop(bin, redisFolder),
+    );
+  }
   await report.rule("ruff and mypy find nothing in the programs for Celery", async () => {
     const files = ["--no-cache", "--config", "pyproject.toml", examples, drivers];
     await develop("ruff", ["format", "--diff", ...files]);
