@@ -22,7 +22,9 @@ export async function runPages(report: Report, deployment: Deployment): Promise<
     return JSON.parse(stdout);
   };
   const tokensAt = async (endpoint: string): Promise<number[]> =>
-    (await lockmgr(endpoint, "history paged --limit 10000")).records.map(({ token }: { token: number }) => token);
+    (await lockmgr(endpoint, "history paged --limit 10000")).records.map(
+      ({ hold }: { hold: { token: number } }) => hold.token,
+    );
   const endpoints = cluster.sites.map(({ grpc }) => grpc);
   await using client = await connect(endpoints, { ...patient, ...optionsFor(proof) });
   const tokens: number[] = [];
