@@ -4,6 +4,7 @@
 
 import { emptyHistogram, type Histogram, record } from "../../collections/histogram.ts";
 import type { Inspection } from "../../core/actor.ts";
+import type { WaiterRecord } from "../../core/messages.ts";
 import { type FencingToken, type Instant, instant, type LogIndex } from "../../core/scalars.ts";
 import type { Ending, Outcome } from "../../formats/operations.ts";
 import type { Table } from "./table.ts";
@@ -55,9 +56,15 @@ export function countWait({ waits, entries }: Statistics, queuedBy: LogIndex, { 
 export const countHold = ({ holds, grants }: Statistics, token: FencingToken, how: Ending, now: Instant): void =>
   record(holds[how], now - momentOf(grants, token));
 
+/** A candidate waits for as long as the leader of its election lives, so it does not count. */
+function oldestWaiter({ waiters }: Table): WaiterRecord | undefined {
+  for (const waiter of waiters.values()) if (!waiter.isElection) return waiter;
+  return undefined;
+}
+
 export function inspectStatistics(statistics: Statistics, table: Table): Inspection {
   const { waits, holds, entries, leasesExpired, deadlocksRejected } = statistics;
-  const [oldest] = table.waiters.values();
+  const oldest = oldestWaiter(table);
   return {
     waitsGranted: waits.granted ?? [],
     waitsTimedOut: waits.waitTimedOut ?? [],

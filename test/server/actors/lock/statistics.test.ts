@@ -127,6 +127,14 @@ test("the actor reports since when its oldest request waits", () => {
   assert.is(since([400, releaseAll(1, 1)]), 300);
 });
 
+test("a candidate is no long wait, and hides none behind it", () => {
+  const candidate = (lease: number) => ({ ...acquireAll(lease, "x"), isElection: true as const });
+  const state = play([[100, candidate(1)]]);
+  const since = (...history: readonly Step[]) => lock.inspect(play(history, state)).waitingSince;
+  assert.is(since([200, candidate(2)]), "never");
+  assert.is(since([300, acquireAll(3, "x")]), 300);
+});
+
 test("the length of the longest queue is right after every entry", () => {
   fc.assert(
     fc.property(steps(), (history) => {
