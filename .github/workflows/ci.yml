@@ -14,7 +14,7 @@ concurrency:
 
 jobs:
   parts:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     outputs:
       names: ${{ steps.list.outputs.names }}
@@ -32,7 +32,7 @@ jobs:
   part:
     name: ${{ matrix.part }}
     needs: parts
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 45
     strategy:
       fail-fast: false
@@ -54,7 +54,7 @@ jobs:
 
   test:
     name: tests (Node.js ${{ matrix.node }})
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 45
     strategy:
       fail-fast: false
@@ -76,7 +76,7 @@ jobs:
 
   macos:
     name: quick tests (macOS)
-    runs-on: macos-latest
+    runs-on: macos-15
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5

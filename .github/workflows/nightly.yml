@@ -11,7 +11,7 @@ permissions:
 jobs:
   run:
     name: .ci/run ${{ matrix.part }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 135
     strategy:
       fail-fast: false

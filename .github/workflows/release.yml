@@ -10,7 +10,7 @@ permissions:
 
 jobs:
   checks:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 135
     steps:
       - uses: actions/checkout@v5
@@ -53,7 +53,7 @@ jobs:
   attach:
     if: github.event_name == 'push'
     needs: [checks, build]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
       contents: write
