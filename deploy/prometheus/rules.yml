@@ -180,7 +180,7 @@ groups:
           severity: warning
         annotations:
           summary: "a request has been waiting for a lock for {{ $value | humanizeDuration }}"
-          runbook: "Find the holder with lockmgr top. Ask it to yield, or release the lock by force."
+          runbook: "Find the holder with lockmgr top. Unless the request is a standby, ask the holder to yield, or release the lock by force."
       - alert: LockmgrCertificateExpiring
         expr: lockmgr_tls_expires_seconds < 7 * 24 * 3600
         for: 10m
@@ -205,6 +205,13 @@ groups:
         annotations:
           summary: "{{ $labels.member }} has another access file than other members of {{ $labels.job }}"
           runbook: "Copy the current access file to every node, and check with lockmgr health."
+      - alert: LockmgrTokenReturned
+        expr: max by (job) (lockmgr_tokens_returned) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "a revoked token is valid again in {{ $labels.job }}"
+          runbook: "lockmgr health names its principal. Remove the token again, or confirm it if it is meant to work."
       - alert: LockmgrCleartextAllowed
         expr: max by (job) (max_over_time(lockmgr_peer_cleartext_allowed[5m])) == 1
         for: 1d

@@ -26,7 +26,7 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
   "Inspect locks": ["ls", "check", "verify", "waiters", "watch", "top", "history"],
   Intervene: ["yield", "force-release", "cancel", "lease"],
   "Run and monitor nodes": ["serve", "health", "status", "usage", "log-level"],
-  "Set up and change a cluster": ["init", "add-node", "remove-node", "member", "leader"],
+  "Set up and change a cluster": ["init", "add-node", "remove-node", "add-proxy", "member", "leader"],
   "Back up and restore": ["snapshot", "restore-cluster"],
   "Manage access": [
     "add-principal",

@@ -85,6 +85,10 @@ export const alertCases: Readonly<Record<string, AlertCase>> = {
     },
     firing: { "10m": [], "16m": ['LockmgrAccessFilesDiffer member="c"'], "22m": [] },
   },
+  "a revoked token returns, and is confirmed": {
+    series: { [`lockmgr_tokens_returned{${a}}`]: "0x2 1x3 0x3" },
+    firing: { "1m": [], "4m": ["LockmgrTokenReturned"], "9m": [] },
+  },
   "a file stays invalid": {
     series: {
       [`lockmgr_reload_failed{${a},what="access-file"}`]: "1x7 0x2",

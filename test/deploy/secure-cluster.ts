@@ -31,7 +31,7 @@ export interface SecureCluster extends AsyncDisposable {
   /** Waits until curl trusts the node, finds it ready, and gets the certificate that is in its folder. */
   readonly untilServing: (node: string) => Promise<void>;
   readonly httpPort: (node: string) => number | undefined;
-  readonly kill: (node: string) => Promise<void>;
+  readonly kill: (node: string, signal?: NodeJS.Signals) => Promise<void>;
 }
 
 export function secureCluster(): SecureCluster {
@@ -41,8 +41,8 @@ export function secureCluster(): SecureCluster {
   const setting = (folder: string, variable: string) =>
     String((parseEnv(readFileSync(path(folder, "lockmgr.env"), "utf8")) as Record<string, string>)[variable]);
   const file = (folder: string, variable: string) => path(folder, setting(folder, variable));
-  const kill = async (name: string) => {
-    nodes.get(name)?.child.kill("SIGKILL");
+  const kill = async (name: string, signal: NodeJS.Signals = "SIGKILL") => {
+    nodes.get(name)?.child.kill(signal);
     await nodes.get(name)?.closed;
   };
   return {
@@ -84,7 +84,7 @@ export function secureCluster(): SecureCluster {
         return code === 0 && stdout.replaceAll(/\s/g, "").includes(certificate.replaceAll(/\s/g, ""));
       }),
     [Symbol.asyncDispose]: async () => {
-      await Promise.all([...nodes.keys()].map(kill));
+      await Promise.all([...nodes.keys()].map((name) => kill(name)));
     },
   };
 }

@@ -14,7 +14,7 @@ export function protect(
   clientKeys?: KeyPairKeyObjectResult,
 ): { readonly node: Env; readonly token: Env; readonly certificate: Env } {
   const authority = newAuthority();
-  const names = { ips: ["127.0.0.1"], dns: ["locks.example.com"] };
+  const names = { ips: ["127.0.0.1"], dns: ["locks.example.com", "node.lockmgr.internal"] };
   const node = writeCertificates(join(directory, "node"), authority.issue(names), authority);
   const client = writeCertificates(
     join(directory, "client"),

@@ -251,10 +251,10 @@ export const parts: readonly Part[] = [
     tools: ["python", "go", "java"],
   }),
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
-  interop("foreign", ["stubs", "proxies foreign"], {
+  interop("foreign", ["stubs", "proxies foreign", "proxies init"], {
     tests: ["test/interop/foreign/", "test/interop/proxies/"],
-    inputs: [...product, "deploy/proxies/"],
-    tools: ["python", "go", "proxies", "terminal"],
+    inputs: [...product, "deploy/proxies/", "docs/operate/DEPLOYMENT.md"],
+    tools: ["python", "go", "proxies", "terminal", "chromium"],
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
 

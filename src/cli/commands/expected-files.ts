@@ -32,23 +32,56 @@ interface Answer {
   readonly error?: unknown;
 }
 
+export interface Comparison {
+  readonly differences: HealthWarning[];
+  /** The changes that leave a former credential valid, each with the command that ends it. */
+  readonly unfinished: readonly string[];
+  readonly responses: readonly GetClusterResponse[];
+  /** A node that has responded belongs to another cluster than the folder. That is then the only difference. */
+  readonly isOtherCluster: boolean;
+}
+
 /** Waits until nothing differs. Returns what still differs at the timeout. */
-export async function expectFolder(call: Call, folder: string, timeoutMs = expectMsDefault): Promise<HealthWarning[]> {
-  const { expectedNodes, shellPath } = await import("../init/expected.ts");
-  const nodes = expectedNodes(folder);
+export async function expectFolder(call: Call, folder: string, timeoutMs = expectMsDefault): Promise<Comparison> {
+  const { expectedCluster, shellPath } = await import("../init/expected.ts");
+  const { id: clusterId, nodes, unfinished } = expectedCluster(folder);
   const pathOf: PathOf = (...parts) => shellPath(folder, ...parts);
   const unrecorded = nodes.filter(({ certificateDigest }) => certificateDigest === null);
   const giveUpAt = performance.now() + timeoutMs;
   for (;;) {
     const answers = await askAll(call.shared, nodes);
+    const responses = answers.flatMap(({ response }) => response ?? []);
+    const foreign = responses.filter((each) => each.clusterId !== undefined && each.clusterId !== clusterId);
+    // Their names may be those of the folder's nodes, and no advice must lead to them.
+    if (foreign.length > 0) {
+      const differences = [foreignWarning(foreign, clusterId, pathOf)];
+      return { differences, unfinished: [], responses, isOtherCluster: true };
+    }
     const warnings = [
       ...nodes.flatMap((node) => warningsOf(node, answers, pathOf)),
       ...unexpectedNodes(nodes, answers, pathOf),
     ];
-    if (warnings.length === 0 || performance.now() >= giveUpAt)
-      return [...warnings, ...unrecorded.map((node) => unrecordedWarning(node, pathOf))];
+    if (warnings.length === 0 || performance.now() >= giveUpAt) {
+      const all = [...warnings, ...unrecorded.map((node) => unrecordedWarning(node, pathOf))];
+      const isConfirmed = responses.some((each) => each.clusterId === clusterId);
+      const doubt = `no node has named its cluster, so first make sure that ${pathOf()} is the folder of this one`;
+      const differences = all.map((each) =>
+        isConfirmed ? each : { ...each, remedy: `${doubt}; then ${each.remedy}` },
+      );
+      return { differences, unfinished, responses, isOtherCluster: false };
+    }
     await pause(roundGapMs);
   }
+}
+
+function foreignWarning(foreign: readonly GetClusterResponse[], clusterId: string, pathOf: PathOf): HealthWarning {
+  const others = [...new Set(foreign.map((each) => each.clusterId))].join(", ");
+  return {
+    kind: "folder-differs",
+    nodeIds: [...new Set(foreign.map(({ node }) => node?.nodeId ?? ""))].sort(),
+    message: `${pathOf()} is the folder of another cluster: it has the CLUSTER_ID ${clusterId}, and the nodes have ${others}`,
+    remedy: "use the folder and the profile of the same cluster, and check the endpoints",
+  };
 }
 
 const answersOf = ({ id }: ExpectedNode, answers: readonly Answer[]): GetClusterResponse[] =>

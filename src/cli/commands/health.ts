@@ -15,8 +15,10 @@ import { type Call, durationOf, setAction } from "../command.ts";
 import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf } from "../exit.ts";
 import { accessError, callNode, callProblem } from "../node-client.ts";
+import { escaped } from "../output.ts";
 import { endpointEvidence, type Findings } from "./endpoint-evidence.ts";
 import { expectFolder } from "./expected-files.ts";
+import { correctedWarnings } from "./own-answers.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
@@ -44,7 +46,12 @@ async function health(call: Call): Promise<number> {
   const isStrict = options.strict === true;
   const needsEvidence = isStrict || options.expect !== undefined;
   // This comes first, because the nodes may accept the caller only with the new files.
-  const differences = options.expect === undefined ? [] : await expectFolder(call, String(options.expect), timeoutMs);
+  const expected = options.expect === undefined ? null : await expectFolder(call, String(options.expect), timeoutMs);
+  const { differences = [], unfinished = [], responses = [] } = expected ?? {};
+  if (expected?.isOtherCluster) {
+    print(call, "the folder is of another cluster", { warnings: differences, notes: [] });
+    return exitCodes.server;
+  }
   try {
     await checkLeader(shared, timeoutMs);
   } catch (error) {
@@ -55,20 +62,27 @@ async function health(call: Call): Promise<number> {
   }
   const [evidence, cluster] = await Promise.all([
     needsEvidence ? endpointEvidence(shared, timeoutMs ?? warningsMsDefault) : { warnings: [], notes: [] },
-    clusterFindings(shared, needsEvidence, timeoutMs),
+    clusterFindings(shared, needsEvidence, responses, timeoutMs),
   ]);
   const demanded = [...evidence.warnings, ...differences];
   const isRepeated = ({ message }: HealthWarning): boolean => differences.some((each) => each.message === message);
   const warnings = [...demanded, ...cluster.warnings.filter((each) => !isRepeated(each))];
   const isHealthy = (isStrict ? warnings : demanded).length === 0;
   const problem = isHealthy ? null : `${warnings.length} ${warnings.length === 1 ? "warning" : "warnings"}`;
-  print(call, problem, { warnings, notes: [...evidence.notes, ...cluster.notes] });
+  print(call, problem, { warnings, notes: [...evidence.notes, ...cluster.notes] }, unfinished);
   return isHealthy ? exitCodes.done : exitCodes.server;
 }
 
-function print({ output }: Call, problem: string | null, { warnings, notes }: Findings): void {
-  output.either({ healthy: problem === null, warnings, ...(notes.length > 0 && { notes }) }, () => {
-    output.line(problem === null ? "healthy: the cluster has a leader" : `unhealthy: ${problem}`);
+function print(
+  { output }: Call,
+  problem: string | null,
+  { warnings, notes }: Findings,
+  unfinished: readonly string[] = [],
+): void {
+  const more = { ...(notes.length > 0 && { notes }), ...(unfinished.length > 0 && { unfinished }) };
+  output.either({ healthy: problem === null, warnings, ...more }, () => {
+    const verdict = problem === null ? "healthy: the cluster has a leader" : `unhealthy: ${problem}`;
+    output.line([verdict, ...unfinished.map((each) => `unfinished: ${escaped(each)}`)].join("; "));
     for (const { nodeIds, message, remedy } of warnings)
       output.note(`warning: ${nodeIds.length > 0 ? `${nodeIds.join(", ")}: ` : ""}${message}; ${remedy}`);
     for (const note of notes) output.note(`note: ${note}`);
@@ -105,11 +119,13 @@ async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
 async function clusterFindings(
   shared: GlobalOptions,
   hasEvidence: boolean,
+  earlier: readonly GetClusterResponse[],
   timeoutMs = warningsMsDefault,
 ): Promise<Findings> {
   const endpointsByCluster = new Map<string, string[]>();
   const rejecting: string[] = [];
   const strangers = new Map<string, Stranger>();
+  const responses = [...earlier];
   const lists = endpointsOf(shared).map(async (endpoint) => {
     const fail = (problem: string): Promise<never> => Promise.reject(new Error(`${endpoint}: ${problem}`));
     const call = callNode(shared, endpoint, ClusterServiceService.getCluster, { request: {}, timeoutMs });
@@ -117,20 +133,16 @@ async function clusterFindings(
       if (accessError(error)?.code === "UNAUTHENTICATED") rejecting.push(endpoint);
       return fail(callProblem(error));
     });
+    responses.push(response);
     const uid = response.clusterUid;
     if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
     for (const stranger of response.strangers) strangers.set(`${stranger.clusterUid} ${stranger.nodeId}`, stranger);
     if (response.leader === "") return fail("no leader");
-    return response.health
-      ? { warnings: response.health.warnings, notes: toleranceNotes(response) }
-      : fail("this version reports none");
+    return response.health ? response : fail("this version reports none");
   });
-  const { warnings, notes } = await Promise.any(lists).catch(({ errors }: AggregateError) => {
+  const listing = await Promise.any(lists).catch(({ errors }: AggregateError): HealthWarning => {
     const message = `the state is unknown (${errors.map((error: Error) => error.message).join("; ")})`;
-    return {
-      warnings: [{ kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" }],
-      notes: [],
-    };
+    return { kind: "unknown", nodeIds: [], message, remedy: "upgrade older nodes, or try again" };
   });
   const all = Promise.allSettled(lists);
   await (hasEvidence ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
@@ -140,7 +152,8 @@ async function clusterFindings(
     // The evidence names these endpoints already.
     ...(hasEvidence ? [] : rejecting.sort().map(rejectionWarning)),
   ];
-  return { warnings: [...ofEndpoints, ...warnings], notes };
+  if ("kind" in listing) return { warnings: [...ofEndpoints, listing], notes: [] };
+  return { warnings: [...ofEndpoints, ...correctedWarnings(listing, responses)], notes: toleranceNotes(listing) };
 }
 
 const toleranceNotes = ({ members, health }: GetClusterResponse): string[] =>

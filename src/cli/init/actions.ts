@@ -4,3 +4,4 @@ export { renewCertificates, replaceCa } from "./commands/keys.ts";
 export { addNode, removeNode } from "./commands/members.ts";
 export { init, restoreCluster } from "./commands/new-cluster.ts";
 export { addPrincipal, confirmTokens, removePrincipal, replaceToken } from "./commands/principals.ts";
+export { addProxy } from "./commands/proxy.ts";

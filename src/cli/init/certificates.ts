@@ -14,6 +14,8 @@ export interface Credentials {
 
 /** All nodes have this name besides their host, so a new node can join without a change of the access file. */
 export const nodeUri = "urn:lockmgr:node";
+/** All nodes have this name too, so a proxy can check them with one setting. deploy/proxies has it. */
+export const nodeHost = "node.lockmgr.internal";
 export const dayMs = 86_400_000;
 export const authorityDays = 7_300;
 
@@ -84,7 +86,24 @@ export function issue(authority: Credentials, { name, host }: Node, expiry: Date
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
     new x509.SubjectAlternativeNameExtension([
       { type: "url", value: nodeUri },
-      ...hosts.map((value) => ({ type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const), value })),
+      ...[...hosts, nodeHost].map(alternativeName),
     ]),
   ]);
 }
+
+/** Only for a server, and without the names of nodes, so that its key has no rights in the cluster. */
+export const issueForProxy = (authority: Credentials, hosts: readonly string[], expiry: Date): Promise<Credentials> =>
+  sign({ name: "CN=lockmgr proxy", key: newKey() }, partyOf(authority), expiry, [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+    new x509.SubjectAlternativeNameExtension(hosts.map(alternativeName)),
+  ]);
+
+const alternativeName = (value: string) => ({ type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const), value });
+
+/** The hosts of the first certificate in a file. */
+export const hostsIn = (pem: string): string[] =>
+  new x509.X509Certificate(x509.PemConverter.decodeFirst(pem))
+    .getExtension(x509.SubjectAlternativeNameExtension)
+    ?.names.items.flatMap(({ type, value }) => (type === "dns" || type === "ip" ? value : [])) ?? [];

@@ -27,6 +27,10 @@ export function addInitCommands(program: Command): void {
   add("remove-node", "removeNode")
     .description("remove a node from the description of a cluster of init, and from the endpoints of its clients")
     .argument("<name>", "the name of the node");
+  add("add-proxy", "addProxy")
+    .description("issue the certificate of a reverse proxy in front of a cluster of init")
+    .argument("<host...>", "the names and addresses at which clients reach the proxy")
+    .option("--days <n>", "how long the certificate is valid", "730");
   add("restore-cluster", "restoreCluster")
     .description("prepare the folders of all nodes of a cluster of init from a backup; clients keep their credentials")
     .argument("[backup]", "a file of snapshot save, or - for standard input")

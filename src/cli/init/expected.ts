@@ -5,14 +5,15 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { table } from "../../config/table.ts";
 import { readText } from "../../system/text-files.ts";
-import { parseAccessFile } from "../../transport/security/access-file.ts";
+import { isConfirmation, parseAccessFile } from "../../transport/security/access-file.ts";
 import { caDigestOf, certificateDigestOf } from "../../transport/security/digests.ts";
 import { usageError } from "../exit.ts";
+import { shellPath } from "./change.ts";
 import { readCluster, trustedBy } from "./cluster.ts";
 import { trustFiles } from "./commands/keys.ts";
 import { endpointOf, issuedFile } from "./folders.ts";
 
-export { shellPath } from "./change.ts";
+export { shellPath };
 
 export interface ExpectedNode {
   /** As in the list of members. */
@@ -26,26 +27,44 @@ export interface ExpectedNode {
   readonly certificateDigest: string | null;
 }
 
-export function expectedNodes(directory: string): ExpectedNode[] {
+export interface ExpectedCluster {
+  readonly id: string;
+  readonly nodes: readonly ExpectedNode[];
+  readonly unfinished: readonly string[];
+}
+
+export function expectedCluster(directory: string): ExpectedCluster {
   const cluster = readCluster(directory);
-  const digestIn = (name: string, digestOf: (text: string, path: string) => string): string => {
+  const read = <Value>(name: string, parse: (text: string, path: string) => Value): Value => {
     const path = join(directory, name);
     try {
-      return digestOf(readText(path), path);
+      return parse(readText(path), path);
     } catch (error) {
       throw usageError(`${path}: ${(error as Error).message}`);
     }
   };
-  const accessDigest = digestIn("ca/access.json", (text) => parseAccessFile(text).digest);
+  const { digest: accessDigest, tokens } = read("ca/access.json", (text) => parseAccessFile(text));
   const trusted = trustFiles(directory, cluster, trustedBy(cluster));
-  return cluster.nodes.map((node) => ({
+  const nodes = cluster.nodes.map((node) => ({
     id: node.region === table.REGION_ID.defaultValue ? node.name : `${node.region}/${node.name}`,
     name: node.name,
     endpoint: endpointOf(node),
     accessDigest,
     caDigest: caDigestOf(String(trusted[`${node.name}/ca.pem`]), "ca.pem"),
     certificateDigest: existsSync(join(directory, issuedFile(node)))
-      ? digestIn(issuedFile(node), certificateDigestOf)
+      ? read(issuedFile(node), certificateDigestOf)
       : null,
   }));
+  const replaced = cluster.replacedTokens.flatMap((hash) =>
+    isConfirmation(hash) ? [] : (tokens.get(hash)?.name ?? []),
+  );
+  const folder = shellPath(directory);
+  const unfinished = [...new Set(replaced)].map(
+    (name) => `the former token of ${name} works until you run lockmgr replace-token ${folder} ${name} --finish`,
+  );
+  if (cluster.caChange !== null) {
+    const steps = cluster.caChange.step === 1 ? "--step 2, and then --step 3" : "--step 3";
+    unfinished.push(`the keys of the former CA work until you run lockmgr replace-ca ${folder} ${steps}`);
+  }
+  return { id: cluster.id, nodes, unfinished };
 }

@@ -39,6 +39,8 @@ interface Journal {
 /** The name of the journal says how far the change is. */
 const journalNames = { draft: ".journal", staging: ".journal.staging", replacing: ".journal.replacing" } as const;
 
+const hasKey = (name: string): boolean => name.endsWith(".key") || name.endsWith("/proxy/proxy.pem");
+
 const ioError = (message: string): CommandError => new CommandError("IO", exitCodes.io, message);
 
 /** Runs `work` while no other command changes the directory. Creates the directory, and removes it if it stays empty. */
@@ -82,11 +84,15 @@ function stage(directory: string, name: string, content: string | Uint8Array): v
   if (former?.isFile() === false) throw ioError(`${join(directory, name)} is not a file`);
   // Several names can be links to one file.
   rmSync(temporary, { force: true });
-  writeFileSync(temporary, content, { flag: "wx", mode: name.endsWith(".pem") ? 0o644 : 0o600, flush: true });
+  writeFileSync(temporary, content, {
+    flag: "wx",
+    mode: name.endsWith(".pem") && !hasKey(name) ? 0o644 : 0o600,
+    flush: true,
+  });
   if (former === undefined) return;
   // A node that runs as another user must still be able to read the file.
   chownSync(temporary, former.uid, former.gid);
-  chmodSync(temporary, former.mode & (name.endsWith(".key") ? 0o660 : 0o666));
+  chmodSync(temporary, former.mode & (hasKey(name) ? 0o660 : 0o666));
 }
 
 function complete(directory: string, { written, deleted }: Journal, replaced: string[] = []): void {

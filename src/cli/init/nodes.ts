@@ -49,7 +49,7 @@ export function parseNode(text: string): GivenNode {
 }
 
 /** Returns one spelling for each host. */
-function parseHost(text: string): string {
+export function parseHost(text: string): string {
   const parsed = hostKind.parse(text.toLowerCase().replace(/(?<=.)\.$/, ""), 0);
   if ("problem" in parsed) throw usageError(parsed.problem);
   const address = parsed.value;

@@ -839,6 +839,8 @@ export interface components {
       readonly health?: components["schemas"]["Health"];
       /** @description The id of its cluster. Empty while it has none, and absent if the node has an earlier version. */
       readonly cluster_uid?: string;
+      /** @description Its setting CLUSTER_ID. Absent if the node has a version before 0.6.0. */
+      readonly cluster_id?: string;
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {

@@ -30,7 +30,7 @@ export type Sample = Activity["samples"][number];
 
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
 export type Cluster = Schemas["GetClusterResponse"] &
-  Required<Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid">>;
+  Required<Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid" | "cluster_id">>;
 export type Wait = Schemas["Wait"] & Required<Pick<Schemas["Wait"], "waiter" | "blocker">>;
 export type Waits = Omit<Schemas["GetWaitGraphResponse"], "waits"> & { readonly waits: readonly Wait[] };
 export type LockEvent = Omit<Schemas["Event"], "deadlock"> & {

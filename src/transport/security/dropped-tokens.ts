@@ -18,11 +18,18 @@ interface Memory {
   readonly present: readonly string[];
   /** Oldest first. One that is also present has returned. */
   readonly dropped: readonly string[];
+  /** When a token has last returned, in milliseconds since 1970. Releases up to 0.5.0 do not record it. */
+  readonly returnedAt?: number;
 }
 
 export interface DroppedTokens {
-  /** The principals with a token that has returned and is not confirmed, separated by spaces. */
-  readonly inspect: () => { readonly returnedPrincipals: string };
+  readonly inspect: () => {
+    /** The principals with a token that has returned and is not confirmed, separated by spaces. */
+    readonly returnedPrincipals: string;
+    readonly tokensReturned: number;
+    /** 0 if it is not known. */
+    readonly tokenReturnedAt: number;
+  };
   /** Resolves when the file is up to date. */
   readonly written: () => Promise<void>;
 }
@@ -69,7 +76,9 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
     );
     const present = new Set(entries.map(({ digest }) => digest));
     const absent = [...new Set([...wasDropped, ...wasPresent])].filter((digest) => !present.has(digest));
+    const returnedAt = returned.some(({ digest }) => !wasPresent.has(digest)) ? Date.now() : memory.returnedAt;
     memory = {
+      ...(returned.length > 0 && returnedAt !== undefined && { returnedAt }),
       present: [...present],
       dropped: [...absent.slice(-droppedMax), ...returned.map(({ digest }) => digest)],
     };
@@ -92,14 +101,19 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
     },
     () => undefined,
   );
-  return { inspect: () => ({ returnedPrincipals: principals.join(" ") }), written: () => written };
+  const inspect = () => ({
+    returnedPrincipals: principals.join(" "),
+    tokensReturned: principals.length,
+    tokenReturnedAt: memory.returnedAt ?? 0,
+  });
+  return { inspect, written: () => written };
 }
 
 function read(path: string, log: Options["log"]): Memory {
   try {
-    const { present, dropped } = JSON.parse(readFileSync(path, "utf8"));
+    const { present, dropped, returnedAt } = JSON.parse(readFileSync(path, "utf8"));
     if (!Array.isArray(present) || !Array.isArray(dropped)) throw new Error("it lacks the lists present and dropped");
-    return { present, dropped };
+    return { present, dropped, ...(new Date(returnedAt).getTime() === returnedAt && { returnedAt }) };
   } catch (error) {
     const { code, message: reason } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT") log.warn({ path, reason }, "cannot read which tokens were dropped; this node forgets them");

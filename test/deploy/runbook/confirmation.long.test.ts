@@ -1,6 +1,6 @@
 // `health --expect` on one cluster whose folders have been moved away.
 
-import { match } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { suite } from "../../support/suite.ts";
 import { Operator } from "./operator.ts";
@@ -20,11 +20,38 @@ test("names the nodes after a mistake, also without their endpoints, a valid tok
   match(await operator.assertNamed(all, "--endpoints", first), /rejects the credentials/);
   await operator.deliver();
   await operator.assertConfirmed();
+  const line = () => operator.type("lockmgr health --expect cluster");
+  match(
+    await line(),
+    /^healthy: .*; unfinished: the former token of operator .* replace-token cluster operator --finish$/m,
+  );
+  await operator.type("lockmgr replace-token cluster operator --finish");
+  await operator.deliver();
+  doesNotMatch(await line(), /unfinished/);
+
+  await operator.type("lockmgr init staging --nodes n1=n1.example,n9=n9.example");
+  const foreign = await operator.confirm("--expect", "staging");
+  deepEqual([foreign.code, foreign.warnings.map(({ kind }) => kind)], [70, ["folder-differs"]]);
+  doesNotMatch(foreign.output, /send|copy|remove/);
+  // The nodes do not answer to these credentials.
+  const doubtful = await operator.confirm(
+    "--expect",
+    "staging",
+    "--token-file",
+    "staging/operator/token",
+    "--timeout",
+    "1s",
+  );
+  equal(doubtful.output.match(/"remedy":"no node has named its cluster/g)?.length, 2, doubtful.output);
 
   // 0.4.0 records no certificates.
   renameSync(path("ca/issued"), path("../issued"));
   match(await operator.assertNamed(all), /its certificate is unknown.*renew-certificates/);
   renameSync(path("../issued"), path("ca/issued"));
+
+  await operator.type("lockmgr replace-ca cluster --step 1");
+  await operator.deliver();
+  match(await line(), /^healthy: .*; unfinished: .* replace-ca cluster --step 2, and then --step 3$/m);
 
   await operator.type("lockmgr remove-node cluster n3");
   match(await operator.assertNamed(["n3"]), /member remove n3/);

@@ -52,16 +52,19 @@ function stepsOf(task: string): string[][] {
 
 export class Operator implements AsyncDisposable {
   readonly cluster: SecureCluster = secureCluster();
+  /** Further options of each confirmation that must pass. */
+  flags: readonly string[] = [];
   readonly #running = new Set<string>();
   /** By node and file: what the commands have last written. */
   readonly #right = new Map<string, Record<string, string>>();
   /** All that were ever valid. */
   readonly #tokens = new Set<string>();
 
-  async found(): Promise<void> {
+  /** `commandLine` runs `init`. */
+  async found(commandLine = program): Promise<void> {
     mkdirSync(this.#onHost(""));
     writeFileSync(this.#onHost("reload.cjs"), quickReload);
-    await this.type(commandsOf("DEPLOYMENT", "A secure cluster")[0]?.[0] ?? fail());
+    await this.cluster.type(commandsOf("DEPLOYMENT", "A secure cluster")[0]?.[0] ?? fail(), commandLine);
     await this.deliver();
     await this.assertConfirmed();
   }
@@ -96,7 +99,7 @@ export class Operator implements AsyncDisposable {
 
   /** Directly after the command has passed, each node serves, shows its certificate, and accepts only valid tokens. */
   async assertConfirmed(): Promise<void> {
-    const { code, output } = await this.confirm("--timeout", "1m");
+    const { code, output } = await this.confirm("--timeout", "1m", ...this.flags);
     equal(code, 0, output);
     const access = this.#read("ca/access.json");
     for (const node of this.#nodes()) {
@@ -107,7 +110,7 @@ export class Operator implements AsyncDisposable {
   }
 
   /** Makes the mistake in each step of the task, and repairs it before the next one. */
-  async follow(task: string, mistake: Mistake): Promise<void> {
+  async follow(task: string, mistake: Mistake | "none"): Promise<void> {
     // New nodes have seen no revocation, so nothing can tell them that `ca` is old. The runbook says so.
     if (task === "Restore the cluster" && mistake === "an old ca") return;
     for (const step of stepsOf(task)) {
@@ -127,6 +130,20 @@ export class Operator implements AsyncDisposable {
     }
   }
 
+  /** One node after the other. */
+  async restartAll(): Promise<void> {
+    for (const node of this.#nodes()) {
+      await this.cluster.kill(node, "SIGTERM");
+      this.#running.delete(node);
+      await this.#give(node, {});
+      await this.assertConfirmed();
+    }
+  }
+
+  running(): string[] {
+    return [...this.#running];
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.cluster[Symbol.asyncDispose]();
   }
@@ -140,7 +157,7 @@ export class Operator implements AsyncDisposable {
   }
 
   /** Returns the nodes that are wrong afterwards. */
-  async #stumble(step: readonly string[], mistake: Mistake): Promise<string[]> {
+  async #stumble(step: readonly string[], mistake: Mistake | "none"): Promise<string[]> {
     const changes = step.filter((line) => /^lockmgr \S+ cluster\b/.test(line));
     for (const line of changes) await this.type(line);
     this.#collect();

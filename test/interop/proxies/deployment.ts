@@ -51,46 +51,56 @@ const programs = [
   },
 ];
 
+type Ports = Omit<ReverseProxy, "name">;
+
 /** Returns null, or the proxy that this machine lacks. */
 export async function withDeployment(use: (deployment: Deployment) => Promise<void>): Promise<Need | null> {
-  const installed: ((typeof programs)[number] & { readonly folder: string })[] = [];
-  for (const program of programs) {
-    const { folder, reason } = await findOrInstall(program.wanted);
-    if (folder === null) return reason;
-    installed.push({ ...program, folder });
-  }
   const secrets = temporaryDirectory();
   const { node } = protect(secrets, token);
   const read = (setting: string) => readFileSync(String(node[setting]), "utf8");
   writeFileSync(join(secrets, "proxy.pem"), read("TLS_CERT") + read("TLS_KEY"));
   writeFileSync(join(secrets, "ca.crt"), read("TLS_CA"));
+  const proof = { caFile: join(secrets, "ca.crt"), token };
+  let need: Need | null = null;
   // Requests during an election wait for the next leader instead of failing.
   await withCluster({ size: 3, env: { ...node, QUORUM_TIMEOUT_MS: String(patienceMs) } }, async (cluster) => {
-    const servers: Server[] = [];
-    const proxies: ReverseProxy[] = [];
-    try {
-      for (const { wanted, settings, folder, adapt, args } of installed) {
-        const proxy = { name: wanted.program, grpcPort: await freePort(), httpPort: await freePort() };
-        const directory = temporaryDirectory();
-        const file = join(directory, "settings");
-        writeFileSync(file, adapt(settingsOf(settings, proxy, cluster, secrets)));
-        const program = join(folder, wanted.program);
-        servers.push(await startServer(directory, { program, args: args(file), port: proxy.httpPort, env: {} }));
-        proxies.push(proxy);
-      }
-      await use({ cluster, proxies, proof: { caFile: join(secrets, "ca.crt"), token } });
-    } catch (error) {
-      for (const server of servers) console.error(`── last log lines of a proxy\n${server.output()}`);
-      throw error;
-    } finally {
-      await Promise.all(servers.map((server) => server.stop()));
-    }
+    need = await withProxies(cluster.sites, secrets, (proxies) => use({ cluster, proxies, proof }));
   }).finally(() => removeDirectory(secrets));
-  return null;
+  return need;
 }
 
-function settingsOf(name: string, proxy: ReverseProxy, { sites }: Cluster, secrets: string): string {
-  const onLoopback = (port: string, { grpcPort, httpPort }: Omit<ReverseProxy, "name">) =>
+/** `secrets` is the folder with proxy.pem and ca.crt. Returns null, or the proxy that this machine lacks. */
+export async function withProxies(
+  sites: readonly Ports[],
+  secrets: string,
+  use: (proxies: readonly ReverseProxy[]) => Promise<void>,
+): Promise<Need | null> {
+  const servers: Server[] = [];
+  const proxies: ReverseProxy[] = [];
+  try {
+    for (const { wanted, settings, adapt, args } of programs) {
+      const { folder, reason } = await findOrInstall(wanted);
+      if (folder === null) return reason;
+      const proxy = { name: wanted.program, grpcPort: await freePort(), httpPort: await freePort() };
+      const directory = temporaryDirectory();
+      const file = join(directory, "settings");
+      writeFileSync(file, adapt(settingsOf(settings, proxy, sites, secrets)));
+      const program = join(folder, wanted.program);
+      servers.push(await startServer(directory, { program, args: args(file), port: proxy.httpPort, env: {} }));
+      proxies.push(proxy);
+    }
+    await use(proxies);
+    return null;
+  } catch (error) {
+    for (const server of servers) console.error(`── last log lines of a proxy\n${server.output()}`);
+    throw error;
+  } finally {
+    await Promise.all(servers.map((server) => server.stop()));
+  }
+}
+
+function settingsOf(name: string, proxy: ReverseProxy, sites: readonly Ports[], secrets: string): string {
+  const onLoopback = (port: string, { grpcPort, httpPort }: Ports) =>
     `127.0.0.1:${port === "9090" ? grpcPort : httpPort}`;
   const text = readFileSync(join(root, "deploy", "proxies", name), "utf8")
     .replace(/^ *user .*$/m, "")

@@ -24,10 +24,13 @@ import {
   untilEvent,
   withDeployment,
 } from "./deployment.ts";
+import { runInitCluster } from "./init-cluster.ts";
 import { runPages } from "./pages.ts";
 
-/** `word` selects the client libraries whose name contains it, or as "foreign" the rules for other clients. */
+/** `word` selects the client libraries whose name contains it, as "foreign" other clients, or as "init" that cluster. */
 export async function runProxies(report: Report, word: string): Promise<void> {
+  if (word === "" || word === "init") await runInitCluster(report);
+  if (word === "init") return;
   const reason = await withDeployment(async (deployment) => {
     const { cluster, proxies, proof } = deployment;
     await Promise.all(

@@ -14,6 +14,7 @@ import { type Cluster, readCluster, trustedBy } from "../cluster.ts";
 import type { Files } from "../files.ts";
 import { certificateFiles } from "../folders.ts";
 import { clientsFolder, copyToClients, profilesIn } from "../profiles.ts";
+import { proxyChange } from "../proxy.ts";
 
 export const renewCertificates: Action = changing(async (call, directory) => {
   const cluster = readCluster(directory);
@@ -36,7 +37,9 @@ export const renewCertificates: Action = changing(async (call, directory) => {
       `By then, ALL nodes and clients need ${shellPath(directory, "ca", "ca.pem")} as their ca.pem. Copy it in any order.`,
     );
   }
-  return { files, instructions };
+  const trusted = String(files["ca/ca.pem"] ?? trustedBy(cluster));
+  const proxy = await proxyChange(directory, { trusted, issuer: { authority: cluster.authority, expiry } });
+  return { files: { ...files, ...proxy.files }, instructions: [...instructions, ...proxy.instructions] };
 });
 
 export const replaceCa: Action = changing(async (call, directory) => {
@@ -54,12 +57,19 @@ export const replaceCa: Action = changing(async (call, directory) => {
 async function trustBoth(directory: string, cluster: Cluster): Promise<Change> {
   const next = cluster.caChange?.step === 1 ? cluster.caChange : await newAuthority(cluster.id);
   const trusted = trustedBy({ ...cluster, caChange: { ...next, step: 1 } });
+  const proxy = await proxyChange(directory, { trusted });
   return {
-    files: { "ca/next.key": next.key, "ca/next.pem": next.certificate, ...trustFiles(directory, cluster, trusted) },
+    files: {
+      "ca/next.key": next.key,
+      "ca/next.pem": next.certificate,
+      ...proxy.files,
+      ...trustFiles(directory, cluster, trusted),
+    },
     instructions: [
       "Step 1 of 3: nodes and clients trust a new CA beside the old one.",
       ...copyInstructions(directory, cluster, ["ca.pem"]),
       copyToClients(directory, "ca.pem"),
+      ...proxy.instructions,
       "A client without that file cannot connect after the next step. When ALL have it, run:",
       `  lockmgr replace-ca ${shellPath(directory)} --step 2`,
     ],
@@ -68,11 +78,14 @@ async function trustBoth(directory: string, cluster: Cluster): Promise<Change> {
 
 async function signWithNew(directory: string, cluster: Cluster, call: Call): Promise<Change> {
   const next = cluster.caChange?.step === 1 ? cluster.caChange : null;
+  const issuer = { authority: next ?? cluster.authority, expiry: expiryIn(call) };
+  const proxy = await proxyChange(directory, { trusted: trustedBy(cluster), issuer });
   return {
     files: {
       // Again, for a node that has missed step 1.
       ...trustFiles(directory, cluster, trustedBy(cluster)),
-      ...(await allCertificates({ ...cluster, authority: next ?? cluster.authority }, expiryIn(call))),
+      ...(await allCertificates({ ...cluster, authority: issuer.authority }, issuer.expiry)),
+      ...proxy.files,
       ...(next !== null && {
         "ca/former.pem": cluster.authority.certificate,
         "ca/ca.key": next.key,
@@ -84,6 +97,7 @@ async function signWithNew(directory: string, cluster: Cluster, call: Call): Pro
     instructions: [
       "Step 2 of 3: the nodes get keys from the new CA. Also replace any certificates that you have signed yourself.",
       ...copyInstructions(directory, cluster, ["ca.pem", "node.key", "node.pem"]),
+      ...proxy.instructions,
       "This command trusts only the new CA:",
       `  lockmgr --profile ${shellPath(directory, "operator")} --ca ${shellPath(directory, "ca", "ca.pem")} status`,
       "The next step shuts out each member that does not respond to it. When ALL do, run:",
@@ -92,18 +106,22 @@ async function signWithNew(directory: string, cluster: Cluster, call: Call): Pro
   };
 }
 
-const distrustFormer = async (directory: string, cluster: Cluster): Promise<Change> => ({
-  files: { ...trustFiles(directory, cluster, cluster.authority.certificate), "ca/former.pem": null },
-  instructions: [
-    "Step 3 of 3: nodes and clients stop trusting the old CA. Its keys work wherever the new file is missing.",
-    ...copyInstructions(directory, cluster, ["ca.pem"]),
-    copyToClients(directory, "ca.pem"),
-    "This command names each node that lacks it:",
-    confirmCommand(directory),
-    "Replace tokens only when ALL clients have it: until then, a stolen node can receive the new ones.",
-    `Then replace your safe copy of ${shellPath(directory, "ca")}.`,
-  ],
-});
+async function distrustFormer(directory: string, cluster: Cluster): Promise<Change> {
+  const proxy = await proxyChange(directory, { trusted: cluster.authority.certificate });
+  return {
+    files: { ...proxy.files, ...trustFiles(directory, cluster, cluster.authority.certificate), "ca/former.pem": null },
+    instructions: [
+      "Step 3 of 3: nodes and clients stop trusting the old CA. Its keys work wherever the new file is missing.",
+      ...copyInstructions(directory, cluster, ["ca.pem"]),
+      copyToClients(directory, "ca.pem"),
+      ...proxy.instructions,
+      "This command names each node that lacks it:",
+      confirmCommand(directory),
+      "Replace tokens only when ALL clients have it: until then, a stolen node can receive the new ones.",
+      `Then replace your safe copy of ${shellPath(directory, "ca")}.`,
+    ],
+  };
+}
 
 async function allCertificates(cluster: Cluster, expiry: Date): Promise<Files> {
   const files: Files = {};

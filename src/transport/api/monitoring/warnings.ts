@@ -16,6 +16,8 @@ const backupHoursDefault = 7 * 24;
 /** `version` is empty if the member is not connected. */
 export interface MemberHealth extends Reporter {
   readonly mayCreateCluster: boolean;
+  /** Only of this node, because no report has it. */
+  readonly tokenReturnedAt?: number;
 }
 
 /** This node and all members, sorted by id, so that all nodes make the same list. */
@@ -28,6 +30,7 @@ export function healthOfMembers(facts: NodeFacts, settings: Settings): MemberHea
     ...(reporters.find((each) => each.node === node) ?? { node, version: "", report: "silent" }),
     // A single node leaves no cluster behind when it loses its data.
     mayCreateCluster: risks.size > 1 && risks.get(node)?.mayCreateCluster === true,
+    ...(node === self && facts.clients?.tokenReturnedAt && { tokenReturnedAt: facts.clients.tokenReturnedAt }),
   }));
 }
 
@@ -58,13 +61,14 @@ export function warningsOf(members: readonly MemberHealth[], circumstances: Circ
 }
 
 function memberWarnings(
-  { node, report, mayCreateCluster }: MemberHealth,
+  { node, report, mayCreateCluster, tokenReturnedAt }: MemberHealth,
   { leader, showsPrincipals }: Circumstances,
 ): HealthWarning[] {
   const known = typeof report === "string" ? null : report;
   const { principalsWithoutRoom = [], returnedPrincipals = [] } = known?.details ?? {};
   const named = (principals: readonly string[]): string => (showsPrincipals ? principals.join(", ") : "a principal");
   const isTableFull = known?.details?.limits.includes("lock-table-full") ?? known?.leaderLimit === "lock-table-full";
+  const since = tokenReturnedAt ? ` since ${new Date(tokenReturnedAt).toISOString()}` : "";
   const makeRoom = "see lockmgr usage, and end leases or raise LOCK_TABLE_BYTES_MAX";
   const correct = "read the reason in the node's log, and correct the contents, owner or mode of the file";
   const rows: readonly (readonly [kind: string, message: string | false | null | undefined, remedy: string])[] = [
@@ -111,8 +115,9 @@ function memberWarnings(
     ],
     [
       "token-returned",
-      returnedPrincipals.length > 0 && `a revoked token of ${named(returnedPrincipals)} is valid again`,
-      "remove the token again, or run lockmgr confirm-tokens if it is meant to work; then copy ACCESS_FILE to every node",
+      returnedPrincipals.length > 0 && `a revoked token of ${named(returnedPrincipals)} is valid again${since}`,
+      "remove the token again, or run lockmgr confirm-tokens if it is meant to work; then copy ACCESS_FILE to every " +
+        "node. Undoing an old access file causes this warning too, for the tokens that the old file lacked",
     ],
     [
       "may-create-cluster",

@@ -143,6 +143,7 @@ async function clusterState(
     strangers,
     health,
     clusterUid: node.raft?.clusterUid ?? "",
+    clusterId: context.settings.config.cluster.clusterId,
   };
 }
 

@@ -4,6 +4,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { pino } from "pino";
 import { hashOf } from "../../../../src/cli/commands/token.ts";
 import { openAccess } from "../../../../src/transport/security/access.ts";
@@ -42,7 +43,11 @@ function newNode() {
     await Promise.resolve();
     await written();
     access.stop();
-    return { reports, who: (token: string) => access.identify(new Socket(), `Bearer ${token}`).identity?.name };
+    return {
+      reports,
+      last: inspect(),
+      who: (token: string) => access.identify(new Socket(), `Bearer ${token}`).identity?.name,
+    };
   }
   return { run, logged, dataDir, file: join(dataDir, "dropped-tokens.json") };
 }
@@ -122,6 +127,17 @@ test("nothing is written before the data directory is open, and a damaged file i
   writeFileSync(file, "{}");
   deepEqual((await run(both, [onlyWeb, both])).reports, ["", "", "ci"]);
   equal(logged[0]?.msg, "cannot read which tokens were dropped; this node forgets them");
+});
+
+test("the time of a return outlasts a restart, and a correction has its own", async () => {
+  const { run } = newNode();
+  const beganAt = Date.now();
+  const { last: first } = await run({ ci: [a] }, [{ ci: [b] }, { ci: [a] }]);
+  ok(first.tokenReturnedAt >= beganAt && first.tokensReturned === 1);
+  await pause(2);
+  deepEqual((await run({ ci: [a] })).last, first);
+  ok((await run({ ci: [b] })).last.tokenReturnedAt > first.tokenReturnedAt);
+  deepEqual((await run({ ci: [c] })).last, { returnedPrincipals: "", tokensReturned: 0, tokenReturnedAt: 0 });
 });
 
 test.run();

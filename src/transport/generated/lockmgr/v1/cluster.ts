@@ -100,6 +100,8 @@ export interface GetClusterResponse {
   health: Health | undefined;
   /** The id of its cluster. Empty while it has none, and absent if the node has an earlier version. */
   clusterUid?: string | undefined;
+  /** Its setting CLUSTER_ID. Absent if the node has a version before 0.6.0. */
+  clusterId?: string | undefined;
 }
 
 /** The health of all members, from the reports that they send each other every five seconds. */
@@ -426,6 +428,7 @@ function createBaseGetClusterResponse(): GetClusterResponse {
     strangers: [],
     health: undefined,
     clusterUid: undefined,
+    clusterId: undefined,
   };
 }
 
@@ -451,6 +454,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.clusterUid !== undefined) {
       writer.uint32(58).string(message.clusterUid);
+    }
+    if (message.clusterId !== undefined) {
+      writer.uint32(66).string(message.clusterId);
     }
     return writer;
   },
@@ -522,6 +528,14 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.clusterUid = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.clusterId = reader.string();
             continue;
           }
         }

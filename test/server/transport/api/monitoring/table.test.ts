@@ -42,7 +42,8 @@ test("the dashboard, the alerts and the guides use only metrics of the table", (
     (name) => `docs/operate/${name}.md`,
   );
   for (const path of ["deploy/grafana/dashboards/lockmgr.json", "deploy/prometheus/rules.yml", ...guides]) {
-    const unknown = matches(read(path), /\b(lockmgr_[a-z_]*[a-z])\b/g).filter((name) => !names.includes(name));
+    // The metrics of clients have a test of their own: test/sdk/metrics.long.test.ts.
+    const unknown = matches(read(path), /\b(lockmgr_(?!client_)[a-z_]*[a-z])\b/g).filter((name) => !names.includes(name));
     assert.equal(unknown, [], path);
   }
 });
@@ -88,6 +89,7 @@ test("a real node has a value for every metric, and measures what a client does"
         "region_round_trip_seconds",
         "tls_expires_seconds",
         "reload_failed",
+        "tokens_returned",
       ],
     );
     const declared = matches(text, /^# TYPE (\S+)/gm);

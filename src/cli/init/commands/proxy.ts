@@ -1,0 +1,29 @@
+// `add-proxy`: the certificate with which a reverse proxy serves the clients of a cluster.
+
+import type { Action } from "../../command.ts";
+import { nodeHost } from "../certificates.ts";
+import { changing, dateOf, expiryUnder, shellPath } from "../change.ts";
+import { readCluster, trustedBy } from "../cluster.ts";
+import { issuedFile } from "../folders.ts";
+import { parseHost } from "../nodes.ts";
+import { hostsInFile, proxyChange } from "../proxy.ts";
+
+export const addProxy: Action = changing(async (call, directory) => {
+  const cluster = readCluster(directory);
+  const hosts = [...new Set(call.args.slice(1).map(parseHost))];
+  const issuer = { authority: cluster.authority, expiry: expiryUnder(cluster.authority, call) };
+  const { files, instructions } = await proxyChange(directory, { trusted: trustedBy(cluster), issuer, hosts });
+  const isAccepted = cluster.nodes.every((node) => hostsInFile(directory, issuedFile(node)).includes(nodeHost));
+  const renewal = [
+    `The certificates of the nodes lack the name ${nodeHost}, which the proxy checks. First run:`,
+    `  lockmgr renew-certificates ${shellPath(directory)}`,
+  ];
+  return {
+    files,
+    instructions: [
+      `The certificate of the proxy is valid for ${hosts.join(", ")} until ${dateOf(issuer.expiry)}.`,
+      ...(isAccepted ? [] : renewal),
+      ...instructions,
+    ],
+  };
+});
