@@ -4,6 +4,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 
 async def serve(pair: Callable[[str], Awaitable[None]]) -> None:
@@ -28,8 +29,18 @@ async def use_lockmgr(address: str) -> None:
         async with client.lock(name):
             pass
 
-    async with lockmgr.connect_async(address) as client:
+    events = 0
+
+    def count(_: object) -> None:
+        nonlocal events
+        events += 1
+
+    # Older clients do not have the option.
+    options: dict[str, Any] = {"observer": count} if sys.argv[1] == "observer" else {}
+    async with lockmgr.connect_async(address, **options) as client:
         await serve(pair)
+    if options and not events:
+        raise RuntimeError("the observer has got no event")
 
 
 async def use_aetcd(address: str) -> None:
@@ -46,5 +57,5 @@ async def use_aetcd(address: str) -> None:
         await serve(pair)
 
 
-use = use_lockmgr if sys.argv[1] == "lockmgr" else use_aetcd
+use = use_lockmgr if sys.argv[1] in ("lockmgr", "observer") else use_aetcd
 asyncio.run(use(sys.argv[2]))

@@ -44,7 +44,34 @@ def connect_options(command: Json) -> Json:
     known = "endpoints profile owner ttl request_timeout token token_file follow_leader close_timeout close_at_once"
     known += " reentrant"
     given = options(command, known if command.get("isLazy") else f"{known} connect_timeout")
+    if command.get("hasObserver"):
+        given["observer"] = observer_for(command)
     return {"tls": lockmgr.Tls(**files) if files else False, **given}
+
+
+observations: SimpleQueue[lockmgr.Observation] = SimpleQueue()
+
+
+def observer_for(command: Json) -> lockmgr.Observer:
+    def observe(event: lockmgr.Observation) -> None:
+        observations.put(event)
+        time.sleep(command.pop("observerMs", 0) / 1000)
+        if command.get("observerThrows"):
+            raise SystemExit("a broken callback")
+
+    return observe
+
+
+def observed(count: int) -> Json:
+    events = [observations.get() for _ in range(count)]
+    events += [observations.get() for _ in range(observations.qsize())]
+    return {
+        "observed": [
+            fields(event, f"kind names mode {'ending' if event.kind == 'hold' else 'outcome'}")
+            | {"durationMs": event.duration * 1000}
+            for event in events
+        ]
+    }
 
 
 class JobFailed(Exception):
@@ -52,7 +79,7 @@ class JobFailed(Exception):
 
 
 class BrokenHandler(logging.Handler):
-    """Log handlers are the only callbacks of the client."""
+    """Besides the observer, log handlers are the only callbacks of the client."""
 
     def emit(self, record: logging.LogRecord) -> None:
         raise SystemExit("a broken callback")
@@ -156,14 +183,25 @@ class Threads:
         self.blocks: dict[int, tuple[SimpleQueue[Json | None], Future[Json]]] = {}
         """A block runs the commands in its queue, and None ends it."""
         self.watches: dict[int, lockmgr.Watch[Any]] = {}
+        self.followers: dict[int, SimpleQueue[Json]] = {}
+        """The thread of a plain acquire waits here for a command that comes `after` it."""
 
     def run(self) -> None:
         for command in map(json.loads, sys.stdin):
             self.cancels[command["id"]] = Event()
             if "inside" in command:
                 self.blocks[command["inside"]][0].put(command)
+            elif "after" in command:
+                self.followers[command["after"]].put(command)
             else:
-                Thread(target=self.respond, args=[command]).start()
+                Thread(target=self.begin, args=[command]).start()
+
+    def begin(self, command: Json) -> None:
+        if not command.get("isPlain"):
+            return self.respond(command)
+        follower = self.followers[command["id"]] = SimpleQueue()
+        self.respond(command)
+        self.begin(follower.get())
 
     def respond(self, command: Json) -> None:
         try:
@@ -209,7 +247,10 @@ class Threads:
                     self.locks[number], self.blocks[number] = lock, (SimpleQueue(), Future())
                     write(command, {"token": lock.token})
                     while inner := self.blocks[number][0].get():
-                        self.respond(inner)
+                        if inner.get("isWorker"):
+                            Thread(target=contextvars.copy_context().run, args=[self.begin, inner]).start()
+                        else:
+                            self.respond(inner)
                     if number in failing:
                         raise JobFailed("secret")
             case "detach":
@@ -240,6 +281,8 @@ class Threads:
                 return {"disconnections": disconnections.count}
             case "warnings":
                 return {"warnings": [warnings.get() for _ in range(warnings.qsize())]}
+            case "observed":
+                return observed(command["count"])
             case "asked":
                 return shown(self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":
@@ -275,6 +318,7 @@ class Threads:
 
 class Tasks:
     client: lockmgr.AsyncClient
+    group: asyncio.TaskGroup
 
     def __init__(self) -> None:
         self.tasks: dict[int, asyncio.Task[None]] = {}
@@ -283,16 +327,28 @@ class Tasks:
         self.blocks: dict[int, asyncio.Queue[Json | None]] = {}
         """A block runs the commands in its queue, and None ends it."""
         self.watches: dict[int, lockmgr.AsyncWatch[Any]] = {}
+        self.followers: dict[int, asyncio.Future[Json]] = {}
+        """The task of a plain acquire waits here for a command that comes `after` it."""
 
     async def run(self) -> None:
-        async with asyncio.TaskGroup() as tasks:
+        async with asyncio.TaskGroup() as self.group:
             while line := await asyncio.to_thread(sys.stdin.readline):
                 command = json.loads(line)
                 if "inside" in command:
                     self.blocks[command["inside"]].put_nowait(command)
+                elif "after" in command:
+                    self.tasks[command["id"]] = self.tasks[command["after"]]
+                    self.followers[command["after"]].set_result(command)
                 else:
-                    self.tasks[command["id"]] = tasks.create_task(self.respond(command))
+                    self.tasks[command["id"]] = self.group.create_task(self.begin(command))
             os._exit(0)
+
+    async def begin(self, command: Json) -> None:
+        if not command.get("isPlain"):
+            return await self.respond(command)
+        follower = self.followers[command["id"]] = asyncio.Future()
+        await self.respond(command)
+        await self.begin(await follower)
 
     async def respond(self, command: Json) -> None:
         result = self.results[command["id"]] = asyncio.Future()
@@ -321,7 +377,10 @@ class Tasks:
         while True:
             with suppress(asyncio.CancelledError):  # A loss cancels the block, but only the scenario ends it.
                 while inner := await steps.get():
-                    await self.respond(inner)
+                    if inner.get("isWorker"):
+                        self.tasks[inner["id"]] = self.group.create_task(self.begin(inner))
+                    else:
+                        await self.respond(inner)
                 return
 
     async def execute(self, command: Json) -> Json:
@@ -376,6 +435,8 @@ class Tasks:
                 return {"disconnections": disconnections.count}
             case "warnings":
                 return {"warnings": [warnings.get() for _ in range(warnings.qsize())]}
+            case "observed":
+                return await asyncio.to_thread(observed, command["count"])
             case "asked":
                 return shown(await self.locks[command["lock"]].wait_yield_asked() or "ended")
             case "campaign":

@@ -36,6 +36,25 @@ class OnlyLockBlocks(Case):
             client.acquire(self.name, wait=5)
 
 
+class Timeouts(Case):
+    def test_the_error_names_the_holder_at_the_end_of_the_wait(self) -> None:
+        first, second = (
+            self.enterContext(lockmgr.create_client(ENDPOINTS, owner=owner, ttl=LONG_TTL, request_timeout=PATIENCE))
+            for owner in ("first", "second")
+        )
+        held, client = first.acquire(self.name), self.connect()
+        with ThreadPoolExecutor(2) as pool:
+            taking = pool.submit(second.acquire, self.name)
+            until(lambda: self.waiters() == 1)
+            waiting = pool.submit(client.acquire, [f"{self.name}/free", self.name], wait=5)
+            until(lambda: waiting.done() or self.waiters() == 2)
+            held.release()
+            taking.result()
+            owner = "(first|second)" if waiting.done() else "second"  # A stall can outlast the wait.
+            with self.raises("WAIT_TIMEOUT", f"held by {owner}"):
+                waiting.result()
+
+
 class Reentrance(Case):
     def test_a_release_ends_only_its_entry_and_only_open_blocks_of_the_same_client_are_entered(self) -> None:
         client = self.connect()
@@ -158,6 +177,37 @@ class Within(Case):
             with self.client.lock(f"{self.other}/step", within=lock), self.raises("DEADLOCK"):
                 self.client.acquire(self.name, wait=PATIENCE)
             lock = self.client.acquire(f"{self.other}/{depth}", within=lock)
+
+    def test_a_later_lock_of_a_block_makes_its_worker_wait_but_is_a_deadlock_for_the_block_itself(self) -> None:
+        client = self.client
+        with ThreadPoolExecutor(1) as pool, client.lock(self.other) as outer:
+            for count in (0, 70):  # More than a request can be nested in.
+                kept = [client.acquire(f"{self.other}/{index}") for index in range(count)]
+                held = client.acquire(self.name)
+                with self.raises("WAIT_TIMEOUT", "held by"):
+                    pool.submit(client.acquire, self.name, within=outer, wait=0.01).result()
+                for lock in (held, *kept):
+                    for within in (None, outer):
+                        with self.raises("DEADLOCK"):
+                            client.acquire(lock.name, shared=True, within=within, wait=5)
+                with client.lock(self.other, within=outer), self.raises("DEADLOCK"):
+                    client.acquire(self.name, wait=5)
+                held.release()
+
+    def test_a_worker_is_nested_in_what_the_block_held_before_the_named_lock(self) -> None:
+        client = self.client
+        with ThreadPoolExecutor(1) as pool, client.lock(self.other) as outer:
+            client.acquire(self.name)
+            for within in (None, outer):
+                with client.lock(f"{self.other}/step", within=within) as step, self.raises("DEADLOCK"):
+                    pool.submit(client.acquire, self.name, within=step, wait=5).result()
+
+    def test_a_block_that_has_all_permits_deadlocks_with_itself(self) -> None:
+        with self.client.lock(self.other):
+            for _ in range(2):
+                self.client.acquire(self.name, limit=2)
+            with self.raises("DEADLOCK"):
+                self.client.acquire(self.name, limit=2, wait=5)
 
     def test_a_named_task_enters_only_the_locks_of_that_name(self) -> None:
         with self.client.acquire(self.name, context="job") as outer:

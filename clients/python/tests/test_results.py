@@ -4,15 +4,16 @@ import asyncio
 import json
 import os
 import subprocess
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, make_dataclass
-from datetime import date
+from dataclasses import dataclass
+from enum import IntEnum
 from multiprocessing.pool import ThreadPool
-from typing import Any, NamedTuple
+from typing import Any
 from urllib.request import ProxyHandler, build_opener
 
 from test_client import Case, until
@@ -27,7 +28,13 @@ class Results(Case):
             return [hold for hold in holds if "released" in str(hold.get("how")).lower()]
 
         until(lambda: len(ended()) == len(expected))
-        self.assertEqual([hold.get("error_type") or hold.get("returned") for hold in ended()], [*expected])
+        results = [
+            f"exit {hold['exit_code']}"
+            if hold.get("exit_code") is not None
+            else hold.get("error_type") or hold.get("returned")
+            for hold in ended()
+        ]
+        self.assertEqual(results, [*expected])
 
     def test_a_decorator_records_the_result_of_all_work_and_none_if_that_is_unknown(self) -> None:
         def fail() -> None:
@@ -43,7 +50,8 @@ class Results(Case):
             (lambda: [thread(), pool.submit(int, "secret")], "ValueError"),
             (lambda: subprocess.Popen(["false"]), "Popen"),
             (fail, "x" + "é" * 63),
-            (thread, None),
+            (thread, True),
+            (threading.Thread, None),
             (lambda: (row for row in "a"), None),
         ]
         for function, _ in cases:
@@ -57,14 +65,12 @@ class Results(Case):
         good, bad = pool.apply_async(int), pool.apply_async(int, ["secret"])
         thread = threading.Thread(target=gate.wait)
         thread.start()
-        with_thread = pool.apply_async(lambda: thread)
-        with_thread.wait()
         nested: Future[object] = Future()
         nested.set_result([Future()])
         cases: list[tuple[object, bool, object]] = [
             (good, True, True),
             (bad, True, "ValueError"),
-            (with_thread, True, None),
+            (thread, False, None),
             (pool.apply_async(gate.wait), True, None),
             (pool.imap(int, "a"), True, None),
             ([1, good], False, True),
@@ -79,47 +85,56 @@ class Results(Case):
         gate.set()
         self.assert_results(*(result for _, _, result in cases), None)
 
-    def test_only_plain_data_is_a_success_and_the_first_other_value_causes_a_warning(self) -> None:
-        @dataclass(slots=True)
-        class Row:
-            cell: object = None
-
+    def test_a_function_that_returns_has_succeeded_whatever_its_value(self) -> None:
         @dataclass
-        class Wide(Row):
-            other: int = 0
+        class Invoice:
+            net: int
 
-        class Fetching(Row):
-            cell = property(print, lambda *_: None)
+            @property
+            def gross(self) -> int:
+                raise AssertionError("the client reads no property")
 
-        class Pair(NamedTuple):
-            cell: object
+        with build_opener(ProxyHandler({})).open(f"{os.environ['LOCKMGR_HTTP']}/readyz") as response:
+            done: Future[object] = Future()
+            done.set_result(Invoice(1))
+            values = [None, Invoice(1), subprocess.run(["true"], check=True), response, iter([1]), {1: print}, done]
+            client = self.connect()
+            with self.assertNoLogs("lockmgr", "WARNING"):
+                for covers in (True, False):
+                    for value in values:
+                        client.lock(self.name, record_result=True, cover_returned_work=covers)(lambda it: it)(value)
+        self.assert_results(*[True] * len(values) * 2)
 
-        class Deferred:
-            pass
+    def test_the_code_of_system_exit_is_the_result_unless_the_service_would_reject_it(self) -> None:
+        code = IntEnum("code", {"BUSY": 75})
+        cases: list[tuple[Any, str]] = [(None, "exit 0"), (0, "exit 0"), (False, "exit 0"), (True, "exit 1")]
+        cases += [(code.BUSY, "exit 75"), (255, "exit 255"), *((bad, "SystemExit") for bad in (256, -9, "secret", 0.0))]
+        client = self.connect()
+        locked, locked_async = (
+            client.lock(self.name, record_result=True),
+            client.lock_async(self.name, record_result=True),
+        )
 
-        class Signature(dict[str, int]):
-            pass
+        async def leave(value: Any) -> None:
+            with self.assertRaises(SystemExit):
+                async with locked_async:
+                    sys.exit(value)
 
-        def done(value: object) -> Future[object]:
-            future: Future[object] = Future()
-            future.set_result(value)
-            return future
+        for value, _ in cases:
+            with self.assertRaises(SystemExit), locked:
+                sys.exit(value)
+            self.assertRaises(SystemExit, locked(sys.exit), value)
+            asyncio.run(leave(value))
+        self.assert_results(*(result for _, result in cases for _ in range(3)))
 
-        circle: list[object] = []
-        circle.append(circle)
-        data = [None, circle, {"a": [Row(Pair(date.min))]}, make_dataclass("Open", ["cell"])(1), done(Row())]
-        lazy = [make_dataclass("Job", [], namespace={name: print})() for name in ("run", "__await__")]
-        data.append(Wide())
-        lazy.append(Fetching())
-        opaque = [Deferred(), Signature(), *lazy, iter([1]), Pair(print), Row(Future()), {1: print}, done(Deferred())]
-        for covers in (True, False):
-            locked = self.connect().lock(self.name, record_result=True, cover_returned_work=covers)(lambda it: it)
-            with self.assertLogs("lockmgr") as logs:
-                for value in [*data, *opaque]:
-                    locked(value)
-            self.assertEqual(len(logs.output), 1)
-            self.assertIn("is not recorded: the function returns an instance of Deferred,", logs.output[0])
-        self.assert_results(*([True] * len(data) + [None] * len(opaque)) * 2)
+    def test_an_entry_that_fails_after_exit_code_0_is_a_failure(self) -> None:
+        client = self.connect()
+        with suppress(KeyError), ExitStack() as later:
+            with suppress(SystemExit), client.lock(self.name, record_result=True) as first:
+                later.enter_context(client.lock(self.name, within=first))
+                sys.exit(0)
+            raise KeyError
+        self.assert_results("KeyError")
 
     def test_another_thread_can_change_a_returned_collection(self) -> None:
         queue, stop = deque([1]), threading.Event()

@@ -29,6 +29,7 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._lock import AsyncLeadership, AsyncLock, Leadership, Lock
+from ._observer import HoldEnded, Observation, Observer, RequestEnded, RequestOutcome
 from ._options import VERSION, CampaignOptions, ClientOptions, Demand, LockOptions, Tls
 from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding, YieldRequest
 from ._watch import AsyncWatch, Watch
@@ -37,9 +38,10 @@ __version__ = VERSION
 __all__ = [
     "AbortedError", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client",
     "ClientOptions", "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind", "ForbiddenError",
-    "Holder", "Leader", "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo", "LockOptions",
-    "LockedError", "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "OverloadedError",
-    "QuotaExceededError", "RevisionGoneError", "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError",
-    "UnreachableError", "Verdict", "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async",
-    "create_async_client", "create_client",
+    "HoldEnded", "Holder", "Leader", "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo",
+    "LockOptions", "LockedError", "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "Observation",
+    "Observer", "OverloadedError", "QuotaExceededError", "RequestEnded", "RequestOutcome", "RevisionGoneError",
+    "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError", "UnreachableError", "Verdict",
+    "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async", "create_async_client",
+    "create_client",
 ]  # fmt: skip

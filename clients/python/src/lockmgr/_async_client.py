@@ -19,6 +19,8 @@ from ._decorators import AsyncLocking, OnlyAsyncWith
 from ._errors import LockError
 from ._link import Call
 from ._lock import AsyncLeadership, AsyncLock
+from ._naming import NameFunction
+from ._observer import Observer
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
 from ._request import DetachedRequest
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
@@ -74,6 +76,7 @@ def connect_async(
     close_at_once: bool | None = None,
     profile: File | None = None,
     reentrant: bool = False,
+    observer: Observer | None = None,
 ) -> "Opening[AsyncClient]":
     """As `connect`, for asyncio. Use the result with `async with`, or await it."""
 
@@ -81,6 +84,7 @@ def connect_async(
         settings = settings_in(
             endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
             cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile, reentrant,
+            observer,
         )  # fmt: skip
         client = AsyncClient(settings)
         link = client._current_link()
@@ -109,7 +113,7 @@ class AsyncClient(BaseClient):
 
     def lock(
         self,
-        names: Names,
+        names: Names | NameFunction,
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
@@ -122,7 +126,8 @@ class AsyncClient(BaseClient):
         If the locks are lost, it cancels the block and raises LOST.
         """
         return AsyncLocking(
-            lambda: self._async_block(AsyncLock, names, wait, options, wait_for_release, record_result),
+            names,
+            lambda names: self._async_block(AsyncLock, names, wait, options, wait_for_release, record_result),
             self._covers(cover_returned_work),
         )
 

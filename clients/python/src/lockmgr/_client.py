@@ -18,6 +18,8 @@ from ._decorators import AsyncLocking, Locking
 from ._errors import LockError
 from ._green import current_hub
 from ._lock import Leadership, Lock
+from ._naming import NameFunction
+from ._observer import Observer
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
 from ._request import DetachedRequest
 from ._views import Leader, LockEvent, LockInfo, Verdict, event_from, leader_from, lock_from, verdict_from
@@ -42,17 +44,20 @@ def connect(
     close_at_once: bool | None = None,
     profile: File | None = None,
     reentrant: bool = False,
+    observer: Observer | None = None,
 ) -> "Client":
     """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
 
     `profile` is a folder of `lockmgr add-principal`. It gives the endpoints and the credentials that are not set.
     Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
     With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
-    region of its node. `reentrant` is the default for the option of that name.
+    region of its node. `reentrant` is the default for the option of that name. `observer` gets the end of each request
+    and of each hold, in a thread of the client.
     """
     settings = settings_in(
         endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
         cover_returned_work, follow_leader, wait_for_release, close_timeout, close_at_once, profile, reentrant,
+        observer,
     )  # fmt: skip
     client = Client(settings)
     try:
@@ -76,7 +81,7 @@ class Client(BaseClient):
 
     def lock(
         self,
-        names: Names,
+        names: Names | NameFunction,
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
@@ -85,6 +90,8 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> Locking:
         """Holds the locks for a `with` block, or for each call of a function that it decorates.
+
+        For a decorator, `names` may be a function. Its parameters get the arguments of the call that have their names.
 
         Waits for at most `wait` seconds, by default without limit. Raises LOST at the end of the block if the locks
         were lost, unless the block has raised an exception. A decorator also waits for the futures, threads and
@@ -95,16 +102,17 @@ class Client(BaseClient):
         as a warning, and makes `lost` of the lock true.
 
         With `record_result`, the history of the first lock records whether the block has ended normally or raised an
-        exception, with its class but not its message.
+        exception, with its class but not its message. Of SystemExit, it records the exit code.
         """
         return Locking(
-            lambda: self._block(names, wait, options, wait_for_release, record_result),
+            names,
+            lambda names: self._block(names, wait, options, wait_for_release, record_result),
             self._covers(cover_returned_work),
         )
 
     def lock_async(
         self,
-        names: Names,
+        names: Names | NameFunction,
         *,
         wait: float | None = None,
         cover_returned_work: bool | None = None,
@@ -114,7 +122,8 @@ class Client(BaseClient):
     ) -> AsyncLocking[Lock]:
         """As `lock`, for `async with` and `async def`. If the locks are lost, it cancels the block and raises LOST."""
         return AsyncLocking(
-            lambda: self._async_block(Lock, names, wait, options, wait_for_release, record_result),
+            names,
+            lambda names: self._async_block(Lock, names, wait, options, wait_for_release, record_result),
             self._covers(cover_returned_work),
         )
 

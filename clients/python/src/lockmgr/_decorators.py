@@ -14,13 +14,13 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
-from weakref import WeakSet
 
 from ._blocks import current_task
 from ._clock import now
+from ._errors import LockError
 from ._lock import BaseLock, Lock
-from ._options import require
-from ._results import RETURNED
+from ._naming import NameFunction, names_of_call
+from ._options import Names, require
 from ._returned_work import CONTAINERS_MAX, VALUES_MAX, Late, Work, work_so_far
 from ._stage import Stage
 
@@ -45,7 +45,6 @@ _LATE_WORK: dict[Late, tuple[str, str]] = {
 _logger = logging.getLogger("lockmgr")
 _warned: dict[int, object] = {}
 """Has the pid of each process that has warned of late work. Unlike a mutex, `setdefault` is safe after a fork."""
-_warned_of_opaque: WeakSet[object] = WeakSet()
 
 
 class OnlyAsyncWith:
@@ -63,10 +62,17 @@ class OnlyAsyncWith:
 class _Reusable(Generic[Block]):
     """Every `with` is a new request, so threads and tasks can share one object, as they share a `threading.Lock`."""
 
-    def __init__(self, new_block: Callable[[], Block], covers_returned_work: bool) -> None:
-        self._new_block = new_block
+    def __init__(
+        self, names: Names | NameFunction, new_block: Callable[[Names], Block], covers_returned_work: bool
+    ) -> None:
+        self._names, self._new_block = names, new_block
         self._covers_returned_work = covers_returned_work
         self._entered: list[tuple[object, Block]] = []
+
+    def _block_of_with(self) -> Block:
+        if callable(self._names):
+            raise LockError("INVALID", "a function for the name needs a decorator; give a `with` the name itself")
+        return self._new_block(self._names)
 
     def _leave(self) -> Block:
         """The innermost block of this task, or the oldest one: frameworks leave a block in another thread."""
@@ -81,7 +87,7 @@ class _Reusable(Generic[Block]):
 
 class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lock]):
     def __enter__(self) -> Lock:
-        block = self._new_block()
+        block = self._block_of_with()
         lock = block.__enter__()
         self._entered.append((current_task(), block))
         return lock
@@ -97,10 +103,11 @@ class Locking(_Reusable[AbstractContextManager[Lock]], AbstractContextManager[Lo
             not (self._covers_returned_work and inspect.iscoroutinefunction(function)),
             "@client.lock cannot hold the lock for an `async def`; use @client.lock_async",
         )
+        names_of = names_of_call(self._names, function)
 
         @functools.wraps(function)
         def locked(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-            with self._new_block() as lock:
+            with self._new_block(names_of(args, kwargs)) as lock:
                 result = function(*args, **kwargs)
                 if self._covers_returned_work:
                     _finish(result, lock)
@@ -120,7 +127,7 @@ class AsyncLocking(
             raise TypeError("this lock is for `async with`; without a block, await `acquire` of the asyncio client")
 
     async def __aenter__(self) -> AnyLock:
-        block = self._new_block()
+        block = self._block_of_with()
         lock = await block.__aenter__()
         self._entered.append((current_task(), block))
         return lock
@@ -133,9 +140,11 @@ class AsyncLocking(
     def __call__(
         self, function: Callable[Arguments, Awaitable[Result]]
     ) -> Callable[Arguments, Coroutine[Any, Any, Result]]:
+        names_of = names_of_call(self._names, function)
+
         @functools.wraps(function)
         async def locked(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
-            async with self._new_block() as lock:
+            async with self._new_block(names_of(args, kwargs)) as lock:
                 result: object = function(*args, **kwargs)
                 if inspect.isawaitable(result):
                     result = await result
@@ -199,20 +208,8 @@ async def _finish_async(result: object, lock: BaseLock) -> None:
 
 
 def _note_result(work: Work, lock: BaseLock) -> None:
-    if not lock._call.terms["record_result"]:
-        return
-    result = work.result()
-    opaque = work.opaque_type() if result is RETURNED else None
-    lock._entry.work_result = result if opaque is None else None
-    if opaque is not None and lock._entry.records_result and lock._call.link not in _warned_of_opaque:
-        _warned_of_opaque.add(lock._call.link)
-        _logger.warning(
-            "the result for %r is not recorded: the function returns an instance of %s, which may be work that has "
-            "yet to run. Finish the work inside the function, and return nothing or plain data. "
-            "This warning appears once per client.",
-            lock.names[0],
-            opaque.__name__,
-        )
+    if lock._call.terms["record_result"]:
+        lock._entry.work_result = work.result()
 
 
 def _warn_of_wait(work: Work, lock: BaseLock) -> None:

@@ -16,7 +16,7 @@ import sys
 from _queue import SimpleQueue
 from _thread import get_native_id
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
@@ -27,9 +27,10 @@ from ._deadlines import Cause, reason_of
 from ._errors import Ending, LockError
 from ._exit import Exit
 from ._green import Hub, current_hub, is_patched, start_native_thread
+from ._observer import Report, flush_at_exit
 from ._options import Settings
 from ._process import KeeperProcess
-from ._results import RETURNED, WorkResult, combined, raised
+from ._results import RETURNED, WorkResult, combined, ended_by, is_success
 from ._stage import Stage, Wakeups
 from ._trace import traceparent
 
@@ -59,12 +60,21 @@ class Call:
     `with` ends the call on any exception, such as KeyboardInterrupt or CancelledError.
     """
 
+    report: Report | None = None
+    """Only that of a request for locks, and only with an observer."""
+    holdings: "Holdings | None" = None
+    """Those of the `lock` block that has made this grant, or that has requested it."""
+    held_before: Sequence["Call"] = ()
+    """The grants in `Holdings` that its request was nested in."""
+
     def __init__(self, link: "Link") -> None:
         self.link, self.number = link, next(_numbers)
         self.granted, self.sent, self.done = Stage(), Stage(), Stage()
         self.yield_request: tuple[str, str, int] | None = None
         self.terms: dict[str, Any]
         """What was requested. Set before the program gets the grant."""
+        self.context: str
+        """The task that the service knows the request by."""
         self.is_detached = False
         """Whether the program has released the grant without waiting for the response."""
         self.is_seen = False
@@ -122,12 +132,28 @@ class Call:
         if not self.endings:
             self.is_overdue, self.is_rejected = cause == "hold_at_most", cause == "rejected"
             self.endings.append(reason_of(cause))
+            self.report_end()
+
+    def report_end(self, done: dict[str, Any] | None = None) -> None:
+        """Reports a loss at once, and a release with its response. May be repeated."""
+        if self.report is None or not self.link.is_ours:
+            return
+        if self.endings and self.endings[0] != "released":
+            self.report.end_hold(self.endings[0])
+        elif done and not self.endings:
+            self.report.end_hold("closed")
+        elif done:  # A lease that only runs out during the release has cost the holder nothing.
+            self.report.end_hold(done["ending"] if done.get("ending") in ("forced", "revoked") else "released")
 
     def receive(self, message: dict[str, Any]) -> None:
         if cause := message.get("cause"):  # After the longest hold, the keeper gives the slot to another grant.
             self.lose(cause)
         if message["type"] == "asked":
             self.yield_request = message["request"]
+        if self.report and message["type"] == "done":
+            if "error" in message and not (self.granted.message or self.endings):  # Before `close` can return.
+                self.report.fail(LockError(*message["error"]))
+            self.report_end(message)
         if self.is_detached and "ending" in message and self.endings[:1] == ["released"]:
             self.endings[0] = message["ending"]
         entries = self.entries.copy()
@@ -138,7 +164,10 @@ class Call:
 
     def end(self, traceparent: str | None = None) -> None:
         """Cancels the request, or releases its grant. May be repeated."""
+        if self.report and not self.endings:
+            self.report.released_at = now()
         self.endings.append("released")
+        self.holdings, self.held_before = None, ()
         entries = self.entries.copy()
         self.entries.clear()
         fields = {"is_seen": self.is_seen, "traceparent": traceparent, "is_detached": self.is_detached}
@@ -148,10 +177,32 @@ class Call:
             entry.wake()
 
 
+class Holdings:
+    """The grants of a `lock` block, and of the requests inside it. Only the task of the block uses them."""
+
+    def __init__(self, task: object) -> None:
+        self.task = task
+        self._grants: dict[tuple[Link, str], list[Call]] = {}
+
+    def add(self, call: Call) -> None:
+        call.holdings = self
+        self._grants.setdefault((call.link, call.context), []).append(call)
+
+    def held(self) -> list[Call]:
+        """One grant for each context that holds any, the newest first."""
+        for key, calls in list(self._grants.items()):
+            while calls and (calls[-1].endings or calls[-1].link.error):
+                calls.pop()
+            if not calls:
+                del self._grants[key]
+        return [calls[-1] for calls in reversed(self._grants.values())]
+
+
 class Party(NamedTuple):
     """On whose behalf a lock was requested."""
 
     context: str
+    """Decides what it may enter. Unless it is named, a request inside a block has another one on the service."""
     task: object
     """The task that may have other requests with this context. None if any task may run a block with the lock."""
     is_block: bool
@@ -159,6 +210,8 @@ class Party(NamedTuple):
     shares_context: bool
     """Whether the requests of its block have the same context. Otherwise they are nested in it."""
     has_within: bool = False
+    is_named: bool = False
+    """Whether the program has chosen the context."""
 
 
 class Entry:
@@ -210,19 +263,19 @@ class Entry:
         _enclosing.set((*(entry for entry in _enclosing.get() if entry.is_open), self))
         self.threads.append(get_native_id())
 
-    def leave_block(self, error_type: type[BaseException] | None) -> None:
+    def leave_block(self, error_type: type[BaseException] | None, error: object) -> None:
         """Notes the result. That of a re-entrant block only counts after the block that has made the grant (G7)."""
         call = self.call
         # A further `with` on the same lock releases it before the end of the first.
         self._has_left_block = len(self.threads) == 1
         is_first = self.records_result and self._has_left_block
         if self.is_open and (is_first or call.work_result):
-            result = self.work_result if error_type is None else raised(error_type)
+            result = self.work_result if error_type is None else ended_by(error_type, error)
             call.work_result = result if is_first else combined(call.work_result, result)
 
     def note_release(self) -> None:
         """Unless the end of its block releases it, the work of this entry ends unseen, which is no success (G7)."""
-        if self.is_open and not self._has_left_block and self.call.work_result is RETURNED:
+        if self.is_open and not self._has_left_block and is_success(self.call.work_result):
             self.call.work_result = None
 
     def end(self, traceparent: str | None = None, *, is_detached: bool = False) -> bool:
@@ -275,7 +328,7 @@ class Link:
         self._process = KeeperProcess()
         self._socket, self.deadlines = self._process.socket, self._process.deadlines
         _links.add(self)
-        self.send(**vars(settings))
+        self.send(**vars(settings) | {"observations": None})
         try:
             start_native_thread(self._write)
             start_native_thread(self._read)
@@ -370,6 +423,8 @@ class Link:
             self._process.kill()
             wait(self._finished, 1)
         self._write_records()  # At the exit, no hub does it.
+        if self.settings.observations and wait is Stage.wait:
+            self.settings.observations.events().flush()
 
     async def join_async(self, goal: Stage | None = None) -> None:
         if not self.is_ours:
@@ -379,9 +434,12 @@ class Link:
         try:
             for seconds in self._closing_waits():
                 if await (goal or self._finished).wait_async(seconds):
-                    return
-            self._process.kill()
-            await self._finished.wait_async(1)
+                    break
+            else:
+                self._process.kill()
+                await self._finished.wait_async(1)
+            if self.settings.observations:
+                await self.settings.observations.events().flush_async()
         finally:
             self.closers.pop(task).reach({"type": "done"})
 
@@ -515,6 +573,7 @@ def _close_all() -> None:
                     entry.end()
     for link in links:
         link.join(Stage.wait_natively)  # Other greenlets shall not continue without their locks.
+    flush_at_exit()
 
 
 _exit = Exit(_close_all)

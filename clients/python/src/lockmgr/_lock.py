@@ -174,8 +174,8 @@ class Lock(BaseLock):
             self.raise_if_lost()
         return self
 
-    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        self._entry.leave_block(error_type)
+    def __exit__(self, error_type: type[BaseException] | None, error: object = None, *_: object) -> None:
+        self._entry.leave_block(error_type, error)
         if self._waits_for_release:
             self.release()
         elif seconds := self._begin_release(is_detached=True):
@@ -241,7 +241,7 @@ class AsyncLock(BaseLock):
         # Frameworks leave a block in another task than they entered it.
         blocks = self._blocks.get(asyncio.current_task()) or next(filter(None, self._blocks.values()))
         is_interrupted = blocks.pop().end() and kind in (asyncio.CancelledError, TimeoutError)
-        self._entry.leave_block(kind)
+        self._entry.leave_block(kind, error)
         await self._leave()
         if kind is None or is_interrupted:
             self._raise_after_block()

@@ -10,6 +10,7 @@ from threading import Event
 from typing import Any, Protocol, TypedDict
 
 from ._errors import LockError
+from ._observer import Observations, Observer
 from ._profile import read_profile
 from ._proxies import Proxy, is_loopback, proxy_for
 
@@ -105,6 +106,7 @@ class ClientOptions(TypedDict, total=False):
     close_at_once: bool | None
     profile: File | None
     reentrant: bool
+    observer: Observer | None
 
 
 @dataclass(frozen=True)
@@ -128,6 +130,10 @@ class Settings:
     reentrant: bool
     only_lock_blocks: bool
     """Whether a `with` on the result of `acquire` or `campaign` is no block for deadlocks."""
+    shares_task: bool
+    """Whether the requests of a `lock` block have its task on the service, instead of being nested in it."""
+    observations: Observations | None
+    """None in the keeper."""
 
 
 def require(condition: object, message: str) -> None:
@@ -224,6 +230,7 @@ def settings_in(
     close_at_once: bool | None = None,
     profile: File | None = None,
     reentrant: bool = False,
+    observer: Observer | None = None,
 ) -> Settings:
     profile_endpoints, profile_files = ("", {}) if profile is None else read_profile(profile)
     if token is not None:
@@ -257,6 +264,8 @@ def settings_in(
         ),
         reentrant=bool_in("reentrant", reentrant),
         only_lock_blocks=_flag_variable("LOCKMGR_ONLY_LOCK_BLOCKS"),
+        shares_task=_flag_variable("LOCKMGR_SHARE_TASK"),
+        observations=None if observer is None else Observations(observer, close_timeout),
     )
 
 

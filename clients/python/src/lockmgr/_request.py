@@ -4,11 +4,12 @@ import math
 from collections.abc import Callable
 from typing import Any, Self
 
-from ._blocks import Place, place_in_task, place_within
+from ._blocks import Place, nest, place_in_task, place_within
 from ._clock import now
 from ._errors import DeadlockError, LockError
 from ._link import Call, Entry, Link
 from ._lock import BaseLock
+from ._observer import Report
 from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in, text_in
 
 _FIXED_TERMS = {
@@ -18,6 +19,7 @@ _FIXED_TERMS = {
     "metadata": "metadata",
 }
 """The options that an entry cannot change (N4), and their fields."""
+_NOT_REENTRANT = "; a lock is not reentrant by itself: pass it as `within`, or give other work its `context`"
 _NESTED_BY_TASK = (
     ". The request counts as inside a block that is open in its thread or task. A queue, a pool, a callback or a "
     "suspended generator can run one job in the thread of another. Give an unrelated request its own `context`, and "
@@ -29,6 +31,8 @@ class Request:
     """`with` undoes the request on any exception, such as KeyboardInterrupt or CancelledError."""
 
     _new_call: type[Call] = Call
+    _has_hold = True
+    _report: Report | None = None
 
     def __init__(
         self,
@@ -64,9 +68,11 @@ class Request:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+    def __exit__(self, error_type: type[BaseException] | None, error: BaseException | None, _: object) -> None:
         if error_type and self._entry:
             self._entry.end()
+        if error is not None and self._report:
+            self._report.fail(error)
 
     def wait(self) -> Entry:
         if entry := self._enter():
@@ -78,7 +84,7 @@ class Request:
                     raise LockError("ABORTED", f"the request for {self._fields['demands'][0]['lock']!r} was cancelled")
                 entry.call.granted.wait(0.05)  # An Event has no callbacks.
             if self._accept(entry):
-                return entry
+                return self._note_grant(entry)
 
     async def wait_async(self) -> Entry:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
@@ -88,12 +94,12 @@ class Request:
             entry = self._send()
             await entry.call.granted.wait_async()
             if self._accept(entry):
-                return entry
+                return self._note_grant(entry)
 
     def _find_place(self) -> Place:
         if self._within is None:
-            return place_in_task(self._settings, self._named, is_block=self._is_block)
-        return place_within(self._within, self._settings, self._named, is_block=self._is_block)
+            return place_in_task(self._named, is_block=self._is_block)
+        return place_within(self._within, self._named, is_block=self._is_block)
 
     def _enter(self) -> Entry | None:
         """Enters an enclosing grant that covers the request (N1)."""
@@ -125,24 +131,40 @@ class Request:
         )
 
     def _send(self) -> Entry:
-        call, (party, parties, outer, _) = self._new_call(self._link()), self._place
-        request = {**self._fields, "context": party.context}
+        if self._settings.observations and self._report is None:
+            self._report = Report(self._settings.observations, self._fields["demands"])
+        call, place = self._new_call(self._link()), self._place
+        call.report = self._report
+        parties = nest(call, place, self._fields["demands"])
+        request = {**self._fields, "context": call.context}
         if parties and "ticket" not in request:
             request["within"] = {"parties": parties}
         call.terms = self._fields | self._times | {"record_result": self._records_result}
-        self._entry = Entry(call, party, outer)
+        self._entry = Entry(call, place.party, place.outer)
         self._entry.records_result = self._records_result
         call.entries.add(self._entry)
         call.link.start(call, type="acquire", request=request, wait=self._wait, **self._times)
         return self._entry
 
+    def _note_grant(self, entry: Entry) -> Entry:
+        call = entry.call
+        if self._place.holdings and self._has_hold:
+            self._place.holdings.add(call)
+        if self._report:
+            self._report.grant(has_hold=self._has_hold)
+            if self._has_hold and (call.endings or call.link.error) and not entry.remaining:
+                call.report_end()  # It was lost before there was a hold to report.
+        return entry
+
     def _await_grant(self, call: Call) -> None:
         try:
             call.result()
         except DeadlockError as error:
-            if self._place.outer and self._within is None and self._named is None:
-                raise LockError("DEADLOCK", error.message + _NESTED_BY_TASK, error.details) from None
-            raise
+            if self._within is not None:
+                raise
+            advice = _NOT_REENTRANT if len(error.details["cycle"]) == 1 else ""
+            advice += _NESTED_BY_TASK if self._place.outer and self._named is None else ""
+            raise LockError("DEADLOCK", error.message + advice, error.details) from None
 
     def _accept(self, entry: Entry) -> bool:
         """Prepares a retry if the lease was lost before the program saw the grant, for example while it was stopped."""
@@ -155,6 +177,7 @@ class Request:
         call.is_seen = False
         if reason == "forced":
             lock.raise_if_lost()
+        call.report = None  # Its end is not that of the next attempt.
         call.end()
         if self._wait:
             self._wait = max(self._wait_end - now(), 0.001)
@@ -173,6 +196,7 @@ class DetachedRequest(Request):
     """The result of its call is a ticket."""
 
     _new_call = _TicketCall
+    _has_hold = False
 
     def __init__(
         self,

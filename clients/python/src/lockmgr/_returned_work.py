@@ -16,7 +16,6 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Literal
 
 from ._green import current_greenlet, library_of
-from ._plain_data import opaque_type_in
 from ._results import RETURNED, WorkResult, combined, raised
 
 # Limits of one search. A larger result is data, so that a function may return any number of rows.
@@ -53,14 +52,10 @@ class Work:
     """The work that the lock cannot cover."""
     _of_pools: WorkResult = field(default_factory=lambda: RETURNED)
     """The result of the jobs of a `multiprocessing` pool, for which nothing waits."""
-    _jobs: list[object] = field(default_factory=list)
-    _values: list[object] = field(default_factory=list)
-    """The value of the function, and those of its futures and jobs."""
     _seen: dict[int, object] = field(default_factory=dict)
 
     def search(self, result: object, start: int = 0) -> None:
         """Adds the work in `result`, which is at the depth `start`, breadth first."""
-        self._values.append(result)
         level: list[Iterable[object]] = [[result]]
         containers = values = 0
         for depth in range(start, DEPTH_MAX + 1):
@@ -84,7 +79,7 @@ class Work:
         return [*futures, *(part for part, is_running in self.running if is_running())]
 
     def result(self) -> WorkResult:
-        """How the work has ended, as far as it has. A thread or a greenlet has no exit code to say so."""
+        """How the work has ended, as far as it has."""
         result = combined(self._of_pools, None if self.late else RETURNED)
         for future, _ in self.futures:
             if not future.done():
@@ -94,13 +89,8 @@ class Work:
             elif (error := future.exception()) is not None:
                 result = combined(result, raised(type(error)))
         for part, is_running in self.running:
-            code = None if is_running() else getattr(part, "returncode", getattr(part, "exitcode", None))
-            result = combined(result, None if code is None else raised(type(part)) if code else RETURNED)
+            result = combined(result, None if is_running() else _result_of_ended(part))
         return result
-
-    def opaque_type(self) -> type | None:
-        """The type of a part that is neither plain data nor work that the search has found."""
-        return opaque_type_in(self._values, [*self._jobs, *(part for part, _ in [*self.futures, *self.running])])
 
     def _add(self, part: Any, depth: int, level: list[Iterable[object]]) -> None:
         self._seen[id(part)] = part
@@ -130,8 +120,7 @@ class Work:
             kind,
             (getattr(pool, "AsyncResult", ()), getattr(pool, "IMapIterator", ())),  # Its import may be under way.
         ):
-            self._of_pools = combined(self._of_pools, _result_of_job(part, self._values))
-            self._jobs.append(part)
+            self._of_pools = combined(self._of_pools, _result_of_job(part))
         elif issubclass(kind, Coroutine):
             self.late.append("coroutine")
         elif issubclass(kind, (Generator, AsyncGenerator, map, filter, itertools.starmap)):
@@ -142,12 +131,24 @@ class Work:
             level.append(gc.get_referents(part))  # The sources of `enumerate`, `zip`, `chain` and the like.
 
 
-def _result_of_job(job: Any, values: list[object]) -> WorkResult:
-    if isinstance(job, Iterator) or not job.ready():
-        return None
+def _result_of_ended(part: Any) -> WorkResult:
+    """Of a thread, a greenlet or a process that does not run. A thread keeps its exception to itself."""
+    if isinstance(part, threading.Thread):
+        return None if part.ident is None else RETURNED
+    if library := library_of(type(part)):
+        return _result_of(part.wait if library == "eventlet" else part.get) if part.dead else None
+    code = getattr(part, "returncode", getattr(part, "exitcode", None))
+    return None if code is None else raised(type(part)) if code else RETURNED
+
+
+def _result_of_job(job: Any) -> WorkResult:
+    return None if isinstance(job, Iterator) or not job.ready() else _result_of(job.get)
+
+
+def _result_of(get: Callable[[], object]) -> WorkResult:
     try:
-        values.append(job.get())
-    except Exception as error:
+        get()
+    except BaseException as error:  # Such as GreenletExit. `get` does not wait, so the error is that of the work.
         return raised(type(error))
     return RETURNED
 

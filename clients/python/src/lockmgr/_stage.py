@@ -7,7 +7,8 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._green import current_hub
-from ._options import DAY
+
+_DAY = 86_400
 
 
 class Wakeups:
@@ -62,7 +63,7 @@ class Stage:
         with self._waking(lambda: hub.spawn(lambda: woken.put(None))):
             while not self.message:
                 with suppress(Empty):  # Without a timer, gevent takes the wait for a deadlock.
-                    woken.get(timeout=DAY if timeout is None else timeout)
+                    woken.get(timeout=_DAY if timeout is None else timeout)
                 if timeout is not None:
                     break
         return self.message

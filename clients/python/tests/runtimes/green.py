@@ -27,7 +27,14 @@ patch_after("nothing")
 import lockmgr  # noqa: E402
 
 patch_after("import")
-client = lockmgr.connect(os.environ["LOCKMGR_ENDPOINTS"], ttl=300, connect_timeout=150, request_timeout=150)
+observed: list[tuple[lockmgr.Observation, int]] = []
+client = lockmgr.connect(
+    os.environ["LOCKMGR_ENDPOINTS"],
+    ttl=300,
+    connect_timeout=150,
+    request_timeout=150,
+    observer=lambda event: observed.append((event, _thread.get_native_id())),
+)
 patch_after("connect")
 name = uuid.uuid4().hex
 logged: list[tuple[str, int]] = []
@@ -96,4 +103,9 @@ waiting = green.spawn(take_turn)
 time.sleep(0)
 client.close()
 assert result_of(waiting) == "CLOSED"
+assert {thread for _, thread in observed} == {native_thread}
+ends = [event.ending if event.kind == "hold" else event.outcome for event, _ in observed]
+assert (ends.count("cancelled"), ends.count("closed"), ends.count("granted")) == (3, 1, ends.count("released") + 1), (
+    ends
+)
 print(held.state)

@@ -9,12 +9,13 @@ import json
 import math
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._clock import now
 from .._deadlines import SLOTS
-from .._errors import ErrorCode, LockError, LossReason
+from .._errors import ErrorCode, LockError, LossReason, WaitTimeoutError
 from .._options import DAY
 from .._results import WorkResult
 from ..v1 import lock_pb2 as wire
@@ -31,6 +32,8 @@ _WAITING_MAX = 9_000
 """Leaves room for renewals and releases within the limit of calls per session."""
 _CANCEL_TURNS = 3
 """The turns of the event loop before a cancellation starts: its request begins, is interrupted, and cleans up."""
+_HOLDER_SECONDS = 0.5
+"""How long a request whose wait is over waits for the name of the holder."""
 _OWN_LOCK_ERRORS = ("LOCKED", "LOCK_DELAYED", "WAIT_TIMEOUT", "DEADLOCK", "QUOTA_EXCEEDED", "INVALID")
 """A request can fail in these ways because it has overtaken a release."""
 _LOSSES: dict[int, LossReason] = {
@@ -78,8 +81,8 @@ class Request:
     def is_cancelled(self) -> bool:
         return self.cancellation is not None and self.cancellation.done()
 
-    def timeout_error(self) -> LockError:
-        blocker = self.progress.obstacle if isinstance(self.progress, wire.Queued) else None
+    def timeout_error(self, current: types.Obstacle | None = None) -> LockError:
+        blocker = current or (self.progress.obstacle if isinstance(self.progress, wire.Queued) else None)
         text = f"timed out after {self.wait:g}s waiting for {self.names[0]!r}"
         if blocker is None or not blocker.lock:
             return LockError("WAIT_TIMEOUT", text, {"lock": self.names[0]})
@@ -249,7 +252,10 @@ class Requests:
                 releases, hold_at_most = [*self._session.detached_releases], command.get("hold_at_most", math.inf)
                 request = Request(command["request"], wait, command["traceparent"], releases, hold_at_most)
                 request.logs_position = command.get("is_debugged", False)
-                lease, grant = await self._acquire(request, ended)
+                try:
+                    lease, grant = await self._acquire(request, ended)
+                except WaitTimeoutError as error:
+                    raise await self._with_holder(error, request, ended) from None
                 if "detach_ms" in command:
                     return await self._detach(command, lease, grant, ended)
                 return {"ending": await self._hold(command["number"], request, lease, grant, ended)}
@@ -291,6 +297,19 @@ class Requests:
             raise LockError("CLOSED", "the client is closed")
         outage = overdue.result() or await _unless(ended, self._outage_before(request.is_cancelled, request))
         raise outage or request.timeout_error()
+
+    async def _with_holder(self, error: LockError, request: Request, ended: Ended) -> LockError:
+        """The lock may have changed hands during the wait. Without a response, the error names the earlier holder."""
+        name = error.details["lock"]
+        with suppress(LockError, TimeoutError), Until(ended):
+            async with asyncio.timeout(_HOLDER_SECONDS):
+                response = await self._session.call(None, Caller(request.traceparent), check={"lock": name})
+            if response.checked.lock.holders:
+                lock = response.checked.lock
+                return request.timeout_error(
+                    types.Obstacle(lock=name, holder=lock.holders[0], queue_length=lock.queue_length)
+                )
+        return error
 
     async def _overdue(self, request: Request) -> LockError | None:
         """Returns when the request must be cancelled: with an outage, or with None if its lock is busy (R6)."""
@@ -551,8 +570,6 @@ def _refusal(response: wire.AcquireResponse, name: str) -> LockError:
             waits = response.deadlock.cycle
             cycle = [f"{wait.waiter.owner} (task {wait.waiter.context}) waits for {wait.lock!r}" for wait in waits]
             message = f"waiting for {name!r} would close a cycle: {', '.join(cycle)}"
-            if len(waits) == 1:
-                message += "; a lock is not reentrant by itself: pass it as `within`, or give other work its `context`"
             return LockError("DEADLOCK", message, {"lock": name, "cycle": cycle})
         case "grant_ended":
             reason = _LOSSES.get(response.grant_ended.how, "forced")

@@ -114,7 +114,7 @@ export const pythonBugs: readonly Bug[] = [
   {
     name: "within is not nested",
     file: `${program}/_blocks.py`,
-    search: "[] if named is not None else _parties_of(chain, client)",
+    search: "[] if named is not None else list(chain)",
     replace: "[]",
     rule: "N5 requests for other locks",
   },
