@@ -1,5 +1,5 @@
-// Tests the starter in a shop with JPA, PostgreSQL and Actuator, which a real Prometheus scrapes. It has one replica for
-// each version of Spring Boot.
+// Tests the starter in a shop with JPA, PostgreSQL and Actuator, which a real Prometheus scrapes. It has one replica
+// for each version of Spring Boot.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -35,7 +35,7 @@ export const shopPrograms: readonly string[] = readdirSync(sources)
 export const starterClasses: string = join(javaFolder, "spring-boot-starter", "target", "classes");
 
 const bareLibraries =
-  /\/(spring-(boot|boot-autoconfigure|core|jcl|beans|context|aop|expression)|commons-logging|micrometer-(observation|commons))-\d/;
+  /\/(spring-(boot(-autoconfigure)?|core|jcl|beans|context|aop|expression)|commons-logging|micrometer-(obs|com)\w+)-\d/;
 
 /** After `buildJava`. */
 export async function runShop(report: Report, boots: readonly string[]): Promise<void> {
