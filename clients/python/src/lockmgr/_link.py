@@ -132,11 +132,12 @@ class Call:
         if not self.endings:
             self.is_overdue, self.is_rejected = cause == "hold_at_most", cause == "rejected"
             self.endings.append(reason_of(cause))
-            self.report_end()
+            if self.link.is_ours:
+                self.report_end()
 
     def report_end(self, done: dict[str, Any] | None = None) -> None:
         """Reports a loss at once, and a release with its response. May be repeated."""
-        if self.report is None or not self.link.is_ours:
+        if self.report is None:
             return
         if self.endings and self.endings[0] != "released":
             self.report.end_hold(self.endings[0])

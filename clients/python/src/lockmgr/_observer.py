@@ -60,7 +60,7 @@ _OUTCOMES: dict[str, RequestOutcome] = {
 }  # fmt: skip
 _MODES: dict[str, Mode] = {"MODE_EXCLUSIVE": "exclusive", "MODE_SHARED": "shared", "MODE_SEMAPHORE": "semaphore"}
 _EVENTS_MAX = 100_000
-_BATCH_SECONDS = 0.02
+_BATCH_SECONDS = 0.1
 """Waking a thread for each event would cost more than most observers do."""
 _NOT_ASYNC = "observer must not be an `async def`: no event loop runs it"
 
@@ -90,9 +90,12 @@ class Events:
 
     def __init__(self, observer: Observer, patience: float) -> None:
         self._observer, self._patience, self._pid = observer, patience, os.getpid()
-        self._waiting: deque[Observation | Stage] = deque()
+        self._waiting: deque[tuple[Any, ...] | Stage] = deque()
+        """The class and the fields of each event. Making them in a batch costs less."""
         self._idle = [True]
         """The thread that takes this item delivers the events."""
+        self._pause = Stage()
+        """Ends the pause between two batches."""
         self._is_full = False
         self._warned: set[str] = set()
         self.hub: Hub | None = None
@@ -102,7 +105,7 @@ class Events:
         atexit.unregister(flush_at_exit)
         atexit.register(flush_at_exit)
 
-    def add(self, event: Observation) -> None:
+    def add(self, *event: object) -> None:
         if len(self._waiting) >= _EVENTS_MAX:
             self._is_full = True
             return
@@ -120,9 +123,11 @@ class Events:
 
     def flush_at_exit(self) -> None:
         """No hub runs any more, and the interpreter may refuse a new thread."""
+        if self._pid != os.getpid():
+            return
         if self.hub or self._idle:
             self._deliver(Exception)
-        elif self._pid == os.getpid() and "slow" not in self._warned:
+        elif "slow" not in self._warned:
             self.flush()
 
     def _mark(self) -> Stage:
@@ -132,6 +137,7 @@ class Events:
             mark.reach({"type": "done"})
         else:
             self._waiting.append(mark)
+            self._pause.reach({"type": "done"})
             self._start()
         return mark
 
@@ -151,9 +157,10 @@ class Events:
         _is_observer.set(True)
         try:
             while self._waiting and self._pid == os.getpid():  # Greenlets survive a fork.
+                self._pause = Stage()
                 # In a greenlet, KeyboardInterrupt and SystemExit may come from a signal handler.
                 self._deliver(Exception if self.hub else BaseException)
-                (Stage.wait if self.hub else Stage.wait_natively)(Stage(), _BATCH_SECONDS)
+                (Stage.wait if self.hub else Stage.wait_natively)(self._pause, _BATCH_SECONDS)
         finally:
             self._idle.append(True)
         if self._waiting and self._pid == os.getpid():
@@ -161,14 +168,14 @@ class Events:
 
     def _deliver(self, survived: type[BaseException]) -> None:
         with suppress(IndexError):
-            while self._pid == os.getpid():
+            while not self.hub or self._pid == os.getpid():
                 if self._is_full:
                     self._warn("full", f"the observer is too slow, and misses events: {_EVENTS_MAX} wait for it")
                 if isinstance(event := self._waiting.popleft(), Stage):
                     event.reach({"type": "done"})
                     continue
                 try:
-                    if (result := self._observer(event)) is not None and inspect.iscoroutine(result):
+                    if (result := self._observer(event[0](*event[1:]))) is not None and inspect.iscoroutine(result):
                         result.close()
                         raise TypeError(_NOT_ASYNC)
                 except survived as error:
@@ -219,8 +226,8 @@ class Report:
 
     def end_hold(self, ending: Ending) -> None:
         if (since := self._since.pop("hold", None)) is not None:
-            self._events.add(HoldEnded(self._names, self._mode, (self.released_at or now()) - since, ending))
+            self._events.add(HoldEnded, self._names, self._mode, (self.released_at or now()) - since, ending)
 
     def _end_request(self, outcome: RequestOutcome) -> None:
         if (since := self._since.pop("request", None)) is not None:
-            self._events.add(RequestEnded(self._names, self._mode, now() - since, outcome))
+            self._events.add(RequestEnded, self._names, self._mode, now() - since, outcome)

@@ -152,7 +152,7 @@ class Request:
             self._place.holdings.add(call)
         if self._report:
             self._report.grant(has_hold=self._has_hold)
-            if self._has_hold and (call.endings or call.link.error) and not entry.remaining:
+            if self._has_hold and (call.endings or call.link._error) and not entry.remaining:
                 call.report_end()  # It was lost before there was a hold to report.
         return entry
 
