@@ -31,7 +31,8 @@ const clientsMax = 4_096;
 export const help = `npm run bench [-- OPTIONS]
 
   --against NAMES    other systems, comma-separated: ${names.join(", ")}. NAME=PATH if a
-                     program is not in PATH. release is the last one of lockmgr, and its program is Node.js
+                     program is not in PATH. release is the last one of lockmgr, and grpc-js has constant responses;
+                     their program is Node.js
   --load NAMES       clients of lockmgr, comma-separated: ${loads.join(", ")} (default: all)
   --clients NUMBERS  numbers of clients, comma-separated (default: 1,64,256,1024)
   --nodes NUMBERS    1, 3 or both, comma-separated (default: 1,3). With 3, the leader is also killed under load

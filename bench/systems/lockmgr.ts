@@ -87,7 +87,7 @@ function openSessionClient(session: Session, lock: string): Client {
 
 const connection = shareConnections(connectGrpc);
 
-async function openUnaryClient(address: string, number: number): Promise<Client> {
+export async function openUnaryClient(address: string, number: number): Promise<Client> {
   const call = (method: string, request: Uint8Array) =>
     connection(address, number).call(`/lockmgr.v1.LockService/${method}`, request);
   const opening = { owner: `client-${number}`, ttlMs, metadata: "", requestId: "" };

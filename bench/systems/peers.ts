@@ -4,6 +4,7 @@ import { compatibleReleases } from "../../tools/releases.ts";
 import { executable } from "../runtime.ts";
 import { isComparable, type System } from "../system.ts";
 import { etcd } from "./etcd.ts";
+import { grpcJs } from "./grpc-js.ts";
 import { defaultNodes, lockmgr } from "./lockmgr.ts";
 import { findProgram } from "./programs.ts";
 import { redis } from "./redis.ts";
@@ -35,6 +36,7 @@ export const peers: Readonly<Record<string, Peer>> = {
     install: "Java and a release of ZooKeeper; zkServer.sh is in its folder bin",
   },
   release: { open: lastRelease, programs: [executable], install: "Node.js" },
+  "grpc-js": { open: grpcJs, programs: [executable], install: "Node.js" },
 };
 
 /** A system to compare with: a name, optionally with the path of its program. */

@@ -34,11 +34,11 @@ const runBench = (...options: readonly string[]) =>
 const briefly = ["--seconds", "0.1", "--warm-up", "0.1"];
 
 skippedWithout(lackOfPeers, test)("a run measures every system", async () => {
-  const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release");
+  const output = await runBench("--nodes", "1", "--against", "etcd,redis,zookeeper,release,grpc-js");
   for (const name of ["lockmgr", "lockmgr, one lock", "lockmgr, unary", "release \\w+"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
-  for (const name of ["etcd", "Redis", "ZooKeeper"]) {
+  for (const name of ["etcd", "Redis", "ZooKeeper", "grpc-js, unary"]) {
     assert.match(output, new RegExp(`${name}, 2 clients: [1-9]`));
   }
 });
