@@ -9,11 +9,11 @@ import { root } from "./setup.mjs";
 /** @typedef {{ code: number | string | null, output: string }} FileResult */
 
 /**
- * Ends a file that hangs. On a machine that is ten times slower, a file with real nodes takes a quarter of an hour. The
- * nightly week of history computes for 20 minutes, and shares its core.
+ * Ends a file that hangs. On a machine that is ten times slower, a file with real nodes takes a quarter of an hour. A
+ * week of history computes for 20 minutes, and shares its core.
  * @param {string} file
  */
-const minutesMaxOf = (file) => (file.endsWith(".nightly.test.ts") ? 55 : 30);
+const minutesMaxOf = (file) => (/\.(nightly|release)\.test\.ts$/.test(file) ? 55 : 30);
 
 /** @param {string} file */
 const compiled = (file) => join(root, "dist", file.replace(/\.ts$/, ".js"));

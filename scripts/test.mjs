@@ -5,6 +5,7 @@
 //   npm test -- --medium     the files `NAME.medium.test.ts`
 //   npm run test:long        the files `NAME.long.test.ts`
 //   npm test -- --nightly    the files `NAME.nightly.test.ts`
+//   npm test -- --release    the files `NAME.release.test.ts`
 //   npm test -- PART…        the files whose path contains one of the words, of every tier unless flags name some
 //
 // Prints a line for each file that ends, the whole output of a file that failed, and at the end the slowest files and
@@ -19,8 +20,8 @@ import { newSharedProcess, runAlone } from "./test-processes.mjs";
 
 const cores = Math.min(availableParallelism(), 8);
 const slowestShown = 5;
-const tiers = ["quick", "medium", "long", "nightly"];
-const tierOf = (path) => /\.(medium|long|nightly)\.test\.ts$/.exec(path)?.[1] ?? "quick";
+const tiers = ["quick", "medium", "long", "nightly", "release"];
+const tierOf = (path) => /\.(medium|long|nightly|release)\.test\.ts$/.exec(path)?.[1] ?? "quick";
 /** Tests without sockets, threads or child processes. */
 const isPure = (path) => /^test\/(server\/(actors|console|config|host\/codec)|model(?!\/sim\/contracts))\//.test(path);
 /** Tests of one module with sockets or files. Those that replace parts of Node.js or end processes are left out. */
@@ -30,7 +31,7 @@ const mayShare = (path) =>
     !/\/(kit|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
 /** `test/support/work.ts` turns on the coverage counters of V8, which slow down every later file of a process. */
 const countsWork = (path) => readFileSync(join(root, path), "utf8").includes('/work.ts"');
-const runsAlone = (path) => !mayShare(path) || countsWork(path) || tierOf(path) === "nightly";
+const runsAlone = (path) => !mayShare(path) || countsWork(path) || ["nightly", "release"].includes(tierOf(path));
 /** These start first, because a slow file that starts last runs alone at the end. */
 const isSlow = (path) => /^test\/(cluster|docs|model|packages|released)\//.test(path);
 
@@ -70,7 +71,9 @@ function parseArguments() {
   try {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
-    console.error(`${error.message}\nusage: npm test -- [--quick] [--medium] [--long] [--nightly] [--all] [PART…]`);
+    console.error(
+      `${error.message}\nusage: npm test -- [--quick] [--medium] [--long] [--nightly] [--release] [--all] [PART…]`,
+    );
     process.exit(64);
   }
 }

@@ -21,6 +21,16 @@ jobs:
           part: all
       - run: .github/as-root .ci/run all
 
+  weeks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: npm test -- --release
+
   build:
     name: archive and wheel (${{ matrix.runner }})
     runs-on: ${{ matrix.runner }}
@@ -52,7 +62,7 @@ jobs:
 
   attach:
     if: github.event_name == 'push'
-    needs: [checks, build]
+    needs: [checks, weeks, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

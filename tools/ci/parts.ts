@@ -40,14 +40,18 @@ export type Tool = keyof typeof versionCommands;
 export const commonTools: readonly Tool[] = ["system", "node", "git"];
 
 /** What the server and the SDK are both built from, and the tools of all tests. */
-const shared = ["test/support/", "proto/", "src/actors/", "src/system/", "src/transport/generated/"];
+const shared = ["test/support/", "proto/", "src/system/", "src/transport/generated/"];
 const server = [
   ...shared,
-  ...["config/", "host/", "openapi/", "storage/", "transport/", "main.ts", "serve.ts"].map((path) => `src/${path}`),
+  ...["actors/", "config/", "host/", "openapi/", "storage/", "transport/", "main.ts", "serve.ts"].map(
+    (path) => `src/${path}`,
+  ),
 ];
 const sdk = [...shared, "src/client/"];
 const commandLine = [...server, ...sdk, "src/cli/"];
 const product = [...commandLine, "src/console/"];
+/** What Python, Go and Java see of a node. The parts `typescript` and `together` test the rest of it with clients. */
+const api = ["test/support/", "proto/", "src/transport/api/"];
 
 const clients = {
   typescript: { sources: sdk, tools: [], pages: [] },
@@ -121,13 +125,14 @@ const night = (name: string, commands: readonly string[]): Part => ({
 
 /**
  * The scenarios of every client use the SDK to watch the service. It is an input only of its own part, which runs the
- * same scenarios. The test kits start their node with src/cli.
+ * same scenarios.
  */
 function partsOf(language: keyof typeof clients): Part[] {
   const { sources, tools, pages } = clients[language];
   const tests = ["test/interop/clients/"];
-  const withNodes = [...server, ...sources, "src/cli/"];
   const hasOwnChecks = language !== "typescript";
+  const node = hasOwnChecks ? api : server;
+  const withNodes = hasOwnChecks ? [...api, ...sources] : commandLine;
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
@@ -144,14 +149,18 @@ function partsOf(language: keyof typeof clients): Part[] {
     {
       ...interop(`${language}-networks`, [`networks ${language}:`], {
         tests,
-        inputs: [...server, ...sources],
+        inputs: [...node, ...sources],
         tools: [...tools, "proxies"],
       }),
       isTimed: true as const,
     },
     // Its node is scripted.
     {
-      ...interop(`${language}-protocol`, [`protocol ${language}:`], { tests, inputs: [...shared, ...sources], tools }),
+      ...interop(`${language}-protocol`, [`protocol ${language}:`], {
+        tests,
+        inputs: ["test/support/", ...sources],
+        tools,
+      }),
       isTimed: true as const,
     },
     interop(`${language}-released`, [`released ${language}`], {
@@ -221,7 +230,7 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...server, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md"],
+      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md"],
       tools: ["java", "stores"],
     }),
   ),

@@ -34,7 +34,8 @@ for (const [index, part] of remembered.entries()) {
 const effects: Readonly<Record<string, readonly string[]>> = {
   "clients/go/lock.go": ["go", "go-protocol", "go-networks", "go-pages", "go-released", "versions", "together"],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
-  "src/storage/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
+  "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),
+  "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
   "test/cli/terminal.ts": ["cli"],
   ".github/dependabot.yml": [],
   "package-lock.json": all,
