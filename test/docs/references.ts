@@ -61,7 +61,7 @@ export function brokenReferences(path: string, page = read(path)): string[] {
       .filter((file) => !tracked.some((known) => `/${known}`.endsWith(`/${file}`)))
       .map((file) => `file ${file}`),
     ...blocks
-      .filter(({ language }) => !languages.includes(language.replace(/ (fragment|spring)$/, "")))
+      .filter(({ language }) => !languages.includes(language.replace(/ (fragment|spring|metrics)$/, "")))
       .map(({ language }) => `language ${language}`),
     ...blocks
       .filter(({ language, text }) => language === "" && commandStart.test(text))
@@ -85,7 +85,7 @@ export function brokenReferences(path: string, page = read(path)): string[] {
       .flatMap((line) => matches(line, /\s--([a-z][a-z-]+)/g))
       .filter((flag) => !isFlag(flag))
       .map((flag) => `flag --${flag}`),
-    ...matches(commands.join("\n"), /(?<=^|\s)([A-Z][A-Z_]{3,})=/g)
+    ...matches(commands.join("\n"), /(?<=^|\s)(?<!-v )([A-Z][A-Z_]{3,})=/g)
       .filter((name) => !new RegExp(`\\b${name}\\b`).test(sources))
       .map((name) => `environment variable ${name}`),
   ];

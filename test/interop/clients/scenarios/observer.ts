@@ -36,6 +36,7 @@ export const observerScenarios: readonly Scenario[] = [
       await expectEvents(context, "request a shared timed-out");
       await (await enqueue()).cancel();
       await expectEvents(context, "request a exclusive cancelled");
+      await context.untilLockHas({ holders: 1, waiters: 0 });
       const waiter = await enqueue({ holdAtLeastMs: 3_600_000 });
       await pause(100);
       await blocker.release();
