@@ -1,6 +1,8 @@
 """Decorators whose names come from the arguments. Needs the node of `test_client`."""
 
 import asyncio
+from collections.abc import Callable
+from functools import partial, wraps
 from typing import Any, assert_type
 
 from test_client import ENDPOINTS, LONG_TTL, PATIENCE, Case
@@ -41,6 +43,27 @@ class Naming(Case):
             seen: list[object] = []
             client.lock(names)(job)(1, 2, 5, 6, e=7)
             self.assertEqual(seen, [expected])
+
+    def test_a_method_may_be_bound_before_it_is_decorated(self) -> None:
+        def post(view: Naming, request: str, order: str) -> bool:
+            return view.is_held()
+
+        # This is what `method_decorator` of Django gives to the first decorator in its list, and then to the second.
+        bound = wraps(post)(partial(post.__get__(self)))
+        for function in (bound, wraps(bound)(lambda *args, **kwargs: bound(*args, **kwargs))):
+            locked: Callable[..., bool] = self.connect().lock(lambda order: order)(function)
+            self.assertTrue(locked("request", order=self.name))
+            self.assertTrue(locked("request", self.name))
+
+    def test_an_inner_decorator_may_add_an_argument_unless_that_could_shift_another(self) -> None:
+        def ship(context: str, order: str, reason: str) -> bool:
+            return self.is_held()
+
+        passing = wraps(ship)(lambda *args, **kwargs: ship("context", *args, **kwargs))  # As Click's `pass_context`.
+        locked: Callable[..., bool] = self.connect().lock(lambda order: order)(passing)
+        self.assertTrue(locked(order=self.name, reason="late"))
+        with self.assertRaisesRegex(TypeError, "missing a required argument"):
+            locked(self.name, "late")
 
     def test_both_decorators_for_asyncio_take_a_function(self) -> None:
         async def job(order: str) -> bool:

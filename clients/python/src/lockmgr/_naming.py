@@ -6,6 +6,7 @@ Each of its parameters gets the argument with the same name, however the caller 
 
 import inspect
 from collections.abc import Callable
+from functools import partial
 from inspect import Parameter
 from typing import Any
 
@@ -23,7 +24,7 @@ def names_of_call(
     if not callable(names):
         return lambda args, kwargs: names
     try:
-        signature, wanted = inspect.signature(function), inspect.signature(names).parameters.values()
+        signature, wanted = _signature_of(function), inspect.signature(names).parameters.values()
     except ValueError as error:
         raise LockError("INVALID", f"a function for the name needs parameters with names: {error}") from None
     variadic = {one.kind: one.name for one in signature.parameters.values() if one.kind in _VARIADIC}
@@ -43,7 +44,8 @@ def names_of_call(
         require_all([name for name in signature.parameters if name not in variadic.values()])
 
     def call(args: tuple[Any, ...], kwargs: dict[str, Any]) -> Names:
-        bound = signature.bind(*args, **kwargs)
+        # An inner decorator may add an argument. Then a keyword still has its name, but a position may have shifted.
+        bound = (signature.bind if args else signature.bind_partial)(*args, **kwargs)
         bound.apply_defaults()
         given = dict(bound.arguments)
         rest = given.pop(variadic.get(Parameter.VAR_POSITIONAL, ""), ())
@@ -54,3 +56,11 @@ def names_of_call(
         return names(*positional, *(rest if takes_args else ()), **keywords)
 
     return call
+
+
+def _signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """Django's `method_decorator` binds `self` in a `partial`, which then claims the signature with `self`."""
+    inner = inspect.unwrap(function, stop=lambda one: isinstance(one, partial))
+    if isinstance(inner, partial):
+        function = partial(inner.func, *inner.args, **inner.keywords)
+    return inspect.signature(function)
