@@ -1,9 +1,13 @@
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 
-/** A replica that works only while it leads, and campaigns again after a loss. */
+/**
+ * A replica that works only while it leads. It resigns if {@code lockmgr yield} asks for that, and
+ * campaigns again then and after a loss.
+ */
 public final class Replica {
   private Replica() {}
 
@@ -26,9 +30,11 @@ public final class Replica {
 
   private static void lead(LockClient client, String address) throws InterruptedException {
     try (var leadership = client.campaign("scheduler", address)) {
+      var isAskedToYield = new AtomicBoolean();
+      leadership.onYield(asked -> isAskedToYield.set(true));
       System.out.println("leads with token " + leadership.token());
       try {
-        while (leadership.isHeld()) {
+        while (leadership.isHeld() && !isAskedToYield.get()) {
           // Do one short step of the work here, and send leadership.token() with its writes.
           leadership.awaitEnd(Duration.ofMillis(200));
         }

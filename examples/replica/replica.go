@@ -1,4 +1,5 @@
-// A replica that works only while it leads, and campaigns again after a loss. Its argument is its address.
+// A replica that works only while it leads. It resigns if `lockmgr yield` asks for that, and campaigns again then and
+// after a loss. Its argument is its address.
 package main
 
 import (
@@ -31,11 +32,12 @@ func run(ctx context.Context, address string) error {
 		return err
 	}
 	defer client.Close()
-	for {
-		if err := lead(ctx, client, address); !errors.Is(err, lockmgr.ErrLost) {
+	for ctx.Err() == nil {
+		if err := lead(ctx, client, address); err != nil && !errors.Is(err, lockmgr.ErrLost) {
 			return err
 		}
 	}
+	return nil
 }
 
 func lead(ctx context.Context, client *lockmgr.Client, address string) error {
@@ -45,13 +47,19 @@ func lead(ctx context.Context, client *lockmgr.Client, address string) error {
 	}
 	defer leadership.Resign(ctx) // Also after a loss, and after ctx has ended.
 
-	// The term ends when the leadership is lost or the program is stopped.
+	// The term ends when the leadership is lost, the program is stopped, or the leader is asked to yield.
 	term, cancel := context.WithCancel(leadership.Context())
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
+	go func() {
+		defer cancel()
+		select {
+		case <-term.Done():
+		case <-ctx.Done():
+		case <-leadership.YieldAsked():
+		}
+	}()
 
 	fmt.Println("leads with token", leadership.Token())
 	<-term.Done() // Do the leader's work here until the term ends, and send leadership.Token() with its writes.
 	fmt.Println("has stopped leading")
-	return context.Cause(term)
+	return nil
 }

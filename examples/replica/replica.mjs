@@ -1,4 +1,5 @@
-// A replica that works only while it leads, and campaigns again after a loss. Its argument is its address.
+// A replica that works only while it leads. It resigns if `lockmgr yield` asks for that, and campaigns again then and
+// after a loss. Its argument is its address.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "lockmgr";
@@ -17,9 +18,13 @@ try {
 
 async function lead(address) {
   const leadership = await client.elect("scheduler", { value: address, signal: stop.signal });
+  let isAskedToYield = false;
+  leadership.lock.on("yield", () => {
+    isAskedToYield = true;
+  });
   try {
     console.log(`leads with token ${leadership.token}`);
-    while (!leadership.signal.aborted && !stop.signal.aborted) {
+    while (!leadership.signal.aborted && !stop.signal.aborted && !isAskedToYield) {
       // Do one short step of the leader's work here, and send leadership.token with its writes.
       await sleep(200);
     }

@@ -1,4 +1,7 @@
-"""A replica that works only while it leads, and campaigns again after a loss. Its argument is its address."""
+"""A replica that works only while it leads. Its argument is its address.
+
+It resigns if `lockmgr yield` asks for that, and campaigns again then and after a loss.
+"""
 
 import os
 import signal
@@ -11,7 +14,7 @@ def lead(client: lockmgr.Client, address: str) -> None:
     with client.campaign("scheduler", address) as leadership:
         try:
             print(f"leads with token {leadership.token}", flush=True)
-            while not leadership.lost:
+            while not leadership.lost and leadership.yield_asked is None:
                 # Do one short step of the leader's work here, and send leadership.token with its writes.
                 leadership.wait_lost(0.2)
         finally:

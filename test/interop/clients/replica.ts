@@ -9,11 +9,18 @@ import { root } from "../../support/run.ts";
 import { patient } from "./scenario.ts";
 
 export const replicaFolder: string = join(root, "examples", "replica");
-export const replicaRule = "examples/replica waits for its turn, campaigns again after a loss, and resigns at SIGTERM";
+/** The programs of 0.5.0 and earlier ignore a request to yield. */
+export const releasedReplicaRule =
+  "examples/replica waits for its turn, campaigns again after a loss, and resigns at SIGTERM";
+export const replicaRule: string = `${releasedReplicaRule} or when it is asked to yield`;
 
 const election = "scheduler";
 
-export async function checkReplica([program = "", ...args]: readonly string[], endpoint: string): Promise<void> {
+export async function checkReplica(
+  [program = "", ...args]: readonly string[],
+  endpoint: string,
+  { isReleased = false }: { readonly isReleased?: boolean } = {},
+): Promise<void> {
   const client = await connect(endpoint, patient);
   const rival = await client.elect(election, { value: "rival" });
   const child = spawn(program, [...args, "10.0.0.7:8080"], {
@@ -27,11 +34,26 @@ export async function checkReplica([program = "", ...args]: readonly string[], e
     until(`the replica ${what}`, () => (hasEnded ? assert.fail(`it has ended before it ${what}`) : condition()));
   const leads = async () =>
     (await client.check(election)).holders.some(({ token }) => output.endsWith(`leads with token ${token}\n`));
+  const hasCandidate = async () => (await client.check(election)).queueLength > 0;
+  const yieldsToRival = async () => {
+    const next = client.elect(election, { value: "rival" });
+    next.catch(() => undefined); // If an assertion fails first, closing rejects it.
+    await untilReplica("leads although a rival waits", async () => (await hasCandidate()) && leads());
+    await client.askYield(election, { reason: "a test" });
+    await untilReplica("stops leading", async () => output.endsWith("has stopped leading\n"));
+    await untilReplica("has resigned", async () =>
+      (await client.check(election)).holders.some(({ leaseId }) => leaseId === client.leaseId),
+    );
+    await untilReplica("campaigns again", hasCandidate);
+    await (await next).resign();
+    await untilReplica("leads after its rival", leads);
+  };
   try {
-    await untilReplica("waits", async () => (await client.check(election)).queueLength > 0);
+    await untilReplica("waits", hasCandidate);
     assert.equal(output, "");
     await rival.resign();
     await untilReplica("leads", leads);
+    if (!isReleased) await yieldsToRival();
     await client.forceRelease(election, { reason: "a test" });
     await untilReplica("leads again", leads);
     child.kill("SIGTERM");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
-import { checkReplica, replicaRule } from "../clients/replica.ts";
+import { checkReplica, releasedReplicaRule, replicaRule } from "../clients/replica.ts";
 import type { Environment } from "./packages.ts";
 import { checkShutdown } from "./recipes.ts";
 
@@ -74,8 +74,9 @@ export async function otherExamples(report: Report, endpoint: string, folder: st
   await report.rule("examples/shutdown.mjs: at SIGTERM, the lock passes on only after the work", () =>
     checkShutdown(join(folder, "shutdown.mjs"), endpoint),
   );
-  await report.rule(replicaRule, () =>
-    checkReplica([process.execPath, join(folder, "replica", "replica.mjs")], endpoint),
+  const isReleased = folder !== today;
+  await report.rule(isReleased ? releasedReplicaRule : replicaRule, () =>
+    checkReplica([process.execPath, join(folder, "replica", "replica.mjs")], endpoint, { isReleased }),
   );
 }
 

@@ -10,7 +10,7 @@ import { go } from "../../interop/clients/go.ts";
 import { dependenciesOf, javaFolder, quickStart } from "../../interop/clients/java-build.ts";
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
-import { checkReplica, replicaRule } from "../../interop/clients/replica.ts";
+import { checkReplica, releasedReplicaRule } from "../../interop/clients/replica.ts";
 import { migration, otherExamples, storeExample } from "../../interop/guards/examples.ts";
 import type { Environment } from "../../interop/guards/packages.ts";
 import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
@@ -72,10 +72,10 @@ const withoutStores: Group = async (report, folder, endpoint) => {
     },
   };
   for (const language of ["python", "go", "java"] as const) {
-    await report.rule(`${language}: ${replicaRule}`, async () => {
+    await report.rule(`${language}: ${releasedReplicaRule}`, async () => {
       const { command, reason } = await languages[language].driver();
       if (command === null) throw new Missing(reason);
-      await checkReplica(await commands[language](), endpoint);
+      await checkReplica(await commands[language](), endpoint, { isReleased: true });
     });
   }
 };
