@@ -139,6 +139,7 @@ function partsOf(language: keyof typeof clients): Part[] {
       inputs: [
         ...withNodes,
         "deploy/proxies/",
+        "docs/use/CLIENTS.md",
         "examples/",
         "bench/libraries/",
         "packages/wheel/",

@@ -78,7 +78,7 @@ const programs: readonly Program[] = [
 ];
 
 function table(): string[][] {
-  const page = readFileSync(join(root, "docs/use/CLIENTS.md"), "utf8");
+  const [, page = ""] = readFileSync(join(root, "docs/use/CLIENTS.md"), "utf8").split("\n## Locks inside locks\n");
   const lines = /^\| the program \| TypeScript \| Python \| Go \| Java \|\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
   const rows = lines.trimEnd().split("\n");
   assert.equal(rows.length, programs.length, "each row of the table needs a program");
