@@ -1,6 +1,6 @@
 // The files of `lockmgr init` and its companions. test/deploy/secure-cluster.long.test.ts runs their cluster.
 
-import { deepEqual, equal, match, notEqual, ok, throws } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, notEqual, ok, throws } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -211,6 +211,14 @@ test("an expiring CA is not extended while it is replaced", async () => {
 test("a machine whose clock is before the start of the CA issues no certificates", async () => {
   const { refuses } = await prepared("n1=localhost", inDays(1_000));
   await refuses(["renew-certificates"], 64, /check the clock/);
+});
+
+test("add-proxy names the hosts that its new certificate has lost", async () => {
+  const { directory, certificate } = await prepared();
+  await succeeds(["add-proxy", directory, "a.example", "2001:db8::1"]);
+  doesNotMatch(await succeeds(["add-proxy", directory, "A.example", "2001:DB8:0::1", "b.example"]), /not valid/);
+  match(await succeeds(["add-proxy", directory, "b.example"]), /not valid for a\.example, 2001:db8::1\./);
+  equal(certificate("ca/proxy/proxy.pem").subjectAltName, "DNS:b.example");
 });
 
 test.run();

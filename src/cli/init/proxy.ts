@@ -8,7 +8,8 @@ import { usageError } from "../exit.ts";
 import { type Credentials, hostsIn, issueForProxy } from "./certificates.ts";
 import { type Change, shellPath } from "./change.ts";
 
-const [identityFile, trustFile] = ["ca/proxy/proxy.pem", "ca/proxy/ca.crt"];
+export const identityFile = "ca/proxy/proxy.pem";
+const trustFile = "ca/proxy/ca.crt";
 
 export function hostsInFile(directory: string, name: string): string[] {
   const path = join(directory, name);

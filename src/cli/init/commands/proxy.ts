@@ -6,11 +6,12 @@ import { changing, dateOf, expiryUnder, shellPath } from "../change.ts";
 import { readCluster, trustedBy } from "../cluster.ts";
 import { issuedFile } from "../folders.ts";
 import { parseHost } from "../nodes.ts";
-import { hostsInFile, proxyChange } from "../proxy.ts";
+import { hostsInFile, identityFile, proxyChange } from "../proxy.ts";
 
 export const addProxy: Action = changing(async (call, directory) => {
   const cluster = readCluster(directory);
   const hosts = [...new Set(call.args.slice(1).map(parseHost))];
+  const lost = hostsInFile(directory, identityFile).filter((host) => !hosts.includes(host));
   const issuer = { authority: cluster.authority, expiry: expiryUnder(cluster.authority, call) };
   const { files, instructions } = await proxyChange(directory, { trusted: trustedBy(cluster), issuer, hosts });
   const isAccepted = cluster.nodes.every((node) => hostsInFile(directory, issuedFile(node)).includes(nodeHost));
@@ -22,6 +23,9 @@ export const addProxy: Action = changing(async (call, directory) => {
     files,
     instructions: [
       `The certificate of the proxy is valid for ${hosts.join(", ")} until ${dateOf(issuer.expiry)}.`,
+      ...(lost.length === 0
+        ? []
+        : [`It replaces the former one, and is not valid for ${lost.join(", ")}. To keep a host, name it again.`]),
       ...(isAccepted ? [] : renewal),
       ...instructions,
     ],
