@@ -43,7 +43,9 @@ test("the dashboard, the alerts and the guides use only metrics of the table", (
   );
   for (const path of ["deploy/grafana/dashboards/lockmgr.json", "deploy/prometheus/rules.yml", ...guides]) {
     // The metrics of clients have a test of their own: test/sdk/metrics.long.test.ts.
-    const unknown = matches(read(path), /\b(lockmgr_(?!client_)[a-z_]*[a-z])\b/g).filter((name) => !names.includes(name));
+    const unknown = matches(read(path), /\b(lockmgr_(?!client_)[a-z_]*[a-z])\b/g).filter(
+      (name) => !names.includes(name),
+    );
     assert.equal(unknown, [], path);
   }
 });
