@@ -20,6 +20,8 @@ const seconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86
 const longWaitMs = 60_000;
 /** These measure the machine of the test. */
 const ofSpeed = ["LockmgrSlowRequests", "LockmgrSlowDisk"];
+// Three nodes with one thread each share a disk, so a slow flush must not count as a failed leader.
+process.env.RAFT_ELECTION_TIMEOUT_MS = "3000";
 
 const shortenedRules = (): string =>
   read("deploy/prometheus/rules.yml")
@@ -66,6 +68,7 @@ needing("micromamba", test)(
     writeFileSync(rules, shortenedRules());
     const job = {
       job_name: "lockmgr",
+      scrape_interval: "3s",
       scheme: "https",
       tls_config: { ca_file: path("prometheus/ca.pem") },
       authorization: { credentials_file: path("prometheus/token") },
@@ -94,7 +97,7 @@ needing("micromamba", test)(
       const check = async (task: string, allowed: readonly string[]) => {
         const isScraped = async () => (await prometheus.query("up == 1")).length === operator.running().length;
         await until("Prometheus reaches all nodes", isScraped);
-        await pause(3_000);
+        await pause(5_000);
         const activations = 'ALERTS_FOR_STATE and ignoring (alertstate) ALERTS{alertstate="firing"}';
         const fired = await prometheus.query(`max_over_time((${activations})[1h:1s])`);
         const news = fired.filter((alert) => !seen.has(JSON.stringify(alert)));
