@@ -5,10 +5,10 @@
 #   cron.sh [--hold-at-least TIME] LOCK COMMAND…
 
 hold=5m
-if [ "$1" = --hold-at-least ]; then
-  hold=$2
-  shift 2
-fi
+case $1 in
+  --hold-at-least) hold=$2 && shift 2 ;;
+  --hold-at-least=*) hold=${1#*=} && shift ;;
+esac
 lock=$1
 shift
 # 11 means that another host has the lock. An outage of the service has another code, and stays a failure.

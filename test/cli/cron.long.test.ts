@@ -41,6 +41,7 @@ test("cron.sh holds the lock for the given time, and for five minutes without on
   const printed = async (...args: string[]) =>
     (await run("sh", [join(root, "examples/cron.sh"), ...args], { env })).output;
   assert.is(await printed("--hold-at-least", "2m", "job", "true"), "run job --hold-at-least 2m -- true\n");
+  assert.is(await printed("--hold-at-least=2m", "job", "true"), "run job --hold-at-least 2m -- true\n");
   assert.is(await printed("job", "true"), "run job --hold-at-least 5m -- true\n");
 });
 
