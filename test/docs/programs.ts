@@ -7,10 +7,12 @@ import { join } from "node:path";
 import { root } from "../support/run.ts";
 import { type Block, printsOf, type Step } from "./page.ts";
 
-/** What the programs of readers would do under a lock. */
+/** What the programs of readers would do under a lock. The pages of releases use these, too. */
 const standIns = [
   "async function buildReport(held: { token: number; signal: AbortSignal }) { held.signal.throwIfAborted(); }",
   "const database = { query: async (...statement: unknown[]) => ({ rows: [{ inside: true }], rowCount: statement.length }) };",
+  "const pool = { ...database, totalCount: 0, connect: async () => ({ ...database, release: () => undefined }) };",
+  'const author = "me";',
 ].join(" ");
 const connected = `import { connect, LockError } from "lockmgr"; await using client = await connect("localhost:9090");`;
 const options =
