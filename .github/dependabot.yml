@@ -2,11 +2,11 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /examples, /test/interop/fencing/npm]
+    directories: [/, /examples, /site, /test/interop/fencing/npm]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: pip
-    directories: [/clients/python, /test/interop/fencing, /test/interop/guards, /test/interop/foreign/python]
+    directories: [/clients/python, /site, /test/interop/fencing, /test/interop/guards, /test/interop/foreign/python]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: gomod

@@ -16,7 +16,8 @@ const { scripts } = JSON.parse(read("package.json"));
 /** Everything that may define a flag or read an environment variable. */
 const sources = tracked
   .filter(
-    (path) => /^(src|scripts|tools|bench|examples|test)\/.*\.(ts|mjs)$/.test(path) && !path.startsWith("test/docs/"),
+    (path) =>
+      /^(src|scripts|site|tools|bench|examples|test)\/.*\.(ts|mjs)$/.test(path) && !path.startsWith("test/docs/"),
   )
   .map(read)
   .join("\n");

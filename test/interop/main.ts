@@ -1,6 +1,6 @@
 // Tests real nodes with clients in other languages and with third-party tools.
 //
-//   npm run interop                      all parts except schemathesis, released-examples and bugs, which take minutes
+//   npm run interop                      all parts except the slow ones: schemathesis, released-examples, site and bugs
 //   npm run interop -- PART              one part
 //   npm run interop -- LANGUAGE WORD     the rules of one client library that contain the word
 //   npm run interop -- python asyncio    all scenarios with the asyncio client, which otherwise runs a part of them
@@ -28,6 +28,7 @@ import { runGuardBugs } from "./guards/postgres/planting.ts";
 import { runNodeVersions } from "./node/versions.ts";
 import { runProxies } from "./proxies/rules.ts";
 import { runQueues } from "./queues/main.ts";
+import { runSite } from "./site/rules.ts";
 import { runSpring } from "./spring/main.ts";
 
 const report = newReport();
@@ -55,6 +56,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
 const allParts: typeof usualParts = {
   ...usualParts,
   "released-examples": () => runReleasedExamples(report),
+  site: () => runSite(report),
   bugs: () => runBugs(report, word),
   "guard-bugs": () => runGuardBugs(report, word),
   schemathesis: () => withNode(async ({ http }) => runSchemathesis(report, await installSchemathesis(), http)),

@@ -185,7 +185,14 @@ const seeds = (count: number, mode: string) => `npm run sim -- --seeds ${count} 
 
 /** The parts start in this order. Slow ones come early, so that none runs alone at the end. */
 export const parts: readonly Part[] = [
-  check("lint", "biome check --error-on-warnings .", ["biome.json", ".editorconfig", ".github/", "*.md"]),
+  check("lint", "biome check --error-on-warnings .", [
+    "biome.json",
+    ".editorconfig",
+    ".github/",
+    "*.md",
+    "site/",
+    "test/interop/site/",
+  ]),
   check("types", "tsc -b", ["bench/"]),
   check("proto", "buf lint"),
   check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/"]),
@@ -287,5 +294,6 @@ export const parts: readonly Part[] = [
   night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
   night("libraries", ["npm run interop -- fencing all"]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
+  night("site", ["npm run interop -- site"]),
   night("containers", ["npm run containers"]),
 ];
