@@ -1,7 +1,9 @@
 """The client of lockmgr, a distributed lock service.
 
-with lockmgr.connect("localhost:9090") as client, client.lock("nightly-report") as lock:
-    build_report(lock.token)
+This program does its work under a lock:
+
+    with lockmgr.connect("localhost:9090") as client, client.lock("nightly-report") as lock:
+        build_report(lock.token)
 """
 
 from ._async_client import AsyncClient, connect_async, create_async_client
