@@ -293,7 +293,9 @@ export async function runReleasedApplication(release: Release, folder: string, e
     connectTimeoutMs: patienceMs,
     requestTimeoutMs: patienceMs,
   });
-  const reentered = isSince("c571f2e0", release) ? "order/7 " : "";
+  const reentered = (["c571f2e0", "3bb8e2fe"] as const)
+    .map((since) => (isSince(since, release) ? "order/7 " : ""))
+    .join("");
   const instances = [folder, javaFolder].map((each) =>
     start([classes, springClasspath(each)].join(delimiter), endpoint),
   );

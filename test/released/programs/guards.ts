@@ -59,6 +59,10 @@ async function driverOf(release: Release, language: Language): Promise<readonly 
   if (typeof build === "string") return build;
   const path = `test/interop/guards/postgres/${language}/${drivers[language].file}`;
   const source = await releasedFile(release, path);
+  if (language === "go" && release === "3bb8e2fe") {
+    const proxy = path.replace("driver.go", "proxy.go");
+    return build.driverWith(path, source, { [proxy]: await releasedFile(release, proxy) });
+  }
   if (language === "go" || language === "java") return build.driverWith(path, source);
   const file = join(temporaryDirectory(), language === "python" ? "driver.py" : "driver.mjs");
   if (language === "python") writeFileSync(file, source);
@@ -92,7 +96,7 @@ async function useGuard(driver: Driver, library: string, { env, observer }: Data
     idleMicroseconds,
   ];
   const steps: readonly (readonly [command: readonly string[], outcome?: string])[] = [
-    [["open", library, postgresUrl(env), "direct"]],
+    [["open", library, `${postgresUrl(env)}&application_name=released`, "direct"]],
     [fence("guard", 5), "inside"],
     [write("guarded")],
     [["leave"]],

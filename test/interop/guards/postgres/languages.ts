@@ -28,7 +28,7 @@ type Command = readonly string[];
 interface Build {
   readonly driver: Command;
   /** Builds a driver with another text in one source file, whose path begins at the root of the repository. */
-  readonly driverWith: (file: string, text: string) => Promise<Command>;
+  readonly driverWith: (file: string, text: string, others?: Readonly<Record<string, string>>) => Promise<Command>;
   /** Builds the program of examples/fenced-write, which is in this folder. */
   readonly example: (notes: string) => Promise<Command>;
   /** Runs the linters, and the tests of what concerns only this language. */
@@ -149,8 +149,12 @@ export const builds: Readonly<Record<Language, () => Promise<Build | Need>>> = {
     };
     return {
       driver: await build(cwd),
-      driverWith: (file, text) => {
-        const overlay = JSON.stringify({ Replace: { [join(root, file)]: saved(file, text) } });
+      driverWith: (file, text, others) => {
+        const files = Object.entries({ ...others, [file]: text }).map(([path, own]) => [
+          join(root, path),
+          saved(path, own),
+        ]);
+        const overlay = JSON.stringify({ Replace: Object.fromEntries(files) });
         return build(cwd, "-overlay", saved("overlay.json", overlay));
       },
       example: (notes) => build(notes),
