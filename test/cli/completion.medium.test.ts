@@ -29,6 +29,7 @@ test("bash completes commands, subcommands and options", async () => {
     "--cert",
     "--key",
     "--token-file",
+    "--connect-timeout",
     "--json",
     "--version",
     "-V",
