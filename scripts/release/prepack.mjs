@@ -37,8 +37,8 @@ async function fillClient() {
 /** Copies a file without the link to its source map, and returns its text. */
 function copyCompiled(path) {
   let text = read(path).replace(/^\/\/# sourceMappingURL=.*/m, "");
-  // The guards are not bundled. Editors take their comments from the declarations.
-  if (/guards.*\.cjs$/.test(path)) text = text.replace(/^\/\*\*.*?\*\/\n/gms, "");
+  // The guards and the test kit are not bundled. Editors take their comments from the declarations.
+  if (/(guards|testing).*\.cjs$/.test(path)) text = text.replace(/^ *(\/\*\*.*?\*\/|\/\/[^\n]*)\n/gms, "");
   mkdirSync(dirname(join(folder, path)), { recursive: true });
   writeFileSync(join(folder, path), text);
   return text;
