@@ -369,11 +369,12 @@ export const connectionScripts: readonly Script[] = [
   {
     rule: "C10 the error of the first connect names the host that a proxy does not know",
     connect: null,
-    run: async ({ connect }) => {
+    run: async ({ send }) => {
       const codes = new Set<unknown>();
       for (const rejection of [unknownMethod, ...unknownHost]) {
         await withGateway(rejection, async (endpoints) => {
-          const { error: code, message = "" } = await connect({ endpoints, connectTimeoutMs: 2_000 });
+          // Without a set timeout, the response ends the call, however long the client takes to start.
+          const { error: code, message = "" } = await send({ op: "connect", endpoints });
           const expected = rejection === unknownMethod ? "unknown method" : `does not know the host "${endpoints}"`;
           assert.ok(message.includes(expected), message);
           codes.add(code);
