@@ -194,6 +194,18 @@ class Within(Case):
                     client.acquire(self.name, wait=5)
                 held.release()
 
+    def test_a_cycle_through_a_later_lock_is_found_if_the_worker_is_within_the_innermost_lock(self) -> None:
+        client, rival, item = self.client, self.connect(), f"{self.other}/item"
+        with ThreadPoolExecutor(2) as pool, rival.acquire(item) as held:
+            with client.lock(self.other) as job, client.lock(self.name) as ledger:
+                crossing = pool.submit(rival.acquire, self.name, within=held, wait=PATIENCE)
+                until(lambda: self.waiters() == 1)
+                with self.raises("WAIT_TIMEOUT"):
+                    pool.submit(client.acquire, item, within=job, wait=0.01).result()
+                with self.raises("DEADLOCK"):
+                    pool.submit(client.acquire, item, within=ledger, wait=5).result()
+            crossing.result().release()
+
     def test_a_worker_is_nested_in_what_the_block_held_before_the_named_lock(self) -> None:
         client = self.client
         with ThreadPoolExecutor(1) as pool, client.lock(self.other) as outer:

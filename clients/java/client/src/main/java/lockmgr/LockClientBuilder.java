@@ -228,7 +228,8 @@ public final class LockClientBuilder {
           new Keeper(settings, directory, new Workers(), observer),
           new Tasks(
               sharesTask == null ? Checks.flagVariable("LOCKMGR_SHARE_TASK") : sharesTask,
-              isReentrant));
+              isReentrant,
+              Checks.flagVariable("LOCKMGR_JAVA_WITHIN_TASK")));
     } catch (NetException failure) {
       throw Errors.of(failure);
     } catch (LinkageError failure) {

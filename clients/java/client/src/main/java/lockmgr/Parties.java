@@ -12,7 +12,8 @@ import lockmgr.v1.Lock.PartyId;
  * Decides which parties the service sees of a task. A task that holds a lock makes each further
  * blocking request as a new party, which is nested in all that the task holds. So the service finds
  * the deadlocks of the task, but does not take a worker within the first lock for a part of the
- * holder of the second.
+ * holder of the second. With {@code LOCKMGR_JAVA_WITHIN_TASK}, each task is one party instead, so
+ * such a worker is nested in all locks of the task.
  */
 final class Parties {
   /** The longest list of enclosing parties that the service accepts. */
@@ -23,6 +24,13 @@ final class Parties {
 
   /** The held locks of the blocking requests of each task, the newest first. */
   private final Map<String, List<Entry>> byTask = new ConcurrentHashMap<>();
+
+  /** Whether each request is sent with the task and the nesting that {@link Tasks} has given it. */
+  private final boolean isOnePerTask;
+
+  Parties(boolean isOnePerTask) {
+    this.isOnePerTask = isOnePerTask;
+  }
 
   /** Returns the parties that hold the entry: those of its task, and that of its grant. */
   static Stream<PartyId> of(Entry entry) {
@@ -38,7 +46,7 @@ final class Parties {
   void place(Keeper keeper, LockRequest request, Ancestry ancestry, boolean joins) {
     var task = request.message.getContext();
     var own = heldBy(task);
-    if (own.isEmpty() && ancestry.enclosing.isEmpty()) {
+    if (isOnePerTask || own.isEmpty() && ancestry.enclosing.isEmpty()) {
       return;
     }
     var around = new LinkedHashSet<>(own);

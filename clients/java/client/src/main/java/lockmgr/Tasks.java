@@ -28,7 +28,7 @@ final class Tasks {
   }
 
   private final Map<Thread, Task> byThread = new ConcurrentHashMap<>();
-  private final Parties parties = new Parties();
+  private final Parties parties;
 
   /** Whether a request with a future joins the task of the lock around it, too. */
   private final boolean isShared;
@@ -48,7 +48,8 @@ final class Tasks {
   private final ThreadLocal<Map<Entry, Binding>> entries =
       ThreadLocal.withInitial(ConcurrentHashMap::new);
 
-  Tasks(boolean isShared, boolean isReentrant) {
+  Tasks(boolean isShared, boolean isReentrant, boolean isOneParty) {
+    this.parties = new Parties(isOneParty);
     this.isShared = isShared;
     this.isReentrant = isReentrant;
   }
