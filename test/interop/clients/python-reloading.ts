@@ -20,10 +20,16 @@ const django = {
   "urls.py": "urlpatterns = []",
 };
 
-/** `dependencies` are those of the client, which is in the folder `client`. */
-export async function checkReloading(client: string, dependencies: readonly string[]): Promise<void> {
+/** An interpreter that has Flask, Django and these packages. */
+export async function webPython(dependencies: readonly string[]): Promise<string> {
   const { folder, reason } = await pythonEnvironment("python-web", ["flask==3.1.3", "django==5.2.20", ...dependencies]);
   assert.ok(folder !== null, reason);
+  return join(folder, "python");
+}
+
+/** `dependencies` are those of the client, which is in the folder `client`. */
+export async function checkReloading(client: string, dependencies: readonly string[]): Promise<void> {
+  const python = await webPython(dependencies);
   const page = readFileSync(join(root, "docs/use/PYTHON-REFERENCE.md"), "utf8");
   const files = { ...django, "app.py": exampleOf(page, "app.py"), "wsgi.py": exampleOf(page, "wsgi.py") };
   const env = { PYTHONPATH: client, DJANGO_SETTINGS_MODULE: "settings" };
@@ -31,7 +37,7 @@ export async function checkReloading(client: string, dependencies: readonly stri
     (port: number) => `-m flask --app app run --debug --port ${port}`,
     (port: number) => `-m django runserver 127.0.0.1:${port}`,
   ].map(async (argsFor) => {
-    const command = (port: number) => [join(folder, "python"), ...argsFor(port).split(" ")];
+    const command = (port: number) => [python, ...argsFor(port).split(" ")];
     return leasesAfterReloads({ cwd: temporaryDirectory(), files, command, env, saved: ["jobs.py", jobs] });
   });
   assert.deepEqual(await Promise.all(servers), [1, 1]);

@@ -16,6 +16,7 @@ import { type RunOptions, type RunResult, root, run } from "../../support/run.ts
 import { pythonEnvironment, requirementsIn, type Toolchain } from "../../support/toolchains.ts";
 import { kitEnvironment, kitExample } from "./kits.ts";
 import { checkReloading } from "./python-reloading.ts";
+import { checkView } from "./python-view.ts";
 import { checkReplica, replicaFolder, replicaRule } from "./replica.ts";
 import type { Service } from "./scenario.ts";
 
@@ -165,6 +166,8 @@ export const pythonChecks = {
 export const pythonPageChecks = {
   "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON-REFERENCE.md says": () =>
     checkReloading(installed.client, declared("dependencies")),
+  "the Django view of docs/use/PYTHON.md reads after the grant, and responds with 503 to a busy lock and an outage":
+    () => checkView(installed.client, declared("dependencies")),
   "the programs of docs/use/PYTHON*.md do what they say, also those of the releases": (endpoint: string) =>
     withExamples(pages, endpoint, runExamples),
   "the test kit and its example in docs/use/TESTING.md work in two processes of pytest": async (

@@ -10,7 +10,7 @@ import { fencingFolder, type Library, project } from "./snippets.ts";
 const standard = ["context", "errors", "fmt", "os", "strconv", "strings"];
 
 /** `open` declares a function that returns the second argument of `save`. */
-const library = (name: string, imports: string[], open: string, more: Pick<Library, "isUsual"> = {}): Library => ({
+const library = (name: string, imports: string[], open: string, more: Partial<Library> = {}): Library => ({
   name,
   ...more,
   build: async (snippet) => {
@@ -49,10 +49,17 @@ export const goLibraries: readonly Library[] = [
   ),
   library(
     "GORM",
-    ["gorm.io/driver/postgres", "gorm.io/gorm", "gorm.io/gorm/logger"],
+    ["gorm.io/driver/postgres", "gorm.io/gorm", "gorm.io/gorm/logger", "os/exec"],
     `type Report struct { ID int64; Body string }
     func open(url string) (*gorm.DB, error) {
-      return gorm.Open(postgres.Open(url), &gorm.Config{Logger: logger.Discard})
+      db, err := gorm.Open(postgres.Open(url), &gorm.Config{Logger: logger.Discard})
+      command := os.Getenv("PREVIOUS_HOLDER")
+      if err != nil || command == "" { return db, err }
+      var early, again Report
+      err = errors.Join(db.First(&early, 7).Error, exec.Command("sh", "-c", command).Run(), db.First(&again, 7).Error)
+      if again.Body != "changed" { err = errors.Join(err, errors.New("the second read is stale")) }
+      return db, err
     }`,
+    { loadsEarly: true },
   ),
 ];

@@ -10,7 +10,7 @@ const driver = "org.postgresql:postgresql:42.7.8";
 const jpa = "org.springframework.boot:spring-boot-starter-data-jpa:4.2.0";
 
 /** `save` is the call of the snippet, after the statements of `start`. */
-const main = (start: string, save: string) => `public static void main(String[] steps) {
+const main = (start: string, save: string) => `public static void main(String[] steps) throws Exception {
   var env = System.getenv();
   var url = "jdbc:postgresql://%s:%s/%s?user=%s".formatted(
       env.get("PGHOST"), env.get("PGPORT"), env.get("PGDATABASE"), env.get("PGUSER"));
@@ -41,9 +41,18 @@ async function build(artifacts: readonly string[], source: string): Promise<stri
 const startJdbc = `var source = new org.postgresql.ds.PGSimpleDataSource();
   source.setUrl(env.containsKey("PGBOUNCER") ? url + "&prepareThreshold=0" : url);`;
 
-const startSpring = `var job = org.springframework.boot.SpringApplication
-  .run(Main.class, "--spring.datasource.url=" + url, "--spring.main.banner-mode=off", "--logging.level.root=off")
-  .getBean(ReportJob.class);`;
+/** The request's EntityManager is bound to the thread, as OpenEntityManagerInViewInterceptor does it. */
+const startSpring = `var context = org.springframework.boot.SpringApplication
+  .run(Main.class, "--spring.datasource.url=" + url, "--spring.main.banner-mode=off", "--logging.level.root=off");
+  var job = context.getBean(ReportJob.class);
+  if (env.containsKey("PREVIOUS_HOLDER")) {
+    var factory = context.getBean(EntityManagerFactory.class);
+    var request = factory.createEntityManager();
+    org.springframework.transaction.support.TransactionSynchronizationManager
+        .bindResource(factory, new org.springframework.orm.jpa.EntityManagerHolder(request));
+    request.find(Report.class, 7L);
+    new ProcessBuilder("sh", "-c", env.get("PREVIOUS_HOLDER")).inheritIO().start().waitFor();
+  }`;
 
 export const javaLibraries: readonly Library[] = [
   {
@@ -58,6 +67,7 @@ export const javaLibraries: readonly Library[] = [
   },
   {
     name: "Spring with JPA",
+    loadsEarly: true,
     build: (snippet) =>
       build(
         [driver, jpa],

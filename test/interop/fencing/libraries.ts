@@ -44,6 +44,8 @@ const schema = `CREATE TABLE reports (id bigint PRIMARY KEY, body text CONSTRAIN
 const query = async (env: Environment, sql: string): Promise<string> =>
   (await outputOf(["psql", "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "-c", sql], { env })).trim();
 
+const urlOf = (env: Environment): string => `postgresql://${env.PGUSER}@${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}`;
+
 const stored = (env: Environment): Promise<string> =>
   query(env, "SELECT resource, token, (SELECT string_agg(body, ' ' ORDER BY place) FROM writes) FROM lock_fences");
 
@@ -73,6 +75,11 @@ export async function runLibraries(report: Report, word: string): Promise<void> 
       const built = library.build(snippet);
       const rule = `fencing: ${library.name} writes with a valid token, and tells a stale one from other errors`;
       await report.rule(rule, async () => checkSteps(library, await built, env));
+      if (library.loadsEarly) {
+        await report.rule(`fencing: ${library.name} does not rely on an object from before the lock`, async () =>
+          checkEarlyLoad(await built, env),
+        );
+      }
       if (library.isUsual) {
         await report.rule(`${rule}, through PgBouncer`, async () => {
           if (bouncer === null) throw new Missing("pgbouncer");
@@ -104,14 +111,25 @@ async function checkSteps(library: Library, [program = "", ...args]: readonly st
     [large - 1n, "stale", "false"],
   ] as const;
   await query(env, "TRUNCATE lock_fences, writes");
-  const DATABASE_URL = `postgresql://${env.PGUSER}@${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}`;
   const { code, stdout, output } = await run(program, [...args, ...steps.map(([token, body]) => `${token}:${body}`)], {
-    env: { ...env, DATABASE_URL },
+    env: { ...env, DATABASE_URL: urlOf(env) },
   });
   assert.equal(code, 0, output);
   assert.equal(stdout, steps.map(([, , result]) => `${result}\n`).join(""), output);
   assert.match(output, /unrelated_rule/);
   assert.equal(await stored(env), `report:7|${large}|small valid equal again large`);
+}
+
+/** The program saves the body that it has loaded. An ORM that trusts its stale object sees no change, and skips that. */
+async function checkEarlyLoad(command: readonly string[], env: Environment): Promise<void> {
+  const write = (token: number, body: string) =>
+    `BEGIN; CALL lockmgr_fence('report:7', ${token}); UPDATE reports SET body = '${body}'; COMMIT`;
+  await query(env, "TRUNCATE lock_fences, writes");
+  await query(env, write(1, "loaded"));
+  const PREVIOUS_HOLDER = `psql --no-psqlrc --quiet -c "${write(2, "changed")}"`;
+  const options = { env: { ...env, DATABASE_URL: urlOf(env), PREVIOUS_HOLDER } };
+  assert.equal(await outputOf([...command, "3:loaded"], options), "true\n");
+  assert.equal(await stored(env), "report:7|3|loaded changed loaded");
 }
 
 const checkRun = (snippet: string, env: Environment): Promise<void> =>

@@ -23,9 +23,13 @@ export async function buildPython(snippet: string, db: string, main: string, isU
   return [join(folder, "python"), join(cwd, "main.py")];
 }
 
-/** An asynchronous `db` has the event loop of its connections. */
-const main = `import inspect, sys, traceback
+/** An asynchronous `db` has the event loop of its connections. `check_second_read` tests the table of CLIENTS.md. */
+const main = `import inspect, os, subprocess, sys, traceback
 from app import db, snippet
+if "PREVIOUS_HOLDER" in os.environ:
+    early = db.load()
+    subprocess.run(os.environ["PREVIOUS_HOLDER"], shell=True, check=True)
+    db.check_second_read()
 for step in sys.argv[1:]:
     token, body = step.split(":")
     try:
@@ -38,6 +42,7 @@ for step in sys.argv[1:]:
 const library = (name: string, db: string, more: Pick<Library, "isUsual"> = {}): Library => ({
   name,
   ...more,
+  loadsEarly: db.includes("def load"),
   build: (snippet) => buildPython(snippet, db, main, more.isUsual),
 });
 
@@ -47,6 +52,10 @@ class Report(Base):
     __tablename__ = "reports"
     id: orm.Mapped[int] = orm.mapped_column(BigInteger, primary_key=True)
     body: orm.Mapped[str]`;
+
+const checkIdentityMap = `def check_second_read():
+    assert load().body == "loaded"
+    assert load(populate_existing=True).body == "changed"`;
 
 export const pythonLibraries: readonly Library[] = [
   library(
@@ -66,7 +75,10 @@ pool = loop.run_until_complete(asyncpg.create_pool(loop=loop))`,
     "SQLAlchemy",
     `${model}
 from sqlalchemy import create_engine
-Session = orm.sessionmaker(create_engine("postgresql+psycopg://"))`,
+Session = orm.sessionmaker(create_engine("postgresql+psycopg://"))
+request = Session()
+def load(**options): return request.get_one(Report, 7, **options)
+${checkIdentityMap}`,
   ),
   library(
     "SQLAlchemy with asyncio",
@@ -74,7 +86,10 @@ Session = orm.sessionmaker(create_engine("postgresql+psycopg://"))`,
 import asyncio
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 loop = asyncio.new_event_loop()
-async_session = async_sessionmaker(create_async_engine("postgresql+asyncpg://"))`,
+async_session = async_sessionmaker(create_async_engine("postgresql+asyncpg://"))
+request = async_session()
+def load(**options): return loop.run_until_complete(request.get_one(Report, 7, **options))
+${checkIdentityMap}`,
   ),
   library(
     "Django",
@@ -86,6 +101,8 @@ django.setup()
 class Report(models.Model):
     body = models.TextField()
     class Meta:
-        app_label, db_table = "app", "reports"`,
+        app_label, db_table = "app", "reports"
+def load(): return Report.objects.get(id=7)
+def check_second_read(): assert load().body == "changed"`,
   ),
 ];

@@ -14,6 +14,11 @@ export interface Library {
   /** It runs in `.ci/run`, and also through PgBouncer. The others run in the nightly tier. */
   readonly isUsual?: true;
   /**
+   * If PREVIOUS_HOLDER is set, its program first loads the report, as a request does before it takes the lock. It keeps
+   * that object and its session, and runs the variable with `sh`.
+   */
+  readonly loadsEarly?: boolean;
+  /**
    * Returns the command of a program that calls `save` for each of its arguments, which have the form TOKEN:BODY. It
    * prints "true", "false" or "failed" for each, and errors to stderr. DATABASE_URL and the variables of psql name the
    * server, and PGBOUNCER is set if that is a PgBouncer.

@@ -15,6 +15,14 @@ for (const step of process.argv.slice(2)) {
 }
 process.exit();`;
 
+/** For a `db` whose `load` returns the body of the report. */
+const loadEarly = `import { execSync } from "node:child_process";
+if (process.env.PREVIOUS_HOLDER !== undefined) {
+  await load();
+  execSync(process.env.PREVIOUS_HOLDER);
+  if ((await load()) !== "changed") throw new Error("the second read is stale");
+}`;
+
 const prismaSchema = `generator client {
   provider            = "prisma-client"
   output              = "generated"
@@ -42,13 +50,13 @@ async function install(isUsual: boolean): Promise<string> {
   return join(folder, "node_modules");
 }
 
-const library = (name: string, db: string, more: Pick<Library, "isUsual"> = {}): Library => ({
+const library = (name: string, db: string, more: Partial<Library> = {}): Library => ({
   name,
   ...more,
   build: async (snippet) => {
     const cwd = project({
       "package.json": '{ "type": "module" }',
-      "db.ts": `const url = String(process.env.DATABASE_URL);\n${db}`,
+      "db.ts": `const url = String(process.env.DATABASE_URL);\n${db}\n${more.loadsEarly ? loadEarly : ""}`,
       "snippet.ts": snippet,
       "main.ts": main,
       "schema.prisma": prismaSchema,
@@ -74,14 +82,18 @@ export const typescriptLibraries: readonly Library[] = [
     import { PrismaClient } from "./generated/client.js";
     export { Prisma } from "./generated/client.js";
     const transactionOptions = { maxWait: ${patienceMs}, timeout: ${patienceMs} };
-    export const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });`,
+    export const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });
+    const load = async () => (await prisma.report.findUnique({ where: { id: 7 } }))?.body;`,
+    { loadsEarly: true },
   ),
   library(
     "Drizzle",
     `import { drizzle } from "drizzle-orm/node-postgres";
     import { bigint, pgTable, text } from "drizzle-orm/pg-core";
     export const reports = pgTable("reports", { id: bigint({ mode: "number" }).primaryKey(), body: text() });
-    export const db = drizzle(url);`,
+    export const db = drizzle(url);
+    const load = async () => (await db.select().from(reports))[0]?.body;`,
+    { loadsEarly: true },
   ),
   library("Knex", 'import connect from "knex"; export const knex = connect({ client: "pg", connection: url });'),
   library(

@@ -58,7 +58,7 @@ class Examples {
   }
 
   private void lockWithin(LockClient client) throws InterruptedException {
-    var order = LockRequest.of("order/7");
+    var order = LockRequest.of("order/7").waitAtMost(Duration.ofSeconds(30));
     try (HeldLock outer = client.acquire(order)) {
       try (HeldLock inner = client.acquire(order.within(outer))) {
         ship(inner.token());
@@ -67,7 +67,8 @@ class Examples {
   }
 
   private void lockAgain(LockClient client) throws InterruptedException {
-    var order = LockRequest.of("order/7").reentrant(true).threadBound(true);
+    var order = LockRequest.of("order/7").waitAtMost(Duration.ofSeconds(30))
+        .reentrant(true).threadBound(true);
     try (HeldLock outer = client.acquire(order)) {
       try (HeldLock inner = client.acquire(order)) {
         ship(inner.token());
@@ -87,9 +88,12 @@ class Examples {
   }
 
   private void takeOtherModes(LockClient client) throws InterruptedException {
-    client.withLock(LockRequest.shared("rates"), lock -> readRates(lock.token()));
-    client.withLock(LockRequest.semaphore("exports", 1, 4), lock -> export(lock.token()));
-    client.withLock(LockRequest.of("account/1", "account/2"), lock -> transfer(lock.token()));
+    var timeout = Duration.ofSeconds(30);
+    client.withLock(LockRequest.shared("rates").waitAtMost(timeout), lock -> readRates(lock.token()));
+    client.withLock(LockRequest.semaphore("exports", 1, 4).waitAtMost(timeout),
+        lock -> export(lock.token()));
+    client.withLock(LockRequest.of("account/1", "account/2").waitAtMost(timeout),
+        lock -> transfer(lock.token()));
   }
 
   private void lead(LockClient client) throws InterruptedException {
@@ -140,7 +144,8 @@ class Examples {
     }
 
     void sell(Stock stock) throws InterruptedException { // Neither this method nor its callers are @Transactional.
-      client.withLock("stock", lock -> stock.takeOne(lock.token()));
+      var request = LockRequest.of("stock").waitAtMost(Duration.ofSeconds(5));
+      client.withLock(request, lock -> stock.takeOne(lock.token()));
     }
 
     static class Stock {
