@@ -1,5 +1,6 @@
 package lockmgr.spring;
 
+import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Arrays;
@@ -15,6 +16,7 @@ import lockmgr.LockException.Code;
 import lockmgr.LockRequest;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.core.env.Environment;
 import org.springframework.util.Assert;
@@ -22,12 +24,20 @@ import org.springframework.util.ReflectionUtils;
 
 /** Runs the calls of one method as blocks of the client, always on the caller's thread. */
 final class LockedMethod {
+  static final System.Logger LOG = System.getLogger(WithLock.class.getName());
+
   private static final Set<Code> BUSY = Set.of(Code.LOCKED, Code.LOCK_DELAYED, Code.WAIT_TIMEOUT);
 
-  private final Method method;
+  final Method method;
+  final AtomicBoolean hasWarnedOfCaller = new AtomicBoolean();
+  final AtomicBoolean hasWarnedOfSession = new AtomicBoolean();
+
   private final WithLock options;
   private final List<NameTemplate> templates;
-  private final AtomicBoolean hasWarned = new AtomicBoolean();
+  private final boolean isRetried;
+
+  /** Set while a thread is inside {@link #retry}. */
+  private final ThreadLocal<Attempts> attemptsOfThread = new ThreadLocal<>();
 
   // Each is null unless it is set.
   private final Integer limit;
@@ -36,7 +46,13 @@ final class LockedMethod {
   private final Duration holdAtMost;
   private final Duration lockDelay;
 
-  LockedMethod(Method method, WithLock options, Environment environment, BeanFactory beans) {
+  LockedMethod(
+      Method method,
+      WithLock options,
+      boolean isRetried,
+      Environment environment,
+      BeanFactory beans) {
+    this.isRetried = isRetried;
     this.method = method;
     this.options = options;
     templates =
@@ -46,11 +62,11 @@ final class LockedMethod {
             .toList();
     String total = environment.resolveRequiredPlaceholders(options.limit());
     Assert.isTrue(
-        options.limit().isEmpty() || total.matches("\\d{1,9}"),
+        total.isEmpty() || total.matches("\\d{1,9}"),
         "the limit \"" + total + "\" is not a number of permits");
     limit = total.isEmpty() ? null : Integer.valueOf(total);
     var wait = durationOf(options.waitAtMost(), environment);
-    waitAtMost = wait == null && options.skipIfBusy() ? Duration.ZERO : wait;
+    waitAtMost = wait == null ? defaultWait(environment) : wait;
     holdAtLeast = durationOf(options.holdAtLeast(), environment);
     holdAtMost = durationOf(options.holdAtMost(), environment);
     lockDelay = durationOf(options.lockDelay(), environment);
@@ -66,9 +82,21 @@ final class LockedMethod {
   }
 
   private static Duration durationOf(String text, Environment environment) {
-    return text.isEmpty()
-        ? null
-        : DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(text));
+    String value = environment.resolveRequiredPlaceholders(text);
+    return value.isEmpty() ? null : DurationStyle.detectAndParse(value);
+  }
+
+  /** Not from the bean of the properties, which a post-processor would create too early. */
+  private Duration defaultWait(Environment environment) {
+    return options.skipIfBusy()
+        ? Duration.ZERO
+        : Binder.get(environment).bind("lockmgr.wait-at-most", Duration.class).orElse(null);
+  }
+
+  void warnOnce(AtomicBoolean hasWarned, String message) {
+    if (!hasWarned.getAndSet(true)) {
+      LOG.log(Level.WARNING, message + " This is logged only once for each method.");
+    }
   }
 
   private LockRequest requestFor(List<String> names) {
@@ -99,16 +127,40 @@ final class LockedMethod {
     }
   }
 
-  Object invoke(LockClient client, MethodInvocation invocation) throws Exception {
-    var call = new Call(client, requestFor(invocation.getArguments()), invocation);
-    try {
-      Object value = client.callWithLock(call.request, call);
-      return call.future == null ? value : call.future;
-    } catch (LockException failure) {
-      if (options.skipIfBusy() && !call.hasBegun && BUSY.contains(failure.code())) {
-        return null;
+  boolean countsAttempts() {
+    return isRetried && options.skipIfBusy();
+  }
+
+  /** Proceeds to the retry, which calls {@link #invoke} for each attempt. */
+  Object retry(MethodInvocation invocation) throws Throwable {
+    var outer = attemptsOfThread.get();
+    try (var attempts = new Attempts()) {
+      attemptsOfThread.set(attempts);
+      return invocation.proceed();
+    } finally {
+      if (outer == null) {
+        attemptsOfThread.remove();
+      } else {
+        attemptsOfThread.set(outer);
       }
-      throw failure;
+    }
+  }
+
+  Object invoke(LockClient client, Transactions transactions, MethodInvocation invocation)
+      throws Throwable {
+    var call = new Call(client, requestFor(invocation.getArguments()), transactions, invocation);
+    var attempts = countsAttempts() ? attemptsOfThread.get() : null;
+    try {
+      return attempts == null ? call.run(call.request) : attempt(call, attempts);
+    } catch (LockException failure) {
+      if (!options.skipIfBusy() || call.hasBegun || !BUSY.contains(failure.code())) {
+        throw failure;
+      }
+      if (attempts != null && attempts.failure != null) {
+        throw attempts.failure;
+      }
+      LOG.log(Level.DEBUG, () -> describe(method) + " is skipped: " + failure.getMessage());
+      return null;
     } catch (InterruptedException interrupt) {
       if (call.hasBegun || ReflectionUtils.declaresException(method, InterruptedException.class)) {
         throw interrupt;
@@ -121,9 +173,24 @@ final class LockedMethod {
     }
   }
 
+  private Object attempt(Call call, Attempts attempts) throws Exception {
+    var request = holdAtLeast == null ? call.request : attempts.enter(call.client, call.request);
+    try {
+      Object value = call.run(request);
+      attempts.failure = null;
+      return value;
+    } catch (Throwable failure) {
+      if (call.hasBegun) {
+        attempts.failure = failure;
+      }
+      throw failure;
+    }
+  }
+
   private final class Call implements LockClient.Call<Object, Exception> {
     final LockClient client;
     final LockRequest request;
+    final Transactions transactions;
     final MethodInvocation invocation;
     final CompletableFuture<Void> returned = new CompletableFuture<>();
     boolean hasBegun;
@@ -131,10 +198,28 @@ final class LockedMethod {
     /** What the caller gets in place of the method's stage, or null. */
     CompletableFuture<?> future;
 
-    Call(LockClient client, LockRequest request, MethodInvocation invocation) {
+    Call(
+        LockClient client,
+        LockRequest request,
+        Transactions transactions,
+        MethodInvocation invocation) {
+      this.transactions = transactions;
       this.client = client;
       this.request = request;
       this.invocation = invocation;
+    }
+
+    Object run(LockRequest actual) throws Exception {
+      Object value = client.callWithLock(actual, this);
+      Assert.state(
+          hasBegun,
+          () ->
+              describe(method)
+                  + ": the LockClient has not run the method, so it is probably a mock. Test with"
+                  + " a real node from lockmgr-junit, or without locks: exclude"
+                  + " LockmgrAutoConfiguration, or create the bean with new. Without locks, use"
+                  + " mockStatic(CurrentLock.class) if the method reads its token.");
+      return future == null ? value : future;
     }
 
     @Override
@@ -143,9 +228,7 @@ final class LockedMethod {
       Object value;
       boolean isNewGrant = CurrentLock.enter(lock);
       try {
-        if (isNewGrant) {
-          Transactions.warnIfOpen(request, hasWarned);
-        }
+        transactions.check(LockedMethod.this, invocation, request, isNewGrant);
         value = invocation.proceed();
       } catch (Throwable failure) {
         throw LockedMethod.<Exception>unchanged(failure);

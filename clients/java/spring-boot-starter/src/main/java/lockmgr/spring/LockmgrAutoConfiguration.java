@@ -46,6 +46,12 @@ public final class LockmgrAutoConfiguration {
     return new WithLockPostProcessor(beans, environment);
   }
 
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  static AttemptsPostProcessor lockmgrAttemptsPostProcessor() {
+    return new AttemptsPostProcessor();
+  }
+
   /** A class of its own, which is loaded only with Micrometer. */
   private static final class Metrics {
     /** Returns null without a registry. */

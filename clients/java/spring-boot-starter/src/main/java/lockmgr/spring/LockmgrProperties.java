@@ -11,7 +11,8 @@ import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 
 /**
- * The settings of the client. One that is not set keeps the default of {@link LockClientBuilder}.
+ * The settings of the client. One that is unset or empty keeps the default of {@link
+ * LockClientBuilder}.
  *
  * @param endpoints All nodes, each as host:port.
  * @param profile Folder with endpoints and credentials. The other properties take precedence.
@@ -19,6 +20,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param metadata Pairs that other clients see with the lease.
  * @param ttl How long the service keeps the locks if no renewal arrives. The default is 10s.
  * @param requestTimeout Timeout of calls that do not wait for a lock. The default is 10s.
+ * @param waitAtMost Default timeout of WithLock, except with skipIfBusy. Unset, there is none.
  * @param closeTimeout How long a shutdown waits for methods that hold a lock. The default is 10s.
  * @param closeAtOnce Whether a shutdown releases the locks of methods that still run.
  * @param followLeader Whether a busy client moves to the leader. The default is true.
@@ -39,12 +41,13 @@ record LockmgrProperties(
     Map<String, String> metadata,
     Duration ttl,
     Duration requestTimeout,
+    Duration waitAtMost,
     Duration closeTimeout,
     Boolean closeAtOnce,
     Boolean followLeader,
     Boolean shareTask,
     Boolean reentrant,
-    boolean tls,
+    Boolean tls,
     String caFile,
     String certFile,
     String keyFile,
@@ -52,11 +55,11 @@ record LockmgrProperties(
     String tokenFile) {
 
   LockClientBuilder toBuilder() {
-    if (endpoints.isEmpty() && profile == null) {
+    if (endpoints.isEmpty() && !isSet(profile)) {
       throw new IllegalStateException(
           "set lockmgr.endpoints or lockmgr.profile, or declare a bean of the type LockClient");
     }
-    if ((certFile == null) != (keyFile == null)) {
+    if (isSet(certFile) != isSet(keyFile)) {
       throw new IllegalStateException("set both lockmgr.cert-file and lockmgr.key-file, or none");
     }
     var builder = LockClient.builder(String.join(",", endpoints));
@@ -74,11 +77,16 @@ record LockmgrProperties(
     ifSet(certFile, file -> builder.certificate(Path.of(file), Path.of(keyFile)));
     ifSet(token, builder::token);
     ifSet(tokenFile, file -> builder.tokenFile(Path.of(file)));
-    return tls ? builder.tls() : builder;
+    return Boolean.TRUE.equals(tls) ? builder.tls() : builder;
+  }
+
+  /** A placeholder such as <code>${LOCK_TOKEN:}</code> gives an empty string. */
+  private static boolean isSet(Object value) {
+    return value != null && !"".equals(value);
   }
 
   private static <T> void ifSet(T value, Consumer<T> setting) {
-    if (value != null) {
+    if (isSet(value)) {
       setting.accept(value);
     }
   }

@@ -6,6 +6,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.context.expression.BeanFactoryResolver;
@@ -26,6 +27,12 @@ import org.springframework.util.ObjectUtils;
 
 /** Turns the arguments of a call into names. It parses only the template, and never an argument. */
 final class NameTemplate {
+  /** The limit of one request. */
+  private static final int NAMES_MAX = 64;
+
+  /** A variable, as the key of {@code @Cacheable} has it. */
+  private static final Pattern VARIABLE = Pattern.compile("#([\\p{L}\\d_$]+)(\\.\\w+(\\(\\))?)*");
+
   private final List<Expression> parts;
   private final BeanFactory beans;
 
@@ -63,6 +70,20 @@ final class NameTemplate {
         requireVariables(tree, remedy);
       }
     }
+    parts.stream()
+        .filter(part -> !(part instanceof SpelExpression))
+        .flatMap(part -> VARIABLE.matcher(part.getExpressionString()).results())
+        .filter(it -> variables.containsKey(it.group(1)))
+        .findFirst()
+        .ifPresent(it -> warnOfText(method, template, it.group()));
+  }
+
+  private static void warnOfText(Method method, String template, String expression) {
+    StartupWarnings.warn(
+        method,
+        ("%2$s in the name \"%1$s\" is plain text, so calls with different arguments share one"
+                + " lock. Put the expression in braces, as in \"prefix/#{%2$s}\".")
+            .formatted(template, expression));
   }
 
   private void requireVariables(SpelNode node, String remedy) {
@@ -83,10 +104,18 @@ final class NameTemplate {
     variables.forEach((name, index) -> context.setVariable(name, arguments[index]));
     var names = List.of("");
     for (var part : parts) {
-      var texts = elementsOf(part.getValue(context)).map(value -> textOf(part, value)).toList();
-      names = names.stream().flatMap(start -> texts.stream().map(start::concat)).toList();
+      var texts = limited(elementsOf(part.getValue(context)).map(value -> textOf(part, value)));
+      names = limited(names.stream().flatMap(start -> texts.stream().map(start::concat)));
     }
     return names;
+  }
+
+  /** Stops early, because the product of two large collections does not fit into memory. */
+  private static List<String> limited(Stream<String> texts) {
+    var some = texts.distinct().limit(NAMES_MAX + 1).toList();
+    Assert.isTrue(
+        some.size() <= NAMES_MAX, "the arguments give too many names (maximum " + NAMES_MAX + ")");
+    return some;
   }
 
   private static Stream<?> elementsOf(Object value) {

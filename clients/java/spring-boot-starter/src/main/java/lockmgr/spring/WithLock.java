@@ -10,7 +10,8 @@ import lockmgr.LockRequest;
 /**
  * Runs a method of a bean as a block under a lock, and outside its transaction. If the method
  * returns a {@code CompletionStage}, the lock is held until that has completed. The method gets its
- * lock from {@link CurrentLock}. A call from within the same bean takes no lock.
+ * lock from {@link CurrentLock}. A call from within the same bean takes no lock. If the lock is
+ * known to be lost before the method's transaction commits, that transaction rolls back.
  *
  * <p>All texts may contain <code>${placeholders}</code>. Durations are written as in properties,
  * such as {@code "500ms"} or {@code "5m"}.
@@ -26,7 +27,10 @@ public @interface WithLock {
    */
   String[] value();
 
-  /** See {@link LockRequest#waitAtMost}. The default is no limit, or 0 with {@link #skipIfBusy}. */
+  /**
+   * See {@link LockRequest#waitAtMost}. The default is 0 with {@link #skipIfBusy}. Otherwise it is
+   * the property {@code lockmgr.wait-at-most}, and without that there is no timeout.
+   */
   String waitAtMost() default "";
 
   /** Whether a {@code void} method is skipped if its lock is busy. Other failures still throw. */

@@ -1,14 +1,14 @@
 package lockmgr.spring;
 
-import java.lang.reflect.Method;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import lockmgr.LockClient;
-import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.aop.Advice;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AopInfrastructureBean;
@@ -19,11 +19,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
 import org.springframework.cache.interceptor.CacheInterceptor;
-import org.springframework.core.MethodIntrospector;
-import org.springframework.core.MethodIntrospector.MetadataLookup;
 import org.springframework.core.Ordered;
-import org.springframework.core.annotation.AnnotatedElementUtils;
-import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.core.env.Environment;
 import org.springframework.util.function.SingletonSupplier;
 
@@ -37,10 +33,12 @@ final class WithLockPostProcessor
   private final ConfigurableListableBeanFactory beans;
   private final Environment environment;
   private final Supplier<LockClient> client;
-  private final Map<Class<?>, Map<Method, LockedMethod>> byClass = new ConcurrentHashMap<>();
+  private final Map<Class<?>, LockedMethods> byClass = new ConcurrentHashMap<>();
 
   /** The beans that got their proxy early, because of a circular reference. */
   private final Set<String> early = ConcurrentHashMap.newKeySet();
+
+  private final Set<String> checked = ConcurrentHashMap.newKeySet();
 
   WithLockPostProcessor(ConfigurableListableBeanFactory beans, Environment environment) {
     this.beans = beans;
@@ -63,7 +61,7 @@ final class WithLockPostProcessor
   /** Rejects a final class before Spring fails to make a proxy of it for its transactions. */
   @Override
   public Object postProcessBeforeInitialization(Object bean, String name) {
-    methodsOf(AopProxyUtils.ultimateTargetClass(bean));
+    check(AopProxyUtils.ultimateTargetClass(bean), name);
     return bean;
   }
 
@@ -80,11 +78,21 @@ final class WithLockPostProcessor
       boolean isLater = definition.isLazyInit() || !definition.isSingleton();
       var type = isLater && !definition.isAbstract() ? beans.getType(name, false) : null;
       if (type != null) {
-        methodsOf(type);
+        check(type, name);
       }
     }
-    if (byClass.values().stream().anyMatch(methods -> !methods.isEmpty())) {
+    if (byClass.values().stream().anyMatch(methods -> !methods.all().isEmpty())) {
       client.get();
+    }
+  }
+
+  private void check(Class<?> type, String name) {
+    var methods = methodsOf(type);
+    if (!methods.all().isEmpty()
+        && name != null
+        && beans.containsBeanDefinition(name)
+        && checked.add(name)) {
+      StartupWarnings.checkDefinition(beans.getMergedBeanDefinition(name), type, methods);
     }
   }
 
@@ -95,62 +103,38 @@ final class WithLockPostProcessor
     }
     var type = AopProxyUtils.ultimateTargetClass(bean);
     var ofTarget = methodsOf(type);
-    // The proxy of a repository implements methods that its target lacks.
     var ofProxy = AopUtils.isJdkDynamicProxy(bean) ? methodsOf(bean.getClass()) : ofTarget;
-    if (ofTarget.isEmpty() && ofProxy.isEmpty()) {
+    if (ofTarget.all().isEmpty() && ofProxy.all().isEmpty()) {
       return bean;
     }
     // Spring then closes the client after this bean.
     for (var clientName : beans.getBeanNamesForType(LockClient.class, true, false)) {
       beans.registerDependentBean(clientName, String.valueOf(name));
     }
-    MethodInterceptor lock =
-        call -> {
-          var specific = AopUtils.getMostSpecificMethod(call.getMethod(), type);
-          var method = ofTarget.getOrDefault(specific, ofProxy.get(call.getMethod()));
-          return method == null ? call.proceed() : method.invoke(client.get(), call);
-        };
     if (bean instanceof Advised proxy && !proxy.isFrozen()) {
-      int position = ofTarget.isEmpty() ? 0 : positionAmong(List.of(proxy.getAdvisors()));
-      proxy.addAdvice(position, lock);
+      var advices = Stream.of(proxy.getAdvisors()).map(Advisor::getAdvice).toList();
+      var transactions = Transactions.among(advices);
+      var lock = new LockAdvice(ofTarget, ofProxy, transactions, client);
+      int transaction = indexOf(advices, transactions::areBegunBy);
+      if (transaction < advices.size()) {
+        proxy.addAdvice(transaction + 1, lock.insideTransaction());
+      }
+      int cache = indexOf(advices, CacheInterceptor.class::isInstance);
+      proxy.addAdvice(ofTarget.all().isEmpty() ? 0 : Math.min(cache, transaction), lock);
       return bean;
     }
     var factory = new ProxyFactory(bean);
     factory.setProxyTargetClass(true);
-    factory.addAdvice(lock);
+    factory.addAdvice(new LockAdvice(ofTarget, ofProxy, Transactions.among(List.of()), client));
     return factory.getProxy(bean.getClass().getClassLoader());
   }
 
-  private static int positionAmong(List<Advisor> advisors) {
-    return (int)
-        advisors.stream()
-            .map(Advisor::getAdvice)
-            .takeWhile(it -> !(it instanceof CacheInterceptor || Transactions.areBegunBy(it)))
-            .count();
+  /** Returns the size of the list if no advice matches. */
+  private static int indexOf(List<Advice> advices, Predicate<Advice> matches) {
+    return (int) advices.stream().takeWhile(matches.negate()).count();
   }
 
-  private Map<Method, LockedMethod> methodsOf(Class<?> type) {
-    if (!AnnotationUtils.isCandidateClass(type, WithLock.class)) {
-      return Map.of();
-    }
-    return byClass.computeIfAbsent(type, this::findMethods);
-  }
-
-  private Map<Method, LockedMethod> findMethods(Class<?> type) {
-    MetadataLookup<WithLock> lookup =
-        method -> AnnotatedElementUtils.findMergedAnnotation(method, WithLock.class);
-    var methods = new HashMap<Method, LockedMethod>();
-    MethodIntrospector.selectMethods(type, lookup)
-        .forEach(
-            (method, options) -> {
-              try {
-                Protectable.require(type, method, options);
-                methods.put(method, new LockedMethod(method, options, environment, beans));
-              } catch (RuntimeException problem) {
-                throw new IllegalStateException(
-                    LockedMethod.describe(method) + ": " + problem.getMessage(), problem);
-              }
-            });
-    return methods;
+  private LockedMethods methodsOf(Class<?> type) {
+    return byClass.computeIfAbsent(type, key -> new LockedMethods(type, environment, beans));
   }
 }

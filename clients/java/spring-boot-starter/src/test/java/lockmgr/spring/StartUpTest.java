@@ -5,12 +5,16 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.params.provider.Arguments.arguments;
 
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import lockmgr.LockClient;
+import lockmgr.LockException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -192,6 +196,58 @@ class StartUpTest {
     assertTrue(failure.getMessage().contains("compile with -parameters"), failure::getMessage);
     var template = new NameTemplate("a/#{#p0}", method, applications.start(List.of(ENDPOINTS)));
     assertEquals(List.of("a/7"), template.namesFor(new Object[] {"7"}));
+  }
+
+  @Test
+  void anEmptyPropertyIsUnset() {
+    var names =
+        Stream.of(LockmgrProperties.class.getRecordComponents())
+            .map(component -> component.getName().replaceAll("[A-Z]", "-$0").toLowerCase())
+            .filter(name -> !List.of("endpoints", "metadata").contains(name));
+    var empty = names.map(name -> "lockmgr." + name + "=${unset:}");
+    var context = applications.start(Stream.concat(Stream.of(ENDPOINTS), empty).toList());
+    assertTrue(context.getBean(LockClient.class).owner().contains("/"));
+    String failure = failureOf(List.of("lockmgr.endpoints=${unset:}", "lockmgr.profile=${unset:}"));
+    assertTrue(failure.contains("set lockmgr.endpoints or lockmgr.profile"), failure);
+  }
+
+  static class Stock {
+    @WithLock("stock/#{#shops}/#{#items}")
+    void move(List<Integer> shops, List<Integer> items) {}
+  }
+
+  @Test
+  void tooManyNamesAreInvalidBeforeTheyAreBuilt() throws Exception {
+    var context = applications.start(List.of(ENDPOINTS), Stock.class);
+    var many = IntStream.range(0, 100_000).boxed().toList();
+    var failure =
+        assertThrows(LockException.class, () -> context.getBean(Stock.class).move(many, many));
+    assertEquals(LockException.Code.INVALID, failure.code());
+    assertTrue(failure.getMessage().contains("(maximum 64)"), failure::getMessage);
+
+    var method = Stock.class.getDeclaredMethod("move", List.class, List.class);
+    var repeated = many.stream().map(id -> id % 8).toList();
+    var template = new NameTemplate("#{#shops}/#{#items}", method, context);
+    assertEquals(64, template.namesFor(new Object[] {repeated, repeated}).size());
+  }
+
+  static class MockedClient {
+    @Bean
+    LockClient mock() {
+      var types = new Class<?>[] {LockClient.class};
+      InvocationHandler none =
+          (self, method, all) -> method.getName().equals("hashCode") ? 0 : null;
+      return (LockClient) Proxy.newProxyInstance(getClass().getClassLoader(), types, none);
+    }
+  }
+
+  @Test
+  void aMockedClientFailsTheCallAndNamesTheWaysToTest() {
+    var context = applications.start(List.of(), MockedClient.class, Stock.class);
+    var stock = context.getBean(Stock.class);
+    var failure =
+        assertThrows(IllegalStateException.class, () -> stock.move(List.of(1), List.of(2)));
+    assertTrue(failure.getMessage().contains("lockmgr-junit"), failure::getMessage);
   }
 
   private String failureOf(List<String> properties, Class<?>... beans) {

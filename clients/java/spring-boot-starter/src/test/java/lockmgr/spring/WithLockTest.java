@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -15,12 +16,12 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.Consumer;
+import java.util.logging.Level;
 import java.util.logging.Logger;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
@@ -67,21 +68,14 @@ import org.springframework.transaction.support.TransactionTemplate;
 class WithLockTest {
   @RegisterExtension final Applications applications = new Applications();
 
-  private final String key = UUID.randomUUID().toString();
+  private final String key = applications.key;
   private AnnotationConfigApplicationContext context;
   private LockClient client;
 
   private <T> T start(Class<T> bean, Class<?>... others) {
-    var properties =
-        List.of(
-            "lockmgr.endpoints=" + System.getenv("LOCKMGR_TEST_ENDPOINT"),
-            "lockmgr.ttl=5m",
-            "lockmgr.request-timeout=2m",
-            "key=" + key,
-            "short=20ms");
     var beans = new ArrayList<>(List.of(others));
     beans.add(0, bean);
-    context = applications.start(properties, beans.toArray(Class<?>[]::new));
+    context = applications.startWithNode(List.of("short=20ms"), beans.toArray(Class<?>[]::new));
     client = context.getBean(LockClient.class);
     return context.getBean(bean);
   }
@@ -194,6 +188,37 @@ class WithLockTest {
     service.once(() -> runs.add("free"));
     service.skip(() -> runs.add("within the minimum hold"));
     assertEquals(List.of("free"), runs);
+    var skips = applications.logged(Level.FINE);
+    assertEquals(3, skips.size());
+    assertTrue(skips.get(0).contains("Service.skip is skipped: "), skips::toString);
+  }
+
+  static class Defaults {
+    @WithLock(value = "${key}", waitAtMost = "${unset:}", limit = "${unset:}")
+    public void byDefault() {}
+
+    @WithLock(value = "${key}", waitAtMost = "0s")
+    public void own() {}
+  }
+
+  @Test
+  void aPropertyIsTheTimeoutOfMethodsWithoutTheirOwn() {
+    context = applications.startWithNode(List.of("lockmgr.wait-at-most=20ms"), Defaults.class);
+    client = context.getBean(LockClient.class);
+    try (var other = occupy()) {
+      assertEquals(Code.WAIT_TIMEOUT, codeOf(context.getBean(Defaults.class)::byDefault));
+      assertEquals(Code.LOCKED, codeOf(context.getBean(Defaults.class)::own));
+    }
+  }
+
+  @Test
+  void aSkipDoesNotWaitForTheDefaultTimeout() {
+    var properties = List.of("lockmgr.wait-at-most=1h", "short=20ms");
+    context = applications.startWithNode(properties, Service.class);
+    client = context.getBean(LockClient.class);
+    try (var other = occupy()) {
+      context.getBean(Service.class).skip(() -> fail("it has run"));
+    }
   }
 
   @Test

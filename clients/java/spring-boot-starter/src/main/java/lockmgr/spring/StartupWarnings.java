@@ -1,0 +1,101 @@
+package lockmgr.spring;
+
+import java.lang.System.Logger.Level;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.InitializingBean;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+
+/**
+ * Names the annotations that do not do what they seem to. Unlike {@link Protectable}, it never
+ * stops an application, because one that starts with a release must start with every later one.
+ */
+final class StartupWarnings {
+  private static final Set<String> CALLBACK_ANNOTATIONS =
+      Set.of(
+          "jakarta.annotation.PostConstruct",
+          "jakarta.annotation.PreDestroy",
+          "javax.annotation.PostConstruct",
+          "javax.annotation.PreDestroy");
+
+  private StartupWarnings() {}
+
+  static void log(String message) {
+    LockedMethod.LOG.log(Level.WARNING, message);
+  }
+
+  static void warn(Method method, String message) {
+    log(LockedMethod.describe(method) + ": " + message);
+  }
+
+  /** Only a composed annotation can be on a class. */
+  static void checkClass(Class<?> type) {
+    if (AnnotatedElementUtils.hasAnnotation(type, WithLock.class)) {
+      log("@WithLock on the class " + type.getName() + " takes no lock: annotate its methods.");
+    }
+  }
+
+  static void checkMethod(Class<?> type, Method method) {
+    var annotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
+    if (isCallback(type, method)) {
+      warnOfCallback(method);
+    }
+    int nearest = annotations.get(WithLock.class).getAggregateIndex();
+    if (annotations.stream(WithLock.class)
+            .filter(it -> it.getAggregateIndex() == nearest)
+            .map(it -> List.of(it.getStringArray("value")))
+            .distinct()
+            .count()
+        > 1) {
+      warn(method, "only one of its annotations takes a lock. List all names in one @WithLock.");
+    }
+    int modifiers = method.getModifiers();
+    if (Modifier.isFinal(modifiers)) {
+      warn(method, "a final method cannot be intercepted, so it takes no lock: remove final.");
+    }
+    if (!Modifier.isPublic(modifiers)
+        && !Modifier.isProtected(modifiers)
+        && !method.getDeclaringClass().getPackageName().equals(type.getPackageName())) {
+      warn(method, "it takes no lock in a subclass from another package. Make it public.");
+    }
+  }
+
+  /** Checks the methods that the definition names, as in {@code @Bean(initMethod = "seed")}. */
+  static void checkDefinition(BeanDefinition definition, Class<?> type, LockedMethods methods) {
+    if (definition instanceof AbstractBeanDefinition bean) {
+      var names =
+          Stream.of(bean.getInitMethodNames(), bean.getDestroyMethodNames())
+              .flatMap(some -> some == null ? Stream.empty() : Stream.of(some))
+              .toList();
+      methods.all().stream()
+          .map(locked -> locked.method)
+          .filter(method -> method.getParameterCount() == 0 && names.contains(method.getName()))
+          .filter(method -> !isCallback(type, method))
+          .forEach(StartupWarnings::warnOfCallback);
+    }
+  }
+
+  private static boolean isCallback(Class<?> type, Method method) {
+    var annotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
+    String call = method.getParameterCount() == 0 ? method.getName() : "";
+    return CALLBACK_ANNOTATIONS.stream().anyMatch(annotations::isPresent)
+        || call.equals("afterPropertiesSet") && InitializingBean.class.isAssignableFrom(type)
+        || call.equals("destroy") && DisposableBean.class.isAssignableFrom(type);
+  }
+
+  private static void warnOfCallback(Method method) {
+    warn(
+        method,
+        "Spring calls a lifecycle method such as @PostConstruct without the proxy, so it runs"
+            + " without its lock. Do the work in an ApplicationRunner, or call a locked method of"
+            + " another bean.");
+  }
+}

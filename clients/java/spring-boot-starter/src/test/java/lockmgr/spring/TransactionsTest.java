@@ -1,0 +1,184 @@
+package lockmgr.spring;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.logging.Level;
+import javax.sql.DataSource;
+import lockmgr.LockClient;
+import lockmgr.LockException;
+import lockmgr.LockException.Code;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.function.Executable;
+import org.springframework.context.annotation.Bean;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseBuilder;
+import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseType;
+import org.springframework.transaction.UnexpectedRollbackException;
+import org.springframework.transaction.annotation.EnableTransactionManagement;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+@Tag("node")
+@Timeout(value = 150, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class TransactionsTest {
+  @RegisterExtension final Applications applications = new Applications();
+
+  private Store store;
+  private JdbcTemplate database;
+  private LockClient client;
+
+  @EnableTransactionManagement
+  static class Database {
+    @Bean
+    DataSource source() {
+      var builder = new EmbeddedDatabaseBuilder().setType(EmbeddedDatabaseType.H2);
+      return builder.generateUniqueName(true).build();
+    }
+
+    @Bean
+    DataSourceTransactionManager transactions(DataSource source) {
+      return new DataSourceTransactionManager(source);
+    }
+  }
+
+  static class Store {
+    @WithLock("${key}")
+    @Transactional
+    public void locked(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @WithLock("${key}")
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public void lockedSeparately(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @Transactional
+    public void unlocked(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public void separately(Executable work) throws Throwable {
+      work.execute();
+    }
+  }
+
+  @BeforeEach
+  void start() {
+    var context = applications.startWithNode(List.of(), Database.class, Store.class);
+    store = context.getBean(Store.class);
+    client = context.getBean(LockClient.class);
+    database = new JdbcTemplate(context.getBean(DataSource.class));
+    database.execute("create table notes (text varchar)");
+  }
+
+  private void write(String text) {
+    database.update("insert into notes values (?)", text);
+  }
+
+  private List<String> committed() {
+    return database.queryForList("select text from notes", String.class);
+  }
+
+  private void lose() {
+    applications.lose(client, CurrentLock.get());
+  }
+
+  private void assertLost(Executable call) {
+    assertEquals(Code.LOST, assertThrows(LockException.class, call).code());
+  }
+
+  @Test
+  void aLossRollsBackTheOwnTransactionButNoSeparateOne() {
+    assertLost(
+        () ->
+            store.locked(
+                () -> {
+                  write("stale");
+                  lose();
+                  store.separately(() -> write("failure"));
+                }));
+    assertEquals(List.of("failure"), committed());
+  }
+
+  @Test
+  void aCheckedExceptionCommitsOnlyUnderAHeldLock() {
+    Executable fail =
+        () -> {
+          write(CurrentLock.get().isHeld() ? "held" : "stale");
+          throw new IOException();
+        };
+    assertThrows(IOException.class, () -> store.locked(fail));
+    assertLost(
+        () ->
+            store.locked(
+                () -> {
+                  lose();
+                  fail.execute();
+                }));
+    assertEquals(List.of("held"), committed());
+  }
+
+  @Test
+  void aLossAfterTheMethodButBeforeTheCommitRollsBack() {
+    var listener =
+        new TransactionSynchronization() {
+          @Override
+          public void beforeCommit(boolean isReadOnly) {
+            write("stale");
+            lose();
+          }
+        };
+    assertLost(
+        () ->
+            store.locked(
+                () -> TransactionSynchronizationManager.registerSynchronization(listener)));
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void aCallerThatCatchesTheLossCannotCommitTheJoinedWork() {
+    Executable stale =
+        () -> {
+          write("stale");
+          lose();
+        };
+    assertThrows(
+        UnexpectedRollbackException.class,
+        () -> store.unlocked(() -> assertLost(() -> store.locked(stale))));
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void aMethodThatReleasesItsOwnLockCommits() throws Throwable {
+    store.locked(
+        () -> {
+          write("early");
+          CurrentLock.get().release();
+        });
+    assertEquals(List.of("early"), committed());
+  }
+
+  @Test
+  void onlyAMethodThatJoinsTheTransactionOfItsCallerIsWarnedOf() throws Throwable {
+    store.unlocked(() -> store.lockedSeparately(() -> write("separate")));
+    assertEquals(List.of(), applications.logged(Level.WARNING));
+    store.unlocked(() -> store.locked(() -> write("joined")));
+    var warnings = applications.logged(Level.WARNING);
+    assertEquals(1, warnings.size());
+    assertTrue(warnings.get(0).contains("released before its end"), warnings::toString);
+  }
+}
