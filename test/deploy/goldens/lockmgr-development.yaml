@@ -504,7 +504,7 @@ spec:
         app.kubernetes.io/instance: locks
         lockmgr/cluster: "lockmgr"
       annotations:
-        checksum/config: 3cb3e02ee92b8f36e927eaea81f535a2dbcb1abae641af7310285746d45f5ac1
+        checksum/config: c5734006056b0c7b769c7da939a99ddc79b834937caae4b3de27b4d25e0dfcd0
     spec:
       serviceAccountName: locks-lockmgr
       automountServiceAccountToken: false

@@ -631,7 +631,7 @@ spec:
         lockmgr/cluster: "lockmgr"
         sidecar.istio.io/inject: "true"
       annotations:
-        checksum/config: 1d68a42fd39282f260d4c76cb32a9320414b975865e217397e90c702bf843766
+        checksum/config: 00d012dd1ab88bdd72ac1c30254fb16bea19fbdae64a18967232ff7f265c580f
         # Kubernetes sends its probes in plain text. With this setting the Istio agent forwards them to the node.
         sidecar.istio.io/rewriteAppHTTPProbers: "true"
         # The proxy starts before the node, and ends after the last connection of the node is closed.
