@@ -18,6 +18,7 @@ export const releases = {
   "05462bb5": "05462bb545f1fa615ad090e51e4c466a483bb11b",
   c571f2e0: "c571f2e0a73c95d051e4337eb890546f95aa5791",
   "3bb8e2fe": "3bb8e2fe047155a92ff66d010a6e237dfe64dddd",
+  "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2",
 } as const;
 export type Release = keyof typeof releases;
 

@@ -10,16 +10,16 @@ import { patient } from "./scenario.ts";
 
 export const replicaFolder: string = join(root, "examples", "replica");
 /** The programs of 0.5.0 and earlier ignore a request to yield. */
-export const releasedReplicaRule =
+export const ruleWithoutYield =
   "examples/replica waits for its turn, campaigns again after a loss, and resigns at SIGTERM";
-export const replicaRule: string = `${releasedReplicaRule} or when it is asked to yield`;
+export const replicaRule: string = `${ruleWithoutYield} or when it is asked to yield`;
 
 const election = "scheduler";
 
 export async function checkReplica(
   [program = "", ...args]: readonly string[],
   endpoint: string,
-  { isReleased = false }: { readonly isReleased?: boolean } = {},
+  { ignoresYield = false }: { readonly ignoresYield?: boolean } = {},
 ): Promise<void> {
   const client = await connect(endpoint, patient);
   const rival = await client.elect(election, { value: "rival" });
@@ -53,7 +53,7 @@ export async function checkReplica(
     assert.equal(output, "");
     await rival.resign();
     await untilReplica("leads", leads);
-    if (!isReleased) await yieldsToRival();
+    if (!ignoresYield) await yieldsToRival();
     await client.forceRelease(election, { reason: "a test" });
     await untilReplica("leads again", leads);
     child.kill("SIGTERM");

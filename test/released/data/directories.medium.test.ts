@@ -5,7 +5,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { isSince, testedReleases } from "../../../tools/releases.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { at, until } from "../../support/nodes/cluster.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,
@@ -195,11 +195,29 @@ async function checkDetached(http: Http, { detached }: Level7): Promise<void> {
   assert.equal(marked, detached);
 }
 
-async function checkReturnedTokens(http: Http, { revoked }: Level7, expected: readonly string[]): Promise<void> {
+async function returnedTokensWarning(http: Http): Promise<string> {
   const { body } = await http("/v1/cluster");
   const { warnings } = (body as { health: { warnings: { kind: string; message: string }[] } }).health;
-  const words: readonly string[] = warnings.find(({ kind }) => kind === "token-returned")?.message.match(/\w+/g) ?? [];
+  return warnings.find(({ kind }) => kind === "token-returned")?.message ?? "";
+}
+
+async function checkReturnedTokens(http: Http, { revoked }: Level7, expected: readonly string[]): Promise<void> {
+  const words: readonly string[] = (await returnedTokensWarning(http)).match(/\w+/g) ?? [];
   assert.equal(revoked.principals.filter((name) => words.includes(name)).sort(), expected.toSorted());
+}
+
+/** What 0.6.0 stores in addition, at the same level: short steps of a minimum hold, and when a token has returned. */
+interface Times {
+  readonly countdown: { readonly lock: string; readonly ms_min: number; readonly ms_max: number };
+  readonly revoked: { readonly returned_at: string };
+}
+
+/** The time that had passed before the stop counts, and the time since the stop does not. */
+async function checkCountdown(http: Http, { countdown }: Times, startedAt: number): Promise<void> {
+  const { body } = await http(lockPath(countdown.lock));
+  const { remaining_ms } = at((body as { lock: { delays: { remaining_ms: number }[] } }).lock.delays, 0);
+  const leastMs = countdown.ms_min - (performance.now() - startedAt);
+  assert.ok(remaining_ms >= leastMs && remaining_ms <= countdown.ms_max, `${remaining_ms} ms remain`);
 }
 
 for (const name of testedReleases) {
@@ -210,6 +228,7 @@ for (const name of testedReleases) {
   const level5 = isSince("05462bb5", name) ? expectationOf<Level5>(fixture) : null;
   const level6 = isSince("c571f2e0", name) ? expectationOf<Level6>(fixture) : null;
   const level7 = isSince("3bb8e2fe", name) ? expectationOf<Level7>(fixture) : null;
+  const times = isSince("3c98feea", name) ? expectationOf<Times>(fixture) : null;
 
   async function checkBackup(directory: string, file: string): Promise<void> {
     const check = async (http: Http) => {
@@ -278,6 +297,17 @@ for (const name of testedReleases) {
       const rolledBack = { ...contents, access: { principals: { ...level7.access.principals, ...dropped } } };
       const all = [...warned, ...Object.keys(dropped)];
       await withNode(dataDir, (http) => checkReturnedTokens(http, level7, all), rolledBack);
+    });
+  }
+
+  if (times !== null) {
+    test(`a minimum hold of ${name} continues where its log ends, and a returned token keeps its time`, async () => {
+      const startedAt = performance.now();
+      const check = async (http: Http) => {
+        await checkCountdown(http, times, startedAt);
+        assert.match(await returnedTokensWarning(http), times.revoked.returned_at);
+      };
+      await withNode(join(unpack(fixture), "data"), check, contents);
     });
   }
 

@@ -1,9 +1,10 @@
-// This version has the level of 0.5.0. So a cluster that was upgraded and used can return to it, and loses nothing.
+// A cluster that was upgraded and used can return to each release with the level of this version, and loses nothing.
 
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { version } from "../../../src/client/version.ts";
-import { buildRelease } from "../../../tools/releases.ts";
+import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
 import { at, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import {
@@ -104,9 +105,11 @@ async function metricOf({ http }: Site, pattern: RegExp): Promise<string> {
 const snapshotIndexOf = async (site: Site): Promise<number> =>
   Number(await metricOf(site, /^lockmgr_storage_snapshot_index\S* (\d+)/m));
 
-test("an upgraded cluster returns to 0.5.0 with its holds, waiters, tickets and results, and tokens only grow", async () => {
+async function returnTo(release: Release): Promise<void> {
+  const build = await buildRelease(release);
+  const manifest: { version: string } = JSON.parse(readFileSync(join(build, "package.json"), "utf8"));
   const today = { env: { SNAPSHOT_ENTRIES: "64" } };
-  const released = { ...today, program: join(await buildRelease("3bb8e2fe"), "dist/src/main.js") };
+  const released = { ...today, program: join(build, "dist/src/main.js") };
   const sites = await planSites(3, temporaryDirectory());
   const started = await startSites(sites, released);
   const nodes = [...started.nodes];
@@ -148,7 +151,7 @@ test("an upgraded cluster returns to 0.5.0 with its holds, waiters, tickets and 
         });
       }
       stocks.push(await createStock(at(sites, 0), "after-snapshot"));
-      await replaceAll(released, "0.5.0");
+      await replaceAll(released, manifest.version);
       for (const site of sites) {
         await mark(site);
         for (const stock of stocks) await checkStock(site, stock);
@@ -158,6 +161,12 @@ test("an upgraded cluster returns to 0.5.0 with its holds, waiters, tickets and 
   } finally {
     await Promise.all(nodes.map(kill));
   }
-});
+}
+
+// Level 7 begins with 0.5.0.
+for (const release of testedReleases.filter((name) => isSince("3bb8e2fe", name))) {
+  test(`an upgraded cluster returns to ${release} with its holds, waiters, tickets and results, and tokens only grow`, () =>
+    returnTo(release));
+}
 
 test.run();

@@ -199,6 +199,13 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("health --strict", [], { values: false });
   await call("confirm-tokens", [cluster, "operator"], { values: false });
   await call("confirm-tokens", [cluster, "unknown"], { values: false });
+  if (lacks("3c98feea")) return results;
+
+  await call("fence-sql", [], { values: false });
+  await call("add-proxy", [cluster, "locks.example"], { values: false });
+  await call("check pool --connect-timeout 2m");
+  await call("run d --ttl 1h --owner two --forward-to command -- sh -c", ["exit 3"]);
+  await call("run d --forward-to nobody -- true");
   return results;
 }
 

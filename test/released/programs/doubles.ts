@@ -49,9 +49,11 @@ export async function javaTypes(folder: string): Promise<JavaType[]> {
   }));
 }
 
-/** One class for each interface, with its abstract methods and those of its parents. */
+/** One class for each interface, with its abstract methods and those of its parents. Annotations have no doubles. */
 export function javaDoubles(types: readonly JavaType[]): string[] {
-  const interfaces = types.filter(({ declaration }) => declaration.startsWith("public interface "));
+  const interfaces = types.filter(
+    ({ declaration }) => declaration.startsWith("public interface ") && !declaration.endsWith(".Annotation"),
+  );
   const methodsOf = ({ declaration, members }: JavaType): string[] => [
     ...members.filter((member) => member.startsWith("public abstract ")),
     ...interfaces.filter(({ name }) => new RegExp(`(extends |,) ?${name}(,|$)`).test(declaration)).flatMap(methodsOf),

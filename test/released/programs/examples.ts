@@ -10,7 +10,7 @@ import { go } from "../../interop/clients/go.ts";
 import { dependenciesOf, javaFolder, quickStart } from "../../interop/clients/java-build.ts";
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
-import { checkReplica, releasedReplicaRule } from "../../interop/clients/replica.ts";
+import { checkReplica, replicaRule, ruleWithoutYield } from "../../interop/clients/replica.ts";
 import { migration, otherExamples, storeExample } from "../../interop/guards/examples.ts";
 import type { Environment } from "../../interop/guards/packages.ts";
 import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
@@ -56,8 +56,9 @@ async function examplesOf(release: Release): Promise<string> {
   return join(checkout, "examples");
 }
 
-const withoutStores: Group = async (report, folder, endpoint) => {
-  await otherExamples(report, endpoint, folder);
+const withoutStores: Group = async (report, folder, endpoint, release) => {
+  const ignoresYield = !isSince("3c98feea", release);
+  await otherExamples(report, endpoint, folder, { ignoresYield });
   const [replicas, client] = [join(folder, "replica"), join(javaFolder, "client")];
   const commands = {
     python: async () => pythonCommand(join(replicas, "replica.py")),
@@ -72,23 +73,25 @@ const withoutStores: Group = async (report, folder, endpoint) => {
     },
   };
   for (const language of ["python", "go", "java"] as const) {
-    await report.rule(`${language}: ${releasedReplicaRule}`, async () => {
+    await report.rule(`${language}: ${ignoresYield ? ruleWithoutYield : replicaRule}`, async () => {
       const { command, reason } = await languages[language].driver();
       if (command === null) throw new Missing(reason);
-      await checkReplica(await commands[language](), endpoint, { isReleased: true });
+      await checkReplica(await commands[language](), endpoint, { ignoresYield });
     });
   }
 };
 
-const withPostgres: Group = (report, folder, endpoint) =>
+const withPostgres: Group = (report, folder, endpoint, release) =>
   withDatabase(report, async (database) => {
     if (!has("Go")) throw new Missing("go");
     const notes = join(folder, "fenced-write");
     const sqlOf = (file: string) => readFileSync(join(notes, file), "utf8");
     // The triggers of the release take the place of today's, and reject a note that is written without a fence.
-    await database.observer.query(`DROP FUNCTION note_fence, require_fence CASCADE;
-      ${sqlOf("schema.sql")} ${sqlOf("require-fence.sql")}
-      CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE ON notes EXECUTE FUNCTION require_fence()`);
+    const schema = isSince("3c98feea", release)
+      ? `${await releasedFile(release, "sql/lockmgr-fence.sql")} ${sqlOf("schema.sql")}`
+      : `${sqlOf("schema.sql")} ${sqlOf("require-fence.sql")}
+        CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE ON notes EXECUTE FUNCTION require_fence()`;
+    await database.observer.query(`DROP FUNCTION note_fence, require_fence CASCADE; ${schema}`);
     // As after every upgrade of a module, Go raises the versions in go.mod to those that today's client requires.
     await go("list", ["-mod=mod", "-deps", "."], { cwd: notes });
     const examples: Example[] = [];

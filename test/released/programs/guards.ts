@@ -6,8 +6,9 @@ import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { transform } from "esbuild";
+import { postgresFenceSql } from "../../../src/client/guards/index.cts";
 import { isSince, type Release, releasedFile, testedReleases } from "../../../tools/releases.ts";
-import { postgresUrl } from "../../interop/guards/packages.ts";
+import { errorCodeOf, load, type Postgres, postgresUrl } from "../../interop/guards/packages.ts";
 import { Driver } from "../../interop/guards/postgres/driver.ts";
 import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
 import { expect } from "../../interop/guards/postgres/scene.ts";
@@ -40,6 +41,12 @@ export async function runReleasedGuards(report: Report, languages: readonly Lang
   await withDatabase(report, async (database) => {
     await database.observer.query("CREATE TABLE words (id serial, resource text, word text)");
     for (const release of testedReleases.filter((name) => isSince("c571f2e0", name))) {
+      // The package for TypeScript ships the migration.
+      if (languages.includes("typescript") && isSince("3c98feea", release)) {
+        await report.rule(`the fences, triggers and calls of ${release} work before and after today's migration`, () =>
+          useProcedure(release, database),
+        );
+      }
       for (const language of languages) {
         const rule = `${language} of ${release}: its program works with today's guard for PostgreSQL`;
         const command = await driverOf(release, language);
@@ -51,6 +58,36 @@ export async function runReleasedGuards(report: Report, languages: readonly Lang
       }
     }
   });
+}
+
+/** Programs tell the failures of `lockmgr_fence` apart by their SQLSTATE. */
+async function useProcedure(release: Release, { env, observer }: Database): Promise<void> {
+  const PGDATABASE = `release_${release}`;
+  await observer.query(`CREATE DATABASE ${PGDATABASE}`);
+  const db: Postgres = new (load("pg").Client)(postgresUrl({ ...env, PGDATABASE }));
+  const call = (token: number) => `CALL lockmgr_fence(resource => 'report:7', token => ${token})`;
+  const write = (token: number) => `INSERT INTO reports VALUES (${token})`;
+  const fenced = async (token: number) => {
+    await db.query("BEGIN");
+    const code = await errorCodeOf(db.query(`${call(token)}; ${write(token)}`));
+    await db.query("COMMIT");
+    return code;
+  };
+  await db.connect();
+  try {
+    await db.query(`${await releasedFile(release, "sql/lockmgr-fence.sql")} CREATE TABLE reports (token int);
+      CREATE TRIGGER require_fence BEFORE INSERT ON reports EXECUTE FUNCTION require_fence()`);
+    assert.equal(await fenced(5), "no error");
+    for (const migration of ["", postgresFenceSql]) {
+      await db.query(migration);
+      assert.deepEqual([await fenced(4), await fenced(0), await fenced(5)], ["LM001", "LM002", "no error"]);
+      assert.equal(await errorCodeOf(db.query(call(6))), "LM002");
+      assert.equal(await errorCodeOf(db.query(write(6))), "42501");
+    }
+    assert.deepEqual((await db.query("SELECT token FROM reports")).rows, [{ token: 5 }, { token: 5 }, { token: 5 }]);
+  } finally {
+    await db.end();
+  }
 }
 
 /** Returns the need if this machine lacks the language. */

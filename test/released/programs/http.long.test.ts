@@ -125,6 +125,12 @@ const laterRequests: readonly (readonly [Release, Request])[] = [
   ["3bb8e2fe", ["GET /v1/locks/r"]],
   ["3bb8e2fe", ["GET /v1/history?lock=r"]],
   ["3bb8e2fe", ["GET /v1/history?only_failed=true"]],
+  ["3c98feea", ["POST /v1/locks/s:acquire", first]],
+  [
+    "3c98feea",
+    ["POST /v1/locks/s:release", ({ token }) => ({ ...first, token, result: { exit_code: 0, returned: true } })],
+  ],
+  ["3c98feea", ["GET /v1/locks/s"]],
 ];
 
 async function send({ site }: NodeProcess, [route, given, headers = {}]: Request, latest: Latest = {}) {

@@ -27,6 +27,8 @@ import { run } from "../../support/run.ts";
 import { goDoubles, type JavaType, javaDoubles, javaTypes } from "./doubles.ts";
 import { runReleasedGuards } from "./guards.ts";
 import { hasKits, kitChecks } from "./kits.ts";
+import { metricChecks } from "./metrics.ts";
+import { runReleasedStarter, starterOf } from "./starter.ts";
 
 interface Programs {
   /** The commands of the release's driver with today's client, and with the client of the release. */
@@ -75,6 +77,12 @@ async function runClients(report: Report, chosen: (keyof typeof programsIn)[]): 
         for (const [rule, check] of Object.entries(checks)) {
           await report.rule(`${language} of ${release}: ${rule}`, () => check(at(today.sites, 0).grpc));
         }
+        if (isSince("3c98feea", release)) {
+          await report.rule(`${language} of ${release}: its program with metrics works with today's client`, () =>
+            metricChecks[language](release, at(today.sites, 0).grpc),
+          );
+          if (language === "java") await runReleasedStarter(report, release);
+        }
         if (!hasKits(release)) continue;
         await report.rule(`${language} of ${release}: its test passes with its own kit and with today's`, () =>
           kitChecks[language](release),
@@ -95,6 +103,7 @@ async function useClient(context: Context, release: Release): Promise<void> {
     await useHandOverAndProfile(context);
   }
   if (isSince("3bb8e2fe", release)) await useWithinAndResults(context);
+  if (isSince("3c98feea", release)) await useObserver(context);
   const lock = await context.hold();
   const closed = context.send({ op: "close" });
   await expect(lock.lost(), { reason: "closed" });
@@ -204,6 +213,32 @@ async function useWithinAndResults({ name, hold, send, cluster }: Context): Prom
   });
 }
 
+async function useObserver({ name, send, request, hold, other, proxy }: Context): Promise<void> {
+  await expect(send({ op: "close" }));
+  await expect(send({ op: "connect", endpoints: `127.0.0.1:${proxy.port}`, hasObserver: true, ...patient }));
+  const names = [`${name}/observed`];
+  const blocker = await other.acquire(at(names, 0));
+  await expect(request({ names, waitMs: 0 }).response, { error: "LOCKED" });
+  await expect(request({ names, waitMs: 1, shared: true }).response, { error: "WAIT_TIMEOUT" });
+  await blocker.release();
+  await expect((await hold({ names, limit: 2 })).unlock());
+  const { observed = [] } = await send({ op: "observed", count: 4 });
+  assert.deepEqual(
+    observed.map((event) => [
+      event.kind,
+      event.names,
+      event.mode,
+      event.kind === "hold" ? event.ending : event.outcome,
+    ]),
+    [
+      ["request", names, "exclusive", "busy"],
+      ["request", names, "shared", "timed-out"],
+      ["request", names, "semaphore", "granted"],
+      ["hold", names, "semaphore", "released"],
+    ],
+  );
+}
+
 async function pythonPrograms(folder: string): Promise<Programs> {
   const [driver, client] = [join(folder, "clients/python/tests/driver.py"), join(folder, "clients/python/src")];
   const requiredIn = async (client?: string): Promise<Record<string, string[]>> => {
@@ -272,7 +307,10 @@ async function javaPrograms(_: string, release: Release): Promise<Programs> {
       writeFileSync(join(scratch, "Doubles.java"), doubles);
       const driver = join(built, "client/src/test/java/lockmgr/driver");
       const files = readdirSync(driver).map((file) => join(driver, file));
-      await javac(springClasspath(), scratch, [join(scratch, "Doubles.java"), ...files]);
+      await javac([springClasspath(), starterOf(javaFolder)].join(delimiter), scratch, [
+        join(scratch, "Doubles.java"),
+        ...files,
+      ]);
     },
     "its application with ShedLock and the Spring registry works with its own artifacts and with today's": (
       endpoint: string,

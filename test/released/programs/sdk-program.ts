@@ -1,6 +1,7 @@
 // A program that uses every method of the SDK, and prints their results as JSON. It gets the folder of a build, whose
 // package it loads, and the endpoint of a new node.
 
+import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import type * as Sdk from "lockmgr";
@@ -31,6 +32,8 @@ async function firstOf<Element>(elements: AsyncIterable<Element>): Promise<Eleme
   for await (const element of elements) return element;
   return undefined;
 }
+
+const isSince = (first: string) => version.localeCompare(first, "en", { numeric: true }) >= 0;
 
 const ttlMs = 300_000;
 const patient = { ttlMs, connectTimeoutMs: patienceMs, requestTimeoutMs: patienceMs };
@@ -115,7 +118,7 @@ if (Object.hasOwn(sdk, "acquireTicket")) {
   results.releaseTicket = [await failure(releaseTicket(two, unused)), await failure(releaseTicket(two, unused))];
 }
 
-if (version.localeCompare("0.5.0", "en", { numeric: true }) >= 0) {
+if (isSince("0.5.0")) {
   const outer = await one.acquire("j");
   results.within = [
     await one.withLock("j", { within: outer }, ({ token }) => token).catch(({ code }) => code),
@@ -127,6 +130,31 @@ if (version.localeCompare("0.5.0", "en", { numeric: true }) >= 0) {
     await failure(one.withLock("k", { recordResult: true }, () => Promise.reject(new RangeError()))),
     await failure(one.acquire("k", { recordResult: true } as object)),
   ];
+}
+
+if (isSince("0.6.0")) {
+  const [events, recorded]: [object[], object[]] = [[], []];
+  const meter: Sdk.HistogramMeter = {
+    createHistogram: (name, { unit }) => ({ record: (_, attributes) => recorded.push({ name, unit, attributes }) }),
+  };
+  const metrics = sdk.openTelemetryObserver(meter, { group: (name) => name.toUpperCase() });
+  const arrivals = new EventEmitter();
+  const hasAll = once(arrivals, "event 4");
+  const observer: Sdk.Observer = (event) => {
+    metrics(event);
+    events.push({ ...event, durationMs: typeof event.durationMs });
+    arrivals.emit(`event ${events.length}`);
+  };
+  const observed = await connect(endpoint, { owner: "observed", ...patient, observer });
+  const blocker = await one.acquire("l");
+  await observed.tryAcquire("l");
+  results.holderAtTimeout = await failure(observed.acquire("l", { mode: "shared", waitMs: 1 }));
+  await blocker.release();
+  await (await observed.acquireMany(["l", { name: "m", mode: "shared" }])).release();
+  await hasAll;
+  await observed.close();
+  results.observer = { events, recorded };
+  results.returnedResponse = await one.withLock("n", { recordResult: true }, () => ({ status: 500 }));
 }
 
 await Promise.all([one.close(), two.close()]);

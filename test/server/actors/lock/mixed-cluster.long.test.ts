@@ -40,6 +40,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "05462bb5": ["rules/apply", "rules/apply-context", "table/table"],
   c571f2e0: ["rules/apply", "rules/apply-context", "table/table"],
   "3bb8e2fe": ["rules/apply", "rules/apply-context", "table/table"],
+  "3c98feea": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
