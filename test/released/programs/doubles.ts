@@ -29,6 +29,7 @@ export function goDoubles(module: string): string[] {
 export interface JavaType {
   readonly name: string;
   readonly declaration: string;
+  readonly isSealed: boolean;
   /** The public and protected ones. */
   readonly members: readonly string[];
 }
@@ -41,24 +42,30 @@ export async function javaTypes(folder: string): Promise<JavaType[]> {
   const flags = quickStart.map((flag) => `-J${flag}`);
   const { code, output, stdout } = await run("javap", [...flags, "-protected", ...files], { cwd: folder });
   assert.equal(code, 0, output);
+  // javap does not show `sealed`. The class file of such a type has this attribute (JVMS §4.7.31).
+  const sealed = files
+    .filter((file) => readFileSync(join(folder, file)).includes("PermittedSubclasses"))
+    .map((file) => file.replace(/^.*?\/classes\/|\.class$/g, "").replace(/[$/]/g, "."));
   const types = stdout.replace(/[$/]/g, ".").matchAll(/^(public .*?(?:class|interface) ([\w.]+).*) \{\n((?: .*\n)*)/gm);
   return [...types].map(([, declaration = "", name = "", members = ""]) => ({
     name,
     declaration,
+    isSealed: sealed.includes(name),
     members: members.match(/\w.*(?=;)/g) ?? [],
   }));
 }
 
-/** One class for each interface, with its abstract methods and those of its parents. Annotations have no doubles. */
+/** One class for each interface that is no annotation and not sealed, with all its abstract methods. */
 export function javaDoubles(types: readonly JavaType[]): string[] {
   const interfaces = types.filter(
     ({ declaration }) => declaration.startsWith("public interface ") && !declaration.endsWith(".Annotation"),
   );
+  const implementable = interfaces.filter(({ isSealed }) => !isSealed);
   const methodsOf = ({ declaration, members }: JavaType): string[] => [
     ...members.filter((member) => member.startsWith("public abstract ")),
     ...interfaces.filter(({ name }) => new RegExp(`(extends |,) ?${name}(,|$)`).test(declaration)).flatMap(methodsOf),
   ];
-  return interfaces.map((type, index) => {
+  return implementable.map((type, index) => {
     const parameters = /interface [\w.]+(<.*?>)( extends|$)/.exec(type.declaration)?.[1] ?? "";
     const implemented = type.name + parameters.replace(/ extends [\w.]+/g, "");
     const methods = [...new Set(methodsOf(type))].map(

@@ -25,6 +25,7 @@ import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { run } from "../../support/run.ts";
 import { startServer } from "../../support/servers.ts";
+import { installExamples } from "../../support/toolchains.ts";
 import { runJunit } from "./junit.ts";
 
 const boots = ["3.5.16", "4.2.0"];
@@ -44,6 +45,7 @@ export async function runReleasedStarter(report: Report, release: Release): Prom
   await rule("the tests of its starter pass with today's starter", () =>
     withCluster({ size: 1 }, (cluster) => runTests(release, cluster)),
   );
+  await installExamples();
   await withDatabase(report, async (database) => {
     await database.observer.query(await releasedFile(release, "sql/lockmgr-fence.sql"));
     for (const boot of boots) {
