@@ -132,6 +132,8 @@ interface Plan {
   readonly env: Readonly<Record<string, string>>;
   readonly signal?: NodeJS.Signals;
   readonly uid?: number;
+  /** How many characters of the output are kept. Default: 10,000. */
+  readonly outputLength?: number;
   /** Whether the server is ready. By default it is ready when it accepts connections. */
   readonly isReady?: () => Promise<boolean>;
 }
@@ -147,7 +149,7 @@ export async function startServer(directory: string, plan: Plan): Promise<Server
   let output = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8").on("data", (chunk: string) => {
-      output = (output + chunk).slice(-10_000);
+      output = (output + chunk).slice(-(plan.outputLength ?? 10_000));
     });
   }
   let hasEnded = false;

@@ -238,7 +238,7 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md"],
+      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", "docs/use/SPRING.md"],
       tools: ["java", "stores"],
     }),
   ),

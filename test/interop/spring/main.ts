@@ -19,7 +19,8 @@ import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
 import { buildJava, dependenciesOf, downloadLibraries, javac, javaFolder, quickStart } from "../clients/java-build.ts";
 import { resultsOf } from "./results.ts";
-import { runShop, starterClasses } from "./shop.ts";
+import { runShop } from "./shop.ts";
+import { starterClasses } from "./shop-replica.ts";
 
 interface Frameworks {
   readonly boot: string;

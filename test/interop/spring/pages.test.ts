@@ -7,7 +7,7 @@ import { suite } from "uvu";
 import { blocksOf } from "../../docs/page.ts";
 import { root } from "../../support/run.ts";
 import { programs } from "./main.ts";
-import { shopPrograms } from "./shop.ts";
+import { shopPrograms } from "./shop-replica.ts";
 
 const test = suite("spring/pages");
 

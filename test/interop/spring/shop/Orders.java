@@ -11,13 +11,13 @@ import org.springframework.transaction.annotation.Transactional;
 class Orders {
   @PersistenceContext private EntityManager entityManager;
 
-  @WithLock("order/#{#id}")
+  @WithLock(value = "order/#{#id}", waitAtMost = "2s")
   @Transactional
   public int addItem(long id) {
     return entityManager.find(Order.class, id).addItem();
   }
 
-  @WithLock("order/#{#id}")
+  @WithLock(value = "order/#{#id}", waitAtMost = "2s")
   @Transactional
   public int addItemFenced(long id) {
     entityManager

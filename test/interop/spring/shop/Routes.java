@@ -1,55 +1,48 @@
 package shop;
 
-import java.io.IOException;
-import java.util.concurrent.CompletableFuture;
-import lockmgr.LockException;
-import org.springframework.web.bind.annotation.ExceptionHandler;
+import org.springframework.http.HttpStatus;
+import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.server.ResponseStatusException;
 
+/** Like most controllers, it reads the entity before it calls the locked method. */
 @RestController
 class Routes {
+  private final OrderRepository repository;
   private final Orders orders;
-  private final Jobs jobs;
+  private final Checkout checkout;
 
-  Routes(Orders orders, Jobs jobs) {
+  Routes(OrderRepository repository, Orders orders, Checkout checkout) {
+    this.repository = repository;
     this.orders = orders;
-    this.jobs = jobs;
+    this.checkout = checkout;
+  }
+
+  @GetMapping("/orders/{id}")
+  int items(@PathVariable long id) {
+    return find(id).items;
   }
 
   @PostMapping("/orders/{id}")
   int add(@PathVariable long id) {
-    return orders.addItem(id);
+    return orders.addItem(find(id).id);
   }
 
   @PostMapping("/fenced/{id}")
   int addFenced(@PathVariable long id) {
-    return orders.addItemFenced(id);
+    return orders.addItemFenced(find(id).id);
   }
 
-  @PostMapping("/report")
-  void report() {
-    jobs.report();
+  @PostMapping("/checkout/{id}")
+  void checkOut(@PathVariable long id) {
+    checkout.outliveLock(find(id).id);
   }
 
-  @PostMapping("/hang")
-  void hang() throws InterruptedException {
-    jobs.hang();
-  }
-
-  /** The first future completes after the call, and the second has failed before it. */
-  @PostMapping("/export")
-  String export() {
-    var work = new CompletableFuture<String>();
-    var first = jobs.export(work);
-    work.complete("done");
-    var second = jobs.export(CompletableFuture.failedFuture(new IOException()));
-    return first.join() + " " + second.exceptionally(failure -> "failed").join();
-  }
-
-  @ExceptionHandler
-  String codeOf(LockException failure) {
-    return failure.code().name();
+  private Order find(long id) {
+    return repository
+        .findById(id)
+        .orElseThrow(() -> new ResponseStatusException(HttpStatus.NOT_FOUND));
   }
 }

@@ -1,5 +1,6 @@
 package shop;
 
+import java.util.List;
 import lockmgr.spring.LockGroups;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -16,6 +17,7 @@ public class Shop {
 
   @Bean
   LockGroups lockGroups() {
-    return name -> name.split("/")[0];
+    var groups = List.of("order", "nightly");
+    return name -> groups.stream().filter(name::startsWith).findFirst().orElse("other");
   }
 }
