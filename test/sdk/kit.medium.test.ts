@@ -113,6 +113,15 @@ test("a client that is cut off loses its lock, and works again afterwards", asyn
   }
 });
 
+test("a new node issues higher tokens than an earlier one that has just issued thousands", async () => {
+  process.env.LOCKMGR_SERVER = join(root, "dist/src/cli/main.js");
+  await using earlier = await startTestNode(patient);
+  const locks = await Promise.all(Array.from({ length: 2_000 }, (_, index) => earlier.client.acquire(`${index}`)));
+  await using later = await startTestNode(patient);
+  const { token } = await later.client.acquire("0");
+  assert.ok(Number.isSafeInteger(token) && locks.every((lock) => lock.token < token), `got the token ${token}`);
+});
+
 test("a client of the direct endpoint takes over from one that is cut off", async () => {
   await using first = await connectClient(node.endpoint, { ...patient, ttlMs: 1_000, connectTimeoutMs: patienceMs });
   await using second = await connectClient(node.directEndpoint, { ...patient, connectTimeoutMs: patienceMs });

@@ -73,6 +73,13 @@ func enqueue(t *testing.T, node *Node, name string) <-chan error {
 	return result
 }
 
+func TestNewNodeIssuesHigherTokensThanAnEarlierOne(t *testing.T) {
+	earlier := must(Start(t).Client.Acquire(t.Context(), "report")).Token()
+	if later := must(Start(t).Client.Acquire(t.Context(), "report")).Token(); later <= earlier {
+		t.Fatalf("the token %d follows %d", later, earlier)
+	}
+}
+
 func TestWithTokenNeedsNoNode(t *testing.T) {
 	if ctx := WithToken(t.Context(), 7); lockmgr.Token(ctx) != 7 || lockmgr.YieldAsked(ctx) != nil {
 		t.Fatalf("got the token %d", lockmgr.Token(ctx))

@@ -39,7 +39,8 @@ func serve(cleanup func(func())) (string, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cleanup(cancel)
-	server := exec.CommandContext(ctx, program, "serve", "--dev")
+	// A database keeps its fences, so each node must issue higher tokens than the nodes of earlier tests.
+	server := exec.CommandContext(ctx, program, "serve", "--dev", "--first-token=clock")
 	var log bytes.Buffer
 	server.Stderr, server.WaitDelay = &log, waitMax
 	server.Cancel = func() error {

@@ -49,6 +49,12 @@ def test_take_away_frees_a_lock_with_a_delay_and_a_hold(lockmgr_node: Node) -> N
         lockmgr_node.take_away(name)
 
 
+def test_a_new_node_issues_higher_tokens_than_an_earlier_one(lockmgr_node: Node) -> None:
+    earlier = lockmgr_node.client.acquire("report").token
+    with Node() as node:
+        assert node.client.acquire("report").token > earlier
+
+
 def test_take_away_leaves_the_lock_to_a_waiter(lockmgr_node: Node) -> None:
     lockmgr_node.client.acquire("job", lock_delay=60)
     with ThreadPoolExecutor() as pool:

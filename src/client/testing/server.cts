@@ -42,7 +42,8 @@ function installedUnder(folder: string): string | undefined {
 }
 
 function start(program: string): Promise<Server> {
-  const args = ["serve", "--dev"];
+  // A database keeps its fences, so each node must issue higher tokens than the nodes of earlier tests.
+  const args = ["serve", "--dev", "--first-token=clock"];
   const child = program.endsWith(".js") ? spawn(process.execPath, [program, ...args]) : spawn(program, args);
   const ended = new Promise((resolve) => child.on("close", resolve));
   const stop = (): Promise<unknown> => {

@@ -1,6 +1,7 @@
 // `--dev`, and ports that the system chooses, with real processes.
 
 import { type ChildProcessWithoutNullStreams as Child, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -64,6 +65,30 @@ test("--dev ends and removes its directory after kill -9 of its parent", async (
   await until("the directory is removed", () => readdirSync(TMPDIR).length === 0);
   // The node has inherited the pipe.
   await text(parent.stderr);
+});
+
+/** Runs a node with `--dev` for one grant. */
+async function tokenWith(...args: readonly string[]): Promise<number> {
+  const child = start([program, "--dev", ...args], { TMPDIR: temporaryDirectory() });
+  const { http } = JSON.parse(await lineWith(child));
+  const body = '{"owner":"a","ttl_ms":300000}';
+  const response = await fetch(`${http}/v1/locks/${randomUUID()}:acquire`, { method: "POST", body });
+  const { token } = JSON.parse(await response.text()).granted;
+  child.kill();
+  await once(child, "exit");
+  return token;
+}
+
+test("--dev counts from 1, and with --first-token=clock above all earlier nodes, also in a kept directory", async () => {
+  const [clock, kept] = ["--first-token=clock", `--data-dir=${temporaryDirectory()}`];
+  let last = await tokenWith(kept);
+  assert.is(last, 1);
+  for (const args of [[clock], [clock, kept], [clock], [clock, kept]]) {
+    const token = await tokenWith(...args);
+    assert.ok(token > last, `${token} follows ${last} with ${args}`);
+    last = token;
+  }
+  assert.is(await tokenWith(), 1);
 });
 
 test("a node with a temporary directory adds no member and is not added, but one with --data-dir adds members", async () => {

@@ -164,7 +164,8 @@ def _find_server() -> str:
 @contextmanager
 def _serve() -> Iterator[str]:
     """Runs a node, and yields its URL."""
-    command = [_find_server(), "serve", "--dev"]
+    # A database keeps its fences, so each node must issue higher tokens than the nodes of earlier tests.
+    command = [_find_server(), "serve", "--dev", "--first-token=clock"]
     with (
         TemporaryFile("w+", errors="replace") as log,
         subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log) as server,

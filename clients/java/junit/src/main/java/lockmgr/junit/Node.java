@@ -76,7 +76,8 @@ record Node(InetSocketAddress grpc, Process process) implements AutoCloseable {
   }
 
   private static Node start(String program) throws Exception {
-    var process = new ProcessBuilder(program, "serve", "--dev").start();
+    // A database keeps its fences, so tokens must be higher than those of earlier test nodes.
+    var process = new ProcessBuilder(program, "serve", "--dev", "--first-token=clock").start();
     var log = Relay.inBackground(() -> new String(process.getErrorStream().readAllBytes(), UTF_8));
     String problem;
     try {

@@ -17,11 +17,12 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Which fields get the node that the JVM keeps. Only a new node gives the token 1. */
+/** Which fields get the node that the JVM keeps. Only a new node skips past all earlier tokens. */
 @Tag("node")
 @Timeout(300)
 class SharingTest {
   private static String sharedEndpoint;
+  private static long highestToken;
 
   private static LockmgrExtension extension() {
     return new LockmgrExtension(Map.of("LOCKMGR_SERVER", SERVER), LockmgrExtensionTest::bePatient);
@@ -32,8 +33,25 @@ class SharingTest {
     return new LockmgrExtension(environment, LockmgrExtensionTest::bePatient);
   }
 
-  private static long nextToken(LockmgrExtension node) throws InterruptedException {
-    return node.client().callWithLock("a", lock -> lock.token());
+  /** Returns how far the node's next token is above all earlier tokens of these tests. */
+  private static long nextStep(LockmgrExtension node) throws InterruptedException {
+    long step = node.client().callWithLock("a", lock -> lock.token()) - highestToken;
+    highestToken += Math.max(0, step);
+    return step;
+  }
+
+  private static void assertNew(LockmgrExtension node) throws InterruptedException {
+    long step = nextStep(node);
+    assertTrue(step > 1, "the token has changed by " + step);
+  }
+
+  private static void assertNewOnce(LockmgrExtension node, RepetitionInfo repetition)
+      throws InterruptedException {
+    if (repetition.getCurrentRepetition() == 1) {
+      assertNew(node);
+    } else {
+      assertEquals(1, nextStep(node));
+    }
   }
 
   @BeforeAll
@@ -41,7 +59,7 @@ class SharingTest {
     var node = extension();
     node.enter("class", true);
     sharedEndpoint = node.endpoint();
-    nextToken(node);
+    nextStep(node);
     node.leave("class");
   }
 
@@ -57,7 +75,7 @@ class SharingTest {
 
     @RepeatedTest(2)
     void eachTestHasANewNode() throws InterruptedException {
-      assertEquals(1, nextToken(node));
+      assertNew(node);
     }
 
     @Nested
@@ -65,7 +83,7 @@ class SharingTest {
     class InnerInstanceForTheClass {
       @Test
       void fieldOfTheOuterInstanceHasANewNode() throws InterruptedException {
-        assertEquals(1, nextToken(node));
+        assertNew(node);
       }
     }
   }
@@ -77,7 +95,7 @@ class SharingTest {
 
     @RepeatedTest(2)
     void classHasOneNewNode(RepetitionInfo repetition) throws InterruptedException {
-      assertEquals(repetition.getCurrentRepetition(), nextToken(node));
+      assertNewOnce(node, repetition);
     }
   }
 
@@ -118,7 +136,7 @@ class SharingTest {
 
     @RepeatedTest(2)
     void nextTestHasTheSameNode(RepetitionInfo repetition) throws InterruptedException {
-      assertEquals(repetition.getCurrentRepetition(), nextToken(node));
+      assertNewOnce(node, repetition);
     }
   }
 }
