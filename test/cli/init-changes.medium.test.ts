@@ -1,6 +1,6 @@
 // The files of the commands that revoke, remove and restore. They run in this process.
 
-import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, notEqual, ok, rejects } from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -333,6 +333,101 @@ test("a new principal gets a warning for a prefix that matches nothing, and an i
   await refuses(/principals.web.see/, "addPrincipal", ["web"], { see: ["x".repeat(1_000)] });
   await run("addPrincipal", ["web"], { see: ["web/*"] });
   match(notes.join(), /^access.json: .*contains \*/);
+});
+
+const settingOf = (text: string, name: string) => new RegExp(`^${name}=(.*)$`, "m").exec(text)?.[1];
+const backendsIn = (text: string) => [...text.matchAll(/^ {2}(\w+ on \S+): gRPC \d+, HTTP \d+$/gm)].map(([, at]) => at);
+const [n1, n2, n3] = ["n1 on a.example", "n2 on b.example", "n3 on c.example"];
+
+interface ProxyCase {
+  readonly command: readonly [keyof typeof actions, readonly string[], Call["options"]?];
+  readonly backends: readonly string[];
+  readonly newNode?: string;
+}
+
+const proxyCases: Readonly<Record<string, ProxyCase>> = {
+  "add-node": { command: ["addNode", ["n3=c.example"]], backends: [n1, n2, n3], newNode: "n3" },
+  "add-node --update-profiles": {
+    command: ["addNode", ["n3=c.example"], { updateProfiles: true }],
+    backends: [n1, n2, n3],
+    newNode: "n3",
+  },
+  "add-node --replace": {
+    command: ["addNode", ["n2=d.example"], { replace: true, updateProfiles: true }],
+    backends: [n1, "n2 on d.example"],
+    newNode: "n2",
+  },
+  "remove-node": { command: ["removeNode", ["n1"]], backends: [n2] },
+  "restore-cluster": { command: ["restoreCluster", [], { firstToken: "5" }], backends: [n1, n2], newNode: "n1" },
+  // The former nodes are listed for the undo.
+  "restore-cluster --nodes": {
+    command: ["restoreCluster", [], { firstToken: "5", nodes: ["n3=c.example"] }],
+    backends: [n3, n1, n2],
+    newNode: "n3",
+  },
+  "renew-certificates": { command: ["renewCertificates", []], backends: [n1, n2] },
+  "replace-ca": { command: ["replaceCa", [], { step: "1" }], backends: [n1, n2] },
+  "add-principal": { command: ["addPrincipal", ["api"], { see: [""] }], backends: [n1, n2] },
+};
+
+for (const [name, { command, backends, newNode }] of Object.entries(proxyCases)) {
+  test(`with a proxy, ${name} lists its nodes, and keeps clients on it`, async () => {
+    const { read, run, lose, printed } = await prepared();
+    lose("n1", "n2");
+    await run("addProxy", ["locks.example", "192.0.2.1", "other.example"]);
+    await run("addPrincipal", ["web"], { see: [""] });
+    await run(...command);
+    deepEqual(backendsIn(printed()), backends);
+    doesNotMatch(printed(), /Copy \S+lockmgr\.env|endpoints of the clients|each profile|other endpoints/);
+    for (const folder of ["web", "ca/clients"])
+      equal(settingOf(read(`${folder}/lockmgr.env`), "LOCKMGR_ENDPOINTS"), "https://locks.example:9090");
+    doesNotMatch(read("operator/lockmgr.env"), /locks\.example/);
+    if (newNode === undefined) return;
+    equal(
+      settingOf(read(`${newNode}/lockmgr.env`), "HTTP_ORIGINS"),
+      "https://locks.example:8080,https://other.example:8080",
+    );
+  });
+
+  test(`after the proxy is given up, ${name} does not mention it`, async () => {
+    const { read, run, lose, printed } = await prepared();
+    await run("addProxy", ["locks.example"]);
+    lose("n1", "n2", "ca/proxy");
+    await run(...command);
+    doesNotMatch(printed(), /proxy|locks\.example/);
+    if (newNode !== undefined) doesNotMatch(read(`${newNode}/lockmgr.env`), /HTTP_ORIGINS/);
+  });
+}
+
+test("clients get the proxy's address of ca/clients, unless that file names nodes or a lost host", async () => {
+  for (const [listed, expected] of [
+    ["https://a.example:443,https://[2001:db8::1]:443", "https://a.example:443,https://[2001:db8::1]:443"],
+    ["https://a.example:9090", "https://locks.example:9090"],
+    ["https://a.example:9090,https://b.example:9090", "https://locks.example:9090"],
+    ["https://lost.example:9090", "https://locks.example:9090"],
+  ]) {
+    const { path, read, run } = await prepared();
+    await run("addProxy", ["locks.example", "a.example", "2001:db8::1"]);
+    writeFileSync(path("ca/clients/lockmgr.env"), `LOCKMGR_ENDPOINTS=${listed}\n`);
+    await run("addPrincipal", ["web"], { see: [""] });
+    await run("removeNode", ["n2"]);
+    for (const folder of ["web", "ca/clients"])
+      equal(settingOf(read(`${folder}/lockmgr.env`), "LOCKMGR_ENDPOINTS"), expected);
+  }
+});
+
+test("replace-token writes a lost profile for the proxy, but the operator's for the nodes", async () => {
+  const { read, run, lose } = await prepared();
+  await run("addPrincipal", ["web"], { see: [""] });
+  await run("addProxy", ["locks.example"]);
+  lose("web", "operator");
+  for (const name of ["web", "operator"]) await run("replaceToken", [name]);
+  await run("addNode", ["n3=c.example"], { updateProfiles: true });
+  equal(settingOf(read("web/lockmgr.env"), "LOCKMGR_ENDPOINTS"), "https://locks.example:9090");
+  equal(
+    settingOf(read("operator/lockmgr.env"), "LOCKMGR_ENDPOINTS"),
+    "https://a.example:9090,https://b.example:9090,https://c.example:9090",
+  );
 });
 
 test.run();

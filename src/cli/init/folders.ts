@@ -22,7 +22,7 @@ const envFile = (values: Readonly<Record<string, string | number>>): string =>
 
 const peerAddress = ({ host, port }: Node): string => addressText({ host, port: portsOf(port).REGION_PORT });
 
-export const endpointOf = (node: Node): string => `https://${addressText(node)}`;
+export const endpointOf = (node: Pick<Node, "host" | "port">): string => `https://${addressText(node)}`;
 
 export function peerSettings({ nodes }: Cluster, node: Node): NodeSettings {
   const near = nodes.filter((other) => other.region === node.region && other !== node);
@@ -42,7 +42,7 @@ export async function certificateFiles({ authority }: Cluster, node: Node, expir
 }
 
 interface NodeOptions {
-  /** How the node finds the others. */
+  /** How the node finds the others, and the origins of a proxy. */
   readonly settings: NodeSettings;
   readonly access: string;
   readonly expiry: Date;
@@ -77,13 +77,18 @@ export async function nodeFolder(
   };
 }
 
-export const profileSettings = (nodes: readonly Node[]): string =>
-  envFile({ LOCKMGR_ENDPOINTS: nodes.map(endpointOf).join(), LOCKMGR_CA: "ca.pem", LOCKMGR_TOKEN_FILE: "token" });
+export const profileSettings = (endpoints: readonly string[]): string =>
+  envFile({ LOCKMGR_ENDPOINTS: endpoints.join(), LOCKMGR_CA: "ca.pem", LOCKMGR_TOKEN_FILE: "token" });
 
-export const principalFolder = (cluster: Cluster, name: string, token: string): Files => ({
+export const principalFolder = (
+  cluster: Cluster,
+  name: string,
+  token: string,
+  endpoints: readonly string[] = cluster.nodes.map(endpointOf),
+): Files => ({
   [`${name}/token`]: `${token}\n`,
   [`${name}/ca.pem`]: trustedBy(cluster),
-  [`${name}/lockmgr.env`]: profileSettings(cluster.nodes),
+  [`${name}/lockmgr.env`]: profileSettings(endpoints),
 });
 
 /** What commands write for a node whose folder is elsewhere. */

@@ -38,7 +38,11 @@ export const renewCertificates: Action = changing(async (call, directory) => {
     );
   }
   const trusted = String(files["ca/ca.pem"] ?? trustedBy(cluster));
-  const proxy = await proxyChange(directory, { trusted, issuer: { authority: cluster.authority, expiry } });
+  const proxy = await proxyChange(directory, {
+    nodes: cluster.nodes,
+    trusted,
+    issuer: { authority: cluster.authority, expiry },
+  });
   return { files: { ...files, ...proxy.files }, instructions: [...instructions, ...proxy.instructions] };
 });
 
@@ -57,7 +61,7 @@ export const replaceCa: Action = changing(async (call, directory) => {
 async function trustBoth(directory: string, cluster: Cluster): Promise<Change> {
   const next = cluster.caChange?.step === 1 ? cluster.caChange : await newAuthority(cluster.id);
   const trusted = trustedBy({ ...cluster, caChange: { ...next, step: 1 } });
-  const proxy = await proxyChange(directory, { trusted });
+  const proxy = await proxyChange(directory, { nodes: cluster.nodes, trusted });
   return {
     files: {
       "ca/next.key": next.key,
@@ -79,7 +83,7 @@ async function trustBoth(directory: string, cluster: Cluster): Promise<Change> {
 async function signWithNew(directory: string, cluster: Cluster, call: Call): Promise<Change> {
   const next = cluster.caChange?.step === 1 ? cluster.caChange : null;
   const issuer = { authority: next ?? cluster.authority, expiry: expiryIn(call) };
-  const proxy = await proxyChange(directory, { trusted: trustedBy(cluster), issuer });
+  const proxy = await proxyChange(directory, { nodes: cluster.nodes, trusted: trustedBy(cluster), issuer });
   return {
     files: {
       // Again, for a node that has missed step 1.
@@ -107,7 +111,7 @@ async function signWithNew(directory: string, cluster: Cluster, call: Call): Pro
 }
 
 async function distrustFormer(directory: string, cluster: Cluster): Promise<Change> {
-  const proxy = await proxyChange(directory, { trusted: cluster.authority.certificate });
+  const proxy = await proxyChange(directory, { nodes: cluster.nodes, trusted: cluster.authority.certificate });
   return {
     files: { ...proxy.files, ...trustFiles(directory, cluster, cluster.authority.certificate), "ca/former.pem": null },
     instructions: [

@@ -8,7 +8,8 @@ import { changing, expiryUnder, returnInstructions, shellPath, startCommand } fr
 import { type Cluster, descriptionFile, readAccess, readCluster, withAccess } from "../cluster.ts";
 import { checkNewFolders, endpointOf, issuedFile, nodeFolder, nodeUpdates } from "../folders.ts";
 import { checkName, type Node, parseNode, placeNodes } from "../nodes.ts";
-import { endpointsChange } from "../profiles.ts";
+import { endpointsChange, operatorInstruction, proxyInstructions } from "../profiles.ts";
+import { consoleOrigins, originInstructions, proxyHosts } from "../proxy.ts";
 
 export const addNode: Action = changing(async (call, directory) => {
   const given = parseNode(argument(call, 1, "the node"));
@@ -27,11 +28,15 @@ export const addNode: Action = changing(async (call, directory) => {
   const node = nodes.at(-1) as Node;
   checkNewFolders(directory, [node.name], nodeUpdates);
   const expiry = expiryUnder(cluster.authority, call);
-  const settings = { JOIN: others.map(addressText).join() };
-  const byHand = `Then add ${endpointOf(node)} to the endpoints of the clients: LOCKMGR_ENDPOINTS in their lockmgr.env.`;
+  const hosts = proxyHosts(directory);
+  const settings = { JOIN: others.map(addressText).join(), HTTP_ORIGINS: consoleOrigins(hosts) };
+  const byHand =
+    hosts.length === 0
+      ? [`Then add ${endpointOf(node)} to the endpoints of the clients: LOCKMGR_ENDPOINTS in their lockmgr.env.`]
+      : [...proxyInstructions(nodes), operatorInstruction(nodes)];
   const clients = call.options.updateProfiles
     ? endpointsChange(directory, cluster.nodes, nodes)
-    : { files: {}, instructions: [byHand] };
+    : { files: {}, instructions: byHand };
   return {
     files: {
       ...(await nodeFolder(cluster, node, { settings, access, expiry })),
@@ -42,6 +47,7 @@ export const addNode: Action = changing(async (call, directory) => {
       ...returnInstructions(directory, returning),
       "Move the folder of the node to its host, and start it there. The other nodes need no change:",
       startCommand(directory, node),
+      ...originInstructions(settings.HTTP_ORIGINS),
       ...clients.instructions,
     ],
   };

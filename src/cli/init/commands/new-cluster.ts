@@ -32,6 +32,7 @@ import { type Files, isEmpty } from "../files.ts";
 import { checkNewFolders, endpointOf, nodeFolder, nodeUpdates, peerSettings, principalFolder } from "../folders.ts";
 import { type Node, nodeText, parseNode, placeNodes, portsOf } from "../nodes.ts";
 import { endpointsChange } from "../profiles.ts";
+import { backendLines, consoleOrigins, originInstructions, proxyHosts } from "../proxy.ts";
 
 const firstPrincipals = ["operator", "nodes"];
 /** A daily backup may be two hours late. */
@@ -69,10 +70,12 @@ const restore: Action = changing(async (call, directory) => {
   const { data, contents } = await restoredData(call, former);
   const cluster = withAccess({ ...former, nodes }, access);
   const clients = endpointsChange(directory, former.nodes, nodes);
+  const hosts = proxyHosts(directory);
+  const origins = consoleOrigins(hosts);
   const copy = `ca/cluster.before-${new Date().toISOString().replaceAll(/[-:.]/g, "")}.json`;
   return {
     files: {
-      ...(await founderFolders(cluster, access, expiry, data)),
+      ...(await founderFolders(cluster, access, expiry, data, origins)),
       ...clients.files,
       ...(nodes !== former.nodes && { [copy]: descriptionOf(former) }),
       ...descriptionFile(cluster),
@@ -85,15 +88,19 @@ const restore: Action = changing(async (call, directory) => {
       "Then move the folder of each node to its host, and start it there:",
       ...nodes.map((node) => startCommand(directory, node)),
       "With systemd, first move the folder data out of it, in the place of /var/lib/lockmgr.",
+      ...originInstructions(origins),
       ...clients.instructions,
       "Clients keep their tokens and their CA. Take a new backup as soon as the cluster serves.",
       "To only try a backup, use --drill DIRECTORY. To undo this command, delete the new folders before any node starts.",
       ...(nodes === former.nodes
         ? []
         : [
-            "Then also bring back the former description, and this line in the lockmgr.env of each profile and of ca/clients:",
+            `Then also bring back the former description, and this line in the lockmgr.env of ${hosts.length === 0 ? "each profile and of ca/clients" : "the operator"}:`,
             `  mv ${shellPath(directory, copy)} ${shellPath(directory, "ca", "cluster.json")}`,
             `  LOCKMGR_ENDPOINTS=${former.nodes.map(endpointOf).join()}`,
+            ...(hosts.length === 0
+              ? []
+              : ["And put the former nodes back into the proxy:", ...backendLines(former.nodes)]),
           ]),
     ],
   };
@@ -176,13 +183,19 @@ async function newCluster(nodes: readonly Node[], expiry: Date, data: Files | nu
   };
 }
 
-async function founderFolders(cluster: Cluster, access: string, expiry: Date, data: Files | null): Promise<Files> {
+async function founderFolders(
+  cluster: Cluster,
+  access: string,
+  expiry: Date,
+  data: Files | null,
+  origins = "",
+): Promise<Files> {
   // Restored data create their cluster in any case. A node that starts without them must not create an empty one.
   const creation =
     data === null ? { CREATE_CLUSTER: "once", CREATED_FILE: "state/created" } : { CREATE_CLUSTER: "false" };
   const files: Files = {};
   for (const node of cluster.nodes) {
-    const settings = { ...creation, ...peerSettings(cluster, node) };
+    const settings = { ...creation, ...peerSettings(cluster, node), HTTP_ORIGINS: origins };
     Object.assign(files, await nodeFolder(cluster, node, { settings, access, expiry }));
     for (const [name, content] of Object.entries(data ?? {})) files[`${node.name}/data/${name}`] = content;
   }

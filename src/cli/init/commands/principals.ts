@@ -28,7 +28,8 @@ import {
 } from "../cluster.ts";
 import { checkNewFolders, principalFolder } from "../folders.ts";
 import { checkName } from "../nodes.ts";
-import { profileFiles } from "../profiles.ts";
+import { clientSettings, profileFiles, proxyEndpoints } from "../profiles.ts";
+import { backendReminder, proxyHosts } from "../proxy.ts";
 
 interface Entry {
   readonly tokens?: readonly string[];
@@ -98,15 +99,31 @@ export const addPrincipal: Action = editing((subject) => {
   checkFolder(subject);
   const token = newToken();
   const { see, hold, manage } = call.options;
+  const profile = newProfile(subject, token);
   return {
     entry: { tokens: [hashOf(token)], see, hold, manage },
-    files: principalFolder(cluster, name, token),
+    files: profile.files,
     instructions: [
       `Give ${name} this folder, which has its token:`,
       `  lockmgr --profile ${shellPath(directory, name)} usage`,
+      ...profile.instructions,
     ],
   };
 });
+
+/** The operator connects to the nodes even if they have a proxy, so that `health` checks each of them. */
+function newProfile({ directory, cluster, name }: Subject, token: string): Change {
+  const proxy = name === "operator" ? null : proxyEndpoints(directory, proxyHosts(directory), cluster.nodes);
+  if (proxy === null) return { files: principalFolder(cluster, name, token), instructions: [] };
+  return {
+    files: principalFolder(cluster, name, token, proxy),
+    instructions: [
+      `The profile connects through the proxy, at ${proxy.join()}.`,
+      `If that address is wrong, correct it there, and for later profiles in ${shellPath(directory, clientSettings)}.`,
+      ...backendReminder(cluster.nodes),
+    ],
+  };
+}
 
 export const removePrincipal: Action = editing((subject) => {
   if (entryOf(subject).certificates?.includes(nodeUri))
@@ -154,17 +171,21 @@ function addToken(subject: Subject, entry: Entry, hashes: readonly string[]): Ed
   const isHere = hashes.includes(tokenHashIn(subject));
   if (!isHere) checkFolder(subject);
   const token = newToken();
+  const profile = isHere
+    ? {
+        files: { [`${name}/token`]: `${token}\n` },
+        instructions: [
+          `The profile ${shellPath(directory, name)} has the new token, and works again once the nodes have access.json.`,
+        ],
+      }
+    : newProfile(subject, token);
   const { length } = hashes.filter((hash) => !isConfirmation(hash));
   return {
     entry: { ...entry, tokens: [...hashes, hashOf(token)] },
     replacedTokens: hashes,
-    files: isHere ? { [`${name}/token`]: `${token}\n` } : principalFolder(cluster, name, token),
+    files: profile.files,
     instructions: [
-      ...(isHere
-        ? [
-            `The profile ${shellPath(directory, name)} has the new token, and works again once the nodes have access.json.`,
-          ]
-        : []),
+      ...profile.instructions,
       `Then copy ${shellPath(directory, name, "token")} into the folder of each client of ${name}.`,
       `The former ${length === 1 ? "token works" : `${length} tokens work`} too, until you run:`,
       `  lockmgr replace-token ${shellPath(directory)} ${name} --finish`,

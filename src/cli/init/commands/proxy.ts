@@ -4,23 +4,31 @@ import type { Action } from "../../command.ts";
 import { nodeHost } from "../certificates.ts";
 import { changing, dateOf, expiryUnder, shellPath } from "../change.ts";
 import { readCluster, trustedBy } from "../cluster.ts";
-import { issuedFile } from "../folders.ts";
+import { issuedFile, profileSettings } from "../folders.ts";
 import { parseHost } from "../nodes.ts";
-import { hostsInFile, identityFile, proxyChange } from "../proxy.ts";
+import { clientSettings, proxyEndpoints } from "../profiles.ts";
+import { consoleOrigins, hostsInFile, proxyChange, proxyHosts } from "../proxy.ts";
 
 export const addProxy: Action = changing(async (call, directory) => {
   const cluster = readCluster(directory);
   const hosts = [...new Set(call.args.slice(1).map(parseHost))];
-  const lost = hostsInFile(directory, identityFile).filter((host) => !hosts.includes(host));
+  const lost = proxyHosts(directory).filter((host) => !hosts.includes(host));
   const issuer = { authority: cluster.authority, expiry: expiryUnder(cluster.authority, call) };
-  const { files, instructions } = await proxyChange(directory, { trusted: trustedBy(cluster), issuer, hosts });
+  const { files, instructions } = await proxyChange(directory, {
+    nodes: cluster.nodes,
+    trusted: trustedBy(cluster),
+    issuer,
+    hosts,
+  });
+  const endpoints = proxyEndpoints(directory, hosts, cluster.nodes) as string[];
+  const origins = consoleOrigins(hosts);
   const isAccepted = cluster.nodes.every((node) => hostsInFile(directory, issuedFile(node)).includes(nodeHost));
   const renewal = [
     `The certificates of the nodes lack the name ${nodeHost}, which the proxy checks. First run:`,
     `  lockmgr renew-certificates ${shellPath(directory)}`,
   ];
   return {
-    files,
+    files: { ...files, [clientSettings]: profileSettings(endpoints) },
     instructions: [
       `The certificate of the proxy is valid for ${hosts.join(", ")} until ${dateOf(issuer.expiry)}.`,
       ...(lost.length === 0
@@ -28,6 +36,10 @@ export const addProxy: Action = changing(async (call, directory) => {
         : [`It replaces the former one, and is not valid for ${lost.join(", ")}. To keep a host, name it again.`]),
       ...(isAccepted ? [] : renewal),
       ...instructions,
+      `Each client needs LOCKMGR_ENDPOINTS=${endpoints.join()}, as in ${shellPath(directory, clientSettings)}.`,
+      ...(origins === ""
+        ? []
+        : [`For the console, each node needs HTTP_ORIGINS=${origins} in its lockmgr.env, and a restart.`]),
     ],
   };
 });
