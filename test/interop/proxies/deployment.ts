@@ -133,13 +133,19 @@ interface HttpRequest {
 }
 
 /** Resolves when the headers of the response have arrived. */
-export const sendHttp = ({ httpPort }: ReverseProxy, { proof }: Deployment, { path, body, headers }: HttpRequest) =>
+export const sendHttp = (
+  { httpPort }: Pick<ReverseProxy, "httpPort">,
+  { proof }: Pick<Deployment, "proof">,
+  { path, body, headers }: HttpRequest,
+) =>
   new Promise<IncomingMessage>((resolve, reject) => {
     const options = {
       method: body === undefined ? "GET" : "POST",
       ca: readFileSync(proof.caFile),
       headers: { authorization: `Bearer ${proof.token}`, ...headers },
       agent: false,
+      // The certificate is checked for the address, whatever the header `host` says.
+      servername: "",
       signal: AbortSignal.timeout(2 * patienceMs),
     };
     request(`https://127.0.0.1:${httpPort}${path}`, options, (response) => resolve(response.setEncoding("utf8")))

@@ -1,4 +1,4 @@
-// Lists with several pages through a proxy, which sends each call to another node.
+// Lists with several pages through a proxy, which may send each call to another node.
 
 import assert from "node:assert/strict";
 import { json } from "node:stream/consumers";

@@ -15,6 +15,7 @@ import { installGrpcurl } from "../../support/toolchains.ts";
 import { runThroughProxy } from "../clients/languages.ts";
 import { optionsFor, patient } from "../clients/scenario.ts";
 import { runStubPrograms } from "../foreign/stubs.ts";
+import { runBrowsers } from "./browsers.ts";
 import {
   addressOf,
   channelTo,
@@ -27,10 +28,11 @@ import {
 import { runInitCluster } from "./init-cluster.ts";
 import { runPages } from "./pages.ts";
 
-/** `word` selects the client libraries whose name contains it, as "foreign" other clients, or as "init" that cluster. */
+/** `word` selects the client libraries whose name contains it, or one of the groups "foreign", "init" and "browsers". */
 export async function runProxies(report: Report, word: string): Promise<void> {
   if (word === "" || word === "init") await runInitCluster(report);
-  if (word === "init") return;
+  if (word === "" || word === "browsers") await runBrowsers(report);
+  if (word === "init" || word === "browsers") return;
   const reason = await withDeployment(async (deployment) => {
     const { cluster, proxies, proof } = deployment;
     await Promise.all(
