@@ -1,18 +1,23 @@
 #!/bin/sh
 # Runs a job on only one of the hosts that start it within a time, by default five minutes. The others skip it, and
-# succeed.
+# succeed. Options go to `lockmgr run`, such as --hold-at-least TIME and --hold-at-most TIME.
 #
-#   cron.sh [--hold-at-least TIME] LOCK COMMAND…
+#   cron.sh [OPTION…] LOCK COMMAND…
 
-hold=5m
-case $1 in
-  --hold-at-least) hold=$2 && shift 2 ;;
-  --hold-at-least=*) hold=${1#*=} && shift ;;
-esac
-lock=$1
-shift
+# Inserts `--` after the lock, which is the first word that is neither an option nor the value of one.
+expected=option
+for word do
+  shift
+  set -- "$@" "$word"
+  case $expected:$word in
+    value:*) expected=option ;;
+    option:--shared | option:--leave-daemons | option:--json | option:--*=* | option:-[!-]?*) ;;
+    option:-*) expected=value ;;
+    option:*) expected='command' && set -- "$@" -- ;;
+  esac
+done
 # 11 means that another host has the lock. An outage of the service has another code, and stays a failure.
-lockmgr run "$lock" --hold-at-least "$hold" -- "$@" || {
+lockmgr run --hold-at-least 5m "$@" || {
   code=$?
   [ "$code" -eq 11 ] || exit "$code"
 }

@@ -34,15 +34,48 @@ test("with --hold-at-least a later host neither waits nor runs the job, until it
   assert.equal(await job(), [0, "done\n"]);
 });
 
-test("cron.sh holds the lock for the given time, and for five minutes without one", async () => {
+/** Runs cron.sh with this script as `lockmgr`. */
+function cron(
+  args: readonly string[],
+  script = `exec "${process.execPath}" "${join(root, "dist/src/cli/main.js")}" "$@"`,
+) {
   const folder = temporaryDirectory();
-  writeFileSync(join(folder, "lockmgr"), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-  const env = { PATH: `${folder}:${process.env.PATH}` };
-  const printed = async (...args: string[]) =>
-    (await run("sh", [join(root, "examples/cron.sh"), ...args], { env })).output;
-  assert.is(await printed("--hold-at-least", "2m", "job", "true"), "run job --hold-at-least 2m -- true\n");
-  assert.is(await printed("--hold-at-least=2m", "job", "true"), "run job --hold-at-least 2m -- true\n");
-  assert.is(await printed("job", "true"), "run job --hold-at-least 5m -- true\n");
+  writeFileSync(join(folder, "lockmgr"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const env = { PATH: `${folder}:${process.env.PATH}`, LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc };
+  return run("sh", [join(root, "examples/cron.sh"), ...args], { env });
+}
+
+test("cron.sh passes on every option of run, and the command's words unchanged", async () => {
+  const listed = [...(await lockmgr("run --help")).stdout.matchAll(/^ {2}(?:-\w, )?(--[\w-]+)( <)?/gm)];
+  const options = listed
+    .filter(([, name]) => name !== "--help" && name !== "--version")
+    .map(([, name = "", value]) => (value === undefined ? [name] : [name, "a value"]));
+  assert.ok(options.length > 20);
+  const command = ["echo", "--ttl", "two words", "", "*", "--"];
+  for (const given of [[], ["-w", "0"], ["-n2"], ["--owner=-x"], ["--owner", "--shared"], ...options, options.flat()]) {
+    const { output } = await cron([...given, "job", ...command], `printf '%s\\n' "$@"`);
+    assert.equal(output.split("\n"), ["run", "--hold-at-least", "5m", ...given, "job", "--", ...command, ""]);
+  }
+});
+
+test("--hold-at-least replaces the five minutes of cron.sh, and --hold-at-most stops a job that hangs", async () => {
+  for (const hold of [["--hold-at-least", "100ms"], ["--hold-at-least=100ms"]]) {
+    const { code, output } = await cron([
+      ...hold,
+      "--hold-at-most",
+      "1s",
+      "--ttl",
+      "5m",
+      `hangs/${hold.length}`,
+      "sleep",
+      "600",
+    ]);
+    assert.match(output, "held for longer than --hold-at-most 1s");
+    assert.is(code, 20);
+  }
+  const { code, output } = await cron(["--hold-at-most", "1s", "too-short", "true"]);
+  assert.match(output, "--hold-at-least");
+  assert.is(code, 64);
 });
 
 test("watch shows when an event happened, not when it was read", async () => {

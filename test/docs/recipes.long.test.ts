@@ -1,0 +1,108 @@
+// Recipes of RECIPES.md as printed, in the situations that the page itself cannot show: crashes and parallel callers.
+
+import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "../../src/client/index.ts";
+import { program, secureCluster } from "../deploy/secure-cluster.ts";
+import { start } from "../interop/guards/recipes.ts";
+import { patient } from "../sdk/time.ts";
+import { at, until, withCluster } from "../support/nodes/cluster.ts";
+import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
+import { root, run } from "../support/run.ts";
+import { suite } from "../support/suite.ts";
+import { blocksOf } from "./page.ts";
+import { compilePrograms } from "./programs.ts";
+
+const test = suite("docs/recipes");
+
+const blocksUnder = (heading: string) =>
+  blocksOf(at(readFileSync(join(root, "docs/use/RECIPES.md"), "utf8").split(`## ${heading}\n`), 1));
+
+/** Compiles the recipe for a pool with a job that holds its GPU until a line arrives, and returns the command. */
+function poolWorker(endpoint: string): string[] {
+  const folder = temporaryDirectory();
+  mkdirSync(join(folder, "node_modules"));
+  symlinkSync(root, join(folder, "node_modules/lockmgr"));
+  symlinkSync(join(root, "node_modules/@types"), join(folder, "node_modules/@types"));
+  const block = at(blocksUnder("Any free resource of a pool"), 0);
+  const job = '{ console.log(gpu); await new Promise((resolve) => process.stdin.once("data", resolve)); }';
+  const text = block.text.replace("console.log(gpu)", job);
+  compilePrograms([{ ...block, text }], folder, (source) => source.replace("localhost:9090", endpoint));
+  return [process.execPath, join(folder, `programs/line-${block.line}.mjs`)];
+}
+
+test("a pool gives each worker its own resource, that of a crashed one to the next, and none that is held", () =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const command = poolWorker(at(sites, 0).grpc);
+    await using client = await connect(at(sites, 0).grpc, patient);
+    const workers: ReturnType<typeof start>[] = [];
+    const add = () => at(workers, workers.push(start(command, {})) - 1);
+    try {
+      const maintenance = await client.acquire("gpu/2");
+      const [first, second] = [add(), add()];
+      await Promise.all([first.prints("gpu/"), second.prints("gpu/")]);
+      deepEqual([first.output(), second.output()].sort(), ["gpu/0\n", "gpu/1\n"]);
+      const third = add();
+      await until("the third has a permit", async () => (await client.check("gpu")).holders.length === 3);
+      const fourth = add();
+      await until("the fourth waits", async () => (await client.check("gpu")).queueLength === 1);
+      equal(third.output(), "");
+      await maintenance.release();
+      await third.prints("gpu/2");
+      first.kill();
+      await fourth.prints(first.output());
+      for (const worker of [second, third, fourth]) {
+        worker.child.stdin.end("done\n");
+        await worker.succeeds();
+      }
+    } finally {
+      for (const worker of workers) worker.kill();
+    }
+  }));
+
+test("the next host repeats a job that has failed or crashed, and a skip is no success", () =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const cwd = temporaryDirectory();
+    const script = `[ "$1" = history ] && set -- "$@" $FOR_HISTORY\nexec "${process.execPath}" "${program}" "$@"`;
+    writeFileSync(join(cwd, "lockmgr"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const env = { PATH: `${cwd}:${process.env.PATH}`, LOCKMGR_ENDPOINTS: at(sites, 0).grpc };
+    const shell = (line: string) => run("sh", ["-c", line], { cwd, env });
+    const blocks = blocksUnder("Another host repeats a failed job");
+    await shell(at(blocks, 0).text);
+    const [line] = /^.* billing(?= false)/.exec(at(blocks, 1).text) ?? [];
+    const bill = `${line} sh -c 'echo billed >> log'`;
+
+    // A history that cannot be read is no reason to run the job.
+    equal((await shell(`FOR_HISTORY="--endpoints 127.0.0.1:${await freePort()}" ${bill}`)).code, 70);
+    ok(!existsSync(join(cwd, "log")));
+    equal((await shell(`${line} sh -c 'exit 3'`)).code, 3);
+    // The job kills the run that holds its lock, so no result is recorded.
+    await shell(`${line} sh -c 'holder=\${LOCK_PARENTS#*:}; kill -KILL "\${holder%%:*}"; sleep 600'`);
+    match((await shell("lockmgr history billing --expect-success 12h")).stdout, /^billing: (unknown|no success)/);
+    const hosts = await Promise.all([bill, bill, bill].map(shell));
+    for (const { code, output } of hosts) equal(code, 0, output);
+    equal(readFileSync(join(cwd, "log"), "utf8"), "billed\n");
+    const { stdout } = await shell("lockmgr history billing");
+    deepEqual(stdout.match(/exit code \d+/g), ["exit code 0", "exit code 3"], stdout);
+    equal(JSON.parse((await shell("lockmgr history billing --json")).stdout).records.length, 3, stdout);
+  }));
+
+test("the principal of an environment may hold only names with its prefix", async () => {
+  await using cluster = secureCluster();
+  await cluster.type("lockmgr init cluster --nodes n1=n1.example");
+  await cluster.type(at(blocksUnder("A name prefix per environment"), 1).text.slice("$ ".length));
+  await cluster.type("lockmgr serve --dir cluster/n1");
+  await cluster.untilServing("n1");
+  const acquire = (name: string) =>
+    run(process.execPath, [program, "--profile", cluster.path("staging"), "acquire", name]);
+  equal((await acquire("staging/order/7")).code, 0);
+  for (const name of ["order/7", "production/order/7", "staging2/order/7"]) {
+    const { code, output } = await acquire(name);
+    equal(code, 77);
+    match(output, /staging/);
+  }
+});
+
+test.run();
