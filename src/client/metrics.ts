@@ -13,8 +13,8 @@ export interface HistogramMeter {
 
 export interface MetricsOptions {
   /**
-   * Returns the label `group` for the name of a lock, or for the first of several. It must have few values.
-   * Default: `all`.
+   * Returns the label `group` for the name of a lock, or for the first of several. It must return a fixed set of
+   * values. Default: `all`.
    */
   readonly group?: (name: string) => string;
 }

@@ -22,7 +22,7 @@ needing("micromamba", test)("Prometheus answers the queries of MONITORING.md, al
     const prometheus = await startPrometheus({ scrape_configs });
     try {
       const meter = provider.getMeter("lockmgr");
-      const group = (name: string) => name.split("/")[0] ?? "";
+      const group = (name: string) => ["order", "nightly"].find((it) => name.startsWith(`${it}/`)) ?? "other";
       const endpoint = at(sites, 0).grpc;
       await using client = await connect(endpoint, { ...patient, observer: openTelemetryObserver(meter, { group }) });
       await using plain = await connect(endpoint, { ...patient, observer: openTelemetryObserver(meter) });

@@ -19,8 +19,8 @@ var bucketSeconds = []float64{
 // Observer returns a function for [lockmgr.Observer]. It records lockmgr.client.wait.duration by group and outcome,
 // and lockmgr.client.hold.duration by group and ending.
 //
-// group returns that label for the name of a lock, or for the first of several, and must have few values. With nil,
-// the label is "all".
+// group returns that label for the name of a lock, or for the first of several. It must return a fixed set of
+// values. With nil, the label is "all".
 func Observer(meter metric.Meter, group func(name string) string) func(lockmgr.Observation) {
 	waits := histogram(meter, "lockmgr.client.wait.duration", "The time from a request for a lock to its outcome.")
 	holds := histogram(meter, "lockmgr.client.hold.duration", "The time from the grant of a lock to its release or loss.")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/metric"
@@ -15,7 +16,12 @@ import (
 )
 
 func TestHistogramsHaveGroupsAndNoNames(t *testing.T) {
-	prefix := func(name string) string { return strings.Split(name, "/")[0] }
+	prefix := func(name string) string {
+		if strings.HasPrefix(name, "otel/") {
+			return "otel"
+		}
+		return "other"
+	}
 	for label, group := range map[string]func(string) string{"all": nil, "otel": prefix} {
 		reader := metric.NewManualReader()
 		meter := metric.NewMeterProvider(metric.WithReader(reader)).Meter("lockmgr")
@@ -48,5 +54,27 @@ func TestHistogramsHaveGroupsAndNoNames(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestEachHistogramGetsTheDurationOfItsOwnEventInSeconds(t *testing.T) {
+	reader := metric.NewManualReader()
+	observe := Observer(metric.NewMeterProvider(metric.WithReader(reader)).Meter("lockmgr"), nil)
+	names := []string{"a"}
+	observe(lockmgr.Observation{Names: names, Duration: 250 * time.Millisecond, Outcome: lockmgr.OutcomeGranted})
+	observe(lockmgr.Observation{Names: names, Duration: 2 * time.Second, Ending: lockmgr.EndingReleased})
+	var collected metricdata.ResourceMetrics
+	if err := reader.Collect(t.Context(), &collected); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, m := range collected.ScopeMetrics[0].Metrics {
+		for _, p := range m.Data.(metricdata.Histogram[float64]).DataPoints {
+			got = append(got, fmt.Sprintf("%s %g %s", m.Name, p.Sum, m.Unit))
+		}
+	}
+	want := []string{"lockmgr.client.wait.duration 0.25 s", "lockmgr.client.hold.duration 2 s"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -22,7 +22,10 @@ class Observer(Case):
         )
 
     def test_the_sdk_of_opentelemetry_gets_two_histograms_without_the_names_of_locks(self) -> None:
-        for group, label in ((None, "all"), (lambda name: name.split("/")[0], "order")):
+        def group_of(name: str) -> str:
+            return "order" if name.startswith("order/") else "other"
+
+        for group, label in ((None, "all"), (group_of, "order")):
             reader = InMemoryMetricReader()
             provider = MeterProvider([reader], shutdown_on_exit=False)
             with self.observed_by(opentelemetry_observer(provider.get_meter("test"), group)) as client:
@@ -42,6 +45,21 @@ class Observer(Case):
             waits = [("lockmgr.client.wait.duration", ("group", label), ("outcome", it)) for it in ("granted", "busy")]
             self.assertCountEqual(points, [hold, *waits])
             self.assertTrue(0.05 <= points[hold] < PATIENCE)
+
+    def test_each_histogram_gets_the_duration_of_its_own_event_in_seconds(self) -> None:
+        reader = InMemoryMetricReader()
+        observe = opentelemetry_observer(MeterProvider([reader], shutdown_on_exit=False).get_meter("test"))
+        observe(lockmgr.RequestEnded(("a",), "exclusive", 0.25, "granted"))
+        observe(lockmgr.HoldEnded(("a",), "exclusive", 2, "released"))
+        collected = reader.get_metrics_data()
+        assert collected
+        recorded = []
+        for metric in collected.resource_metrics[0].scope_metrics[0].metrics:
+            for point in metric.data.data_points:
+                assert isinstance(point, HistogramDataPoint)
+                recorded.append((metric.name, point.sum, metric.unit))
+        expected = [("lockmgr.client.wait.duration", 0.25, "s"), ("lockmgr.client.hold.duration", 2, "s")]
+        self.assertCountEqual(recorded, expected)
 
     def test_an_observer_that_hangs_delays_no_call_and_no_loss_and_closing_gives_it_up(self) -> None:
         gate = Event()

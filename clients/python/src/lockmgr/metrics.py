@@ -32,8 +32,8 @@ def opentelemetry_observer(meter: Meter, group: Callable[[str], str] | None = No
     """Returns a value for the option `observer`.
 
     It records `lockmgr.client.wait.duration` by group and outcome, and `lockmgr.client.hold.duration` by group and
-    ending. `group` returns that label for the name of a lock, or for the first of several. It must have few values.
-    Without it, the group is `all`.
+    ending. `group` returns that label for the name of a lock, or for the first of several. It must return a fixed
+    set of values. Without it, the group is `all`.
     """
     require(group is None or callable(group), f"group must be a function, not {type(group).__name__}")
 

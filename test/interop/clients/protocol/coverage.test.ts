@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import { root } from "../../../support/run.ts";
-import { bugs, planted, scriptsFor } from "./planting.ts";
+import { bugs, planted, scenarioFor, scriptsFor } from "./planting.ts";
 import { scripts } from "./suite.ts";
 
 const test = suite("the protocol of the clients");
@@ -16,10 +16,10 @@ test("each numbered rule of PROTOCOL.md has a script, and each script has a rule
   assert.deepEqual(new Set(scripts.map(({ rule }) => rule.split(" ")[0])), new Set(numbers));
 });
 
-test("each planted bug replaces a text that occurs once, and names a script", () => {
+test("each planted bug replaces a text that occurs once, and names a script or a scenario", () => {
   for (const bug of Object.values(bugs).flat()) {
     assert.notEqual(planted(bug), readFileSync(join(root, bug.file), "utf8"), bug.name);
-    assert.ok(scriptsFor(bug).length > 0, `no script begins with "${bug.rule}"`);
+    assert.ok(scriptsFor(bug).length > 0 || scenarioFor(bug), `no script or scenario begins with "${bug.rule}"`);
   }
 });
 

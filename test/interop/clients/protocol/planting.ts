@@ -5,12 +5,15 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { basename, delimiter, dirname, join } from "node:path";
 import { transform } from "esbuild";
 import { emptyBuildFolder } from "../../../support/cache.ts";
+import { withCluster } from "../../../support/nodes/cluster.ts";
 import type { Report } from "../../../support/report.ts";
 import { root, run } from "../../../support/run.ts";
 import { go } from "../go.ts";
 import { javac } from "../java-build.ts";
 import { languages } from "../languages.ts";
 import { pythonCommand } from "../python.ts";
+import { runScenarioOnce, type Scenario } from "../scenario.ts";
+import { observerScenarios } from "../scenarios/observer.ts";
 import type { Bug } from "./bugs/bug.ts";
 import { goBugs } from "./bugs/go.ts";
 import { javaBugs } from "./bugs/java.ts";
@@ -28,7 +31,13 @@ export const bugs: Readonly<Record<Language, readonly Bug[]>> = {
   java: javaBugs,
 };
 
-export const scriptsFor = (bug: Bug): Script[] => scripts.filter(({ rule }) => `${rule} `.startsWith(`${bug.rule} `));
+const isNamedBy = (bug: Bug, rule: string): boolean => `${rule} `.startsWith(`${bug.rule} `);
+
+export const scriptsFor = (bug: Bug): Script[] => scripts.filter(({ rule }) => isNamedBy(bug, rule));
+
+/** The observer is no part of the protocol, so it has scenarios with a real node instead of scripts. */
+export const scenarioFor = (bug: Bug): Scenario | undefined =>
+  observerScenarios.find(({ rule }) => isNamedBy(bug, rule));
 
 /** The text of the file with the bug. */
 export function planted({ file, search, replace }: Bug): string {
@@ -97,6 +106,15 @@ async function assertFound(
   bug: Bug,
   commands: Readonly<Record<"changed" | "correct", readonly string[]>>,
 ): Promise<void> {
+  const scenario = scenarioFor(bug);
+  if (scenario !== undefined) {
+    return withCluster({ size: 1 }, async (cluster) => {
+      await runScenarioOnce(scenario, commands.correct, { cluster });
+      const changed = runScenarioOnce(scenario, commands.changed, { cluster });
+      const isAssertion = ({ cause }: Error) => cause instanceof assert.AssertionError;
+      await assert.rejects(changed, isAssertion, `"${scenario.rule}" passes with this bug`);
+    });
+  }
   const failed = await failedBy(commands.changed, scriptsFor(bug));
   assert.ok(failed.length > 0, `all scripts of ${bug.rule} pass with this bug`);
   const failedAnyway = await failedBy(commands.correct, failed);

@@ -22,13 +22,45 @@ async function expectNoMore(context: Context): Promise<void> {
   await expectEvents(context);
 }
 
+/** The drivers may round to whole milliseconds. */
+function assertBetween(what: string, ms: number, min: number, max: number): void {
+  assert.ok(ms >= min - 1 && ms <= max + 1, `the ${what} is ${ms} ms, and not between ${min} and ${max}`);
+}
+
+/**
+ * Waits for the lock, holds it, and checks both durations against readings of the clock, which no stall can falsify.
+ * Returns the time by which the hold could be too long without failing that check.
+ */
+async function checkDurations(context: Context, waitMs: number): Promise<number> {
+  const blocker = await context.other.acquire(context.name);
+  const beforeRequest = performance.now();
+  const waiter = await context.enqueue();
+  const afterRequest = performance.now();
+  await pause(waitMs);
+  const beforeGrant = performance.now();
+  await blocker.release();
+  await waiter.token();
+  const afterGrant = performance.now();
+  await pause(100);
+  const beforeRelease = performance.now();
+  await expect(waiter.unlock());
+  const afterRelease = performance.now();
+  const [waited = 0, held = 0] = await expectEvents(
+    context,
+    "request a exclusive granted",
+    "hold a exclusive released",
+  );
+  assertBetween("wait", waited, beforeGrant - afterRequest, afterGrant - beforeRequest);
+  assertBetween("hold", held, beforeRelease - afterGrant, afterRelease - beforeGrant);
+  return afterGrant - beforeGrant + (afterRelease - beforeRelease);
+}
+
 export const observerScenarios: readonly Scenario[] = [
   {
-    rule: "the observer learns of each outcome of a request once, with its duration",
+    rule: "the observer learns of each outcome of a request once",
     connect,
     run: async (context) => {
       const { name, other, request, enqueue } = context;
-      const beganAt = performance.now();
       const blocker = await other.acquire(name);
       await expect(request({ waitMs: 0 }).response, { error: "LOCKED" });
       await expectEvents(context, "request a exclusive busy");
@@ -38,22 +70,32 @@ export const observerScenarios: readonly Scenario[] = [
       await expectEvents(context, "request a exclusive cancelled");
       await context.untilLockHas({ holders: 1, waiters: 0 });
       const waiter = await enqueue({ holdAtLeastMs: 3_600_000 });
-      await pause(100);
       await blocker.release();
       await waiter.token();
-      const waited = await expectEvents(context, "request a exclusive granted");
+      await expectEvents(context, "request a exclusive granted");
       await expect(request({ inside: waiter.id }).response, { error: "DEADLOCK" });
       await expectEvents(context, "request a exclusive deadlock");
-      await pause(100);
       await expect(waiter.unlock());
-      const held = await expectEvents(context, "hold a exclusive released");
-      for (const ms of [...waited, ...held]) assert.ok(ms >= 90 && ms < performance.now() - beganAt, `${ms} ms`);
+      await expectEvents(context, "hold a exclusive released");
       await expect(request({ waitMs: 0 }).response, { error: "LOCK_DELAYED" });
       await expectEvents(context, "request a exclusive busy");
       await expect(request({ priority: 10 }).response, { error: "INVALID" });
       await enqueue();
       await expect(context.send({ op: "close" }));
       await expectEvents(context, "request a exclusive cancelled");
+    },
+  },
+  {
+    rule: "the observer gets a wait that ends at the grant, and a hold that begins there",
+    connect,
+    run: async (context) => {
+      // A stall can make the bounds of the hold so wide that the wait fits in. Then only a longer wait proves the rule.
+      let slackMs = 100;
+      let waitMs: number;
+      do {
+        waitMs = 3 * slackMs;
+        slackMs = await checkDurations(context, waitMs);
+      } while (2 * slackMs > waitMs);
     },
   },
   {

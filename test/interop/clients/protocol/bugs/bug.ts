@@ -8,6 +8,9 @@ export interface Bug {
   /** Occurs once in the file. */
   readonly search: string;
   readonly replace: string;
-  /** The number of the rule, such as "C4", or the first words of one of its scripts. One of these scripts must fail. */
+  /**
+   * The number of the rule, such as "C4", or the first words of one of its scripts, or of a scenario of the observer.
+   * One of these must fail.
+   */
   readonly rule: string;
 }

@@ -171,4 +171,11 @@ export const goBugs: readonly Bug[] = [
     replace: "g.releaseMessage(g.finalResult())",
     rule: "G7 a retry",
   },
+  {
+    name: "the hold time includes the wait",
+    file: "clients/go/observer.go",
+    search: "at.Sub(g.granted)",
+    replace: "at.Sub(g.request.started)",
+    rule: "the observer gets a wait",
+  },
 ];

@@ -236,4 +236,11 @@ export const javaBugs: readonly Bug[] = [
     replace: "null : message(result)",
     rule: "G7 a retry",
   },
+  {
+    name: "the hold time includes the wait",
+    file: "clients/java/client/src/main/java/lockmgr/internal/Timing.java",
+    search: "beganAt = System.nanoTime();\n        isHolding =",
+    replace: "isHolding =",
+    rule: "the observer gets a wait",
+  },
 ];

@@ -202,4 +202,12 @@ export const pythonBugs: readonly Bug[] = [
     replace: "",
     rule: "G7 the client warns",
   },
+  {
+    name: "the hold time includes the wait",
+    file: "clients/python/src/lockmgr/_observer.py",
+    search: '        self._end_request("granted")\n        if has_hold:\n            self._since["hold"] = now()',
+    replace:
+      '        since = self._since["request"]\n        self._end_request("granted")\n        if has_hold:\n            self._since["hold"] = since',
+    rule: "the observer gets a wait",
+  },
 ];

@@ -192,4 +192,13 @@ export const typescriptBugs: readonly Bug[] = [
     replace: "",
     rule: "G7 the client warns",
   },
+  {
+    name: "the hold time includes the wait",
+    file: "src/client/log.ts",
+    search: "const result = observer(event);",
+    replace: `if (event.kind === "request") observer.waitMs = event.durationMs;
+      else event.durationMs += observer.waitMs;
+      const result = observer(event);`,
+    rule: "the observer gets a wait",
+  },
 ];

@@ -24,7 +24,7 @@ public final class MicrometerObserver {
 
   /**
    * Returns an observer that asks a function for the group of a lock, or of the first of several.
-   * The function must have few results.
+   * The function must return a fixed set of values.
    */
   public static Consumer<Observation> of(MeterRegistry registry, UnaryOperator<String> group) {
     Objects.requireNonNull(registry, "the registry must not be null");

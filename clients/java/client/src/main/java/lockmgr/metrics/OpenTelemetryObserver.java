@@ -22,7 +22,7 @@ public final class OpenTelemetryObserver {
 
   /**
    * Returns an observer that asks a function for the group of a lock, or of the first of several.
-   * The function must have few results.
+   * The function must return a fixed set of values.
    */
   public static Consumer<Observation> of(OpenTelemetry telemetry, UnaryOperator<String> group) {
     var meter =

@@ -25,9 +25,11 @@ class MetricsTest {
       new Observation.Request(NAMES, Mode.MIXED, Duration.ofMillis(250), Outcome.TIMED_OUT);
   private static final Observation HOLD =
       new Observation.Hold(NAMES, Mode.MIXED, Duration.ofSeconds(2), Ending.FORCED);
+  private static final List<Observation> PAIR =
+      List.of(new Observation.Request(NAMES, Mode.MIXED, WAIT.duration(), Outcome.GRANTED), HOLD);
 
   private static String prefixOf(String name) {
-    return name.split("/")[0];
+    return name.startsWith("order/") ? "order" : "other";
   }
 
   @Test
@@ -52,6 +54,29 @@ class MetricsTest {
         Stream.of(waits.takeSnapshot().histogramCounts())
             .map(it -> it.bucket(TimeUnit.SECONDS))
             .toList());
+  }
+
+  @Test
+  void micrometerRecordsAHoldWithoutItsWait() {
+    var registry = new SimpleMeterRegistry();
+    PAIR.forEach(MicrometerObserver.of(registry));
+    var holds = registry.get("lockmgr.client.hold.duration").timer();
+    assertEquals(2, holds.totalTime(TimeUnit.SECONDS));
+  }
+
+  @Test
+  void openTelemetryRecordsAHoldWithoutItsWait() {
+    var reader = InMemoryMetricReader.create();
+    var meters = SdkMeterProvider.builder().registerMetricReader(reader).build();
+    try (var telemetry = OpenTelemetrySdk.builder().setMeterProvider(meters).build()) {
+      PAIR.forEach(OpenTelemetryObserver.of(telemetry));
+      var sums =
+          reader.collectAllMetrics().stream()
+              .filter(metric -> metric.getName().equals("lockmgr.client.hold.duration"))
+              .flatMap(metric -> metric.getHistogramData().getPoints().stream())
+              .map(point -> point.getSum());
+      assertEquals(List.of(2.0), sums.toList());
+    }
   }
 
   @Test
