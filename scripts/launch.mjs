@@ -13,6 +13,7 @@ const benchmarks = new Map([
   ["crowd", "bench/crowd.js"],
   ["libraries", "bench/libraries/main.js"],
   ["networks", "bench/networks/main.js"],
+  ["observer", "bench/libraries/observer.js"],
   ["startup", "bench/libraries/startup.js"],
   ["waiting", "bench/waiting.js"],
 ]);

@@ -25,6 +25,8 @@ export interface Load {
 export interface Program {
   /** From the start of the process to the end of its first pair. */
   readonly firstPairMs: number;
+  /** The program and its children. */
+  readonly pids: readonly number[];
   readonly count: (load: Load, ms: number) => Promise<number>;
   readonly measure: (load: Load, seconds: number) => Promise<Figures>;
   readonly stop: () => Promise<void>;
@@ -85,5 +87,5 @@ export async function startPairs(
       serverCpu: (server().servers / pairs) * 1_000,
     };
   };
-  return { firstPairMs, count, measure, stop };
+  return { firstPairMs, pids, count, measure, stop };
 }

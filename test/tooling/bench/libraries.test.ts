@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { costTable, orderIn } from "../../../bench/libraries/observer-cost.ts";
 import { readOptions } from "../../../bench/libraries/options.ts";
 import { startPairs } from "../../../bench/libraries/program.ts";
 import { resultTable } from "../../../bench/libraries/results.ts";
@@ -38,6 +39,23 @@ test("the ratio is the median of the ratios of the rounds, and not the ratio of 
     ["go-1", "lockmgr", "200", "1 µs", "2 µs", ""],
     ["go-1", "peer", "300", "1 µs", "2 µs", "2.00 (0.50 – 3.00)"],
   ]);
+});
+
+test("the cost of an observer is the median of the changes within the rounds, with its quartiles", () => {
+  const rounds = {
+    plain: [100, 200, 400, 50, 80],
+    observer: [110, 204, 420, 100, 40],
+    control: [99, 200, 404, 50, 80],
+  };
+  assert.deepEqual(costTable(new Map([["Go", rounds]])).slice(1), [
+    ["Go", "100 µs", "+5 % (+2 to +10)", "0 % (0 to 0)"],
+  ]);
+});
+
+test("six turns run the observer, the plain client and the control in all six orders", () => {
+  const orders = [6, 7, 8, 9, 10, 11].map(orderIn);
+  assert.equal(new Set(orders.map(String)).size, 6);
+  for (const order of orders) assert.deepEqual(order.sort(), ["control", "observer", "plain"]);
 });
 
 test("a program that fails in a round fails the measurement with its error", async () => {

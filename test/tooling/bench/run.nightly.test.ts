@@ -68,6 +68,11 @@ withAll("startup measures the command and each library, beside a peer", async ()
   assert.is(output.match(/\| [1-9][\d,]* ms \| [1-9][\d,]* ms \|$/gm)?.length, 5, output);
 });
 
+withAll("observer measures each library with an observer and without one", async () => {
+  const output = await runOnce("libraries/observer.js", "--seconds", "0.5", "--warm-up", "0.1");
+  assert.is(output.match(/^\| \w+ \| [1-9]\d* µs( \| [+-]?[\d,]+ % \(.* to .*\)){2} \|$/gm)?.length, 4, output);
+});
+
 const withDelays = skippedWithout(
   lackOfPeers || lacking("Go", "namespaces as root") || (await findOrInstall(iproute)).reason,
   test,
