@@ -28,7 +28,7 @@ const help = `npm run bench -- observer [OPTIONS]
   --languages NAMES  comma-separated (default: ${names.join(",")})
   --rounds N         how often each program is measured (default: 12)
   --seconds S        how long each program runs in a round (default: 1.2)
-  --warm-up S        how long each program runs first (default: ${go.warmUpSeconds}, for Java ${languages.java.warmUpSeconds})`;
+  --warm-up S        for each program (default: ${go.warmUpSeconds}, for Java ${languages.java.warmUpSeconds})`;
 
 const options = parsed((args) => {
   const { values } = parseArgs({

@@ -205,9 +205,13 @@ export const pythonBugs: readonly Bug[] = [
   {
     name: "the hold time includes the wait",
     file: "clients/python/src/lockmgr/_observer.py",
-    search: '        self._end_request("granted")\n        if has_hold:\n            self._since["hold"] = now()',
-    replace:
-      '        since = self._since["request"]\n        self._end_request("granted")\n        if has_hold:\n            self._since["hold"] = since',
+    search: `self._end_request("granted")
+        if has_hold:
+            self._since["hold"] = now()`,
+    replace: `since = self._since["request"]
+        self._end_request("granted")
+        if has_hold:
+            self._since["hold"] = since`,
     rule: "the observer gets a wait",
   },
 ];
