@@ -8,6 +8,7 @@
 //   npm run interop -- protocol WORD     the rules of PROTOCOL.md that contain it, such as "go: C4"
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
+//   npm run interop -- migrations WORD   the migration tools of FENCING.md whose name contains it; only by name
 //   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
 
 import { runReleasedExamples } from "../released/programs/examples.ts";
@@ -21,6 +22,7 @@ import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runConsole } from "./console/rules.ts";
 import { runFencing } from "./fencing/main.ts";
+import { runMigrations } from "./fencing/migrations/main.ts";
 import { runSchemathesis } from "./foreign/schemathesis.ts";
 import { runStubs } from "./foreign/stubs.ts";
 import { runGuards } from "./guards/main.ts";
@@ -56,6 +58,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
 const allParts: typeof usualParts = {
   ...usualParts,
   "released-examples": () => runReleasedExamples(report),
+  migrations: () => runMigrations(report, word),
   site: () => runSite(report),
   bugs: () => runBugs(report, word),
   "guard-bugs": () => runGuardBugs(report, word),

@@ -292,7 +292,7 @@ export const parts: readonly Part[] = [
     seeds(60, "wipes"),
   ]),
   night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
-  night("libraries", ["npm run interop -- fencing all"]),
+  night("libraries", ["npm run interop -- fencing all", "npm run interop -- migrations"]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("site", ["npm run interop -- site"]),
   night("containers", ["npm run containers"]),

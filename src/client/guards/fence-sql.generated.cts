@@ -6,7 +6,9 @@
  */
 export const postgresFenceSql: string = `-- Fencing for lockmgr in PostgreSQL 11 or later: the table lock_fences, the procedure
 -- lockmgr_fence, and the trigger function require_fence. This is one statement. It keeps
--- all fences, so it can run again at any time.
+-- all fences, so it can run again at any time. Two comments tell goose not to split it. The
+-- final semicolon follows them, because JDBC takes a trailing comment for a second statement.
+-- +goose StatementBegin
 DO $$
 BEGIN
   -- Migrations that run at the same time take turns.
@@ -30,7 +32,18 @@ BEGIN
         'lockmgr_fence needs a resource and a token of at least 1, but got ',
         quote_nullable(resource), ' and ', coalesce(text(token), 'NULL'));
     END IF;
-    -- Both statements fail under a handler, but only in a transaction for the same reason.
+
+    -- The next two blocks reject a call in autocommit mode, where the row lock below would
+    -- be released before the caller writes. PostgreSQL has no function that reports this
+    -- mode, so the procedure compares two error messages.
+    --
+    -- Neither COMMIT nor ROLLBACK ever takes effect. A block with an EXCEPTION clause is a
+    -- subtransaction, in which both always fail, and the block catches the error.
+    --   * In a transaction of the caller, both fail with "invalid transaction termination".
+    --   * In autocommit mode, they fail with "cannot commit while a subtransaction is active"
+    --     and "cannot roll back while a subtransaction is active".
+    -- All three have the same SQLSTATE, and their text depends on lc_messages. So the test
+    -- is only whether the two messages differ. These blocks write nothing.
     BEGIN
       COMMIT;
     EXCEPTION WHEN invalid_transaction_termination THEN
@@ -44,6 +57,7 @@ BEGIN
           'lockmgr_fence must be called in the transaction that writes';
       END IF;
     END;
+
     -- The row stays locked until the transaction ends, so other holders wait here.
     INSERT INTO lock_fences AS fence (resource, token)
       VALUES (lockmgr_fence.resource, lockmgr_fence.token)
@@ -85,15 +99,28 @@ BEGIN
   END IF;
 
   -- With this trigger, a table rejects the writes of transactions without a fence:
-  --   CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
+  --   CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE ON reports
   --     EXECUTE FUNCTION require_fence()
   CREATE OR REPLACE FUNCTION require_fence() RETURNS trigger LANGUAGE plpgsql AS $body$
   BEGIN
     IF current_setting('lockmgr.fenced', true) IS DISTINCT FROM 'on' THEN
+      -- Without both triggers of lock_fences, even a valid holder gets here.
+      IF to_regclass('lock_fences') IS NOT NULL AND (
+        SELECT count(*) FROM pg_trigger
+        WHERE tgrelid = to_regclass('lock_fences') AND tgname IN ('token_offered', 'token_stored')
+      ) < 2 THEN
+        RAISE insufficient_privilege USING MESSAGE = concat(
+          'lockmgr: cannot check a write to ', quote_ident(TG_TABLE_NAME),
+          ', because lock_fences lacks its triggers. If that table was recreated, its fences',
+          ' are lost too. Reject all earlier tokens and run lockmgr fence-sql again, as',
+          ' described under "If lock_fences was dropped" in FENCING.md of lockmgr.');
+      END IF;
       RAISE insufficient_privilege USING MESSAGE = concat(
         'lockmgr: a write to ', quote_ident(TG_TABLE_NAME), ' needs a fenced transaction');
     END IF;
     RETURN NULL;
   END $body$;
-END $$;
+END $$
+-- +goose StatementEnd
+;
 `;

@@ -6,7 +6,7 @@ import { has, Missing } from "../../support/needs.ts";
 import { coordinatesOf, downloadLibraries, javac, pomOf, quickStart } from "../clients/java-build.ts";
 import { type Library, project } from "./snippets.ts";
 
-const driver = "org.postgresql:postgresql:42.7.8";
+export const driver = "org.postgresql:postgresql:42.7.8";
 const jpa = "org.springframework.boot:spring-boot-starter-data-jpa:4.2.0";
 
 /** `save` is the call of the snippet, after the statements of `start`. */
@@ -27,13 +27,17 @@ const main = (start: string, save: string) => `public static void main(String[] 
   }
 }`;
 
-async function build(artifacts: readonly string[], source: string): Promise<string[]> {
+export async function buildJava(
+  artifacts: readonly string[],
+  source: string,
+  resources: readonly string[] = [],
+): Promise<string[]> {
   if (!has("Java")) throw new Missing("java");
   const jars = cachedFolder("fencing-java", ...artifacts);
   const dependencies = artifacts.map((artifact) => `<dependency>${coordinatesOf(artifact)}</dependency>`);
   await downloadLibraries(jars, pomOf("fencing", `<dependencies>${dependencies.join("")}</dependencies>`));
   const folder = project({ "Main.java": `package app; import java.sql.SQLException; ${source}` });
-  const path = [folder, `${jars}/*`].join(delimiter);
+  const path = [folder, ...resources, `${jars}/*`].join(delimiter);
   await javac(path, folder, ["-Xlint:all,-path,-classfile", "-Werror", join(folder, "Main.java")]);
   return ["java", ...quickStart, "-cp", path, "app.Main"];
 }
@@ -59,7 +63,7 @@ export const javaLibraries: readonly Library[] = [
     name: "JDBC",
     isUsual: true,
     build: (snippet) =>
-      build(
+      buildJava(
         [driver],
         `import javax.sql.DataSource;
         public class Main { ${snippet} ${main(startJdbc, "save(source, 7, token, body)")} }`,
@@ -69,7 +73,7 @@ export const javaLibraries: readonly Library[] = [
     name: "Spring with JPA",
     loadsEarly: true,
     build: (snippet) =>
-      build(
+      buildJava(
         [driver, jpa],
         `import jakarta.persistence.*;
         import org.springframework.beans.factory.annotation.Autowired;

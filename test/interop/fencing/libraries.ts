@@ -12,10 +12,8 @@ import { type Server, startPgBouncer, startPostgres } from "../../support/server
 import { goLibraries } from "./go.ts";
 import { javaLibraries } from "./java.ts";
 import { pythonLibraries } from "./python.ts";
-import { type Library, outputOf, project, snippetsOf } from "./snippets.ts";
+import { type Environment, type Library, outputOf, project, query, snippetsOf, urlOf } from "./snippets.ts";
 import { typescriptLibraries } from "./typescript.ts";
-
-type Environment = Server["env"];
 
 const psql: Library = {
   name: "psql",
@@ -34,17 +32,12 @@ const libraries = [...typescriptLibraries, ...pythonLibraries, ...goLibraries, .
 /** `writes` lists every committed body. */
 const schema = `CREATE TABLE reports (id bigint PRIMARY KEY, body text CONSTRAINT unrelated_rule CHECK (body <> 'bad'));
   INSERT INTO reports VALUES (7, '');
-  CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
+  CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE ON reports
     EXECUTE FUNCTION require_fence();
   CREATE TABLE writes (place serial, body text);
   CREATE FUNCTION note_write() RETURNS trigger LANGUAGE plpgsql AS
     'BEGIN INSERT INTO writes (body) VALUES (NEW.body); RETURN NULL; END';
   CREATE TRIGGER note_write AFTER UPDATE ON reports FOR EACH ROW EXECUTE FUNCTION note_write()`;
-
-const query = async (env: Environment, sql: string): Promise<string> =>
-  (await outputOf(["psql", "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "-c", sql], { env })).trim();
-
-const urlOf = (env: Environment): string => `postgresql://${env.PGUSER}@${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}`;
 
 const stored = (env: Environment): Promise<string> =>
   query(env, "SELECT resource, token, (SELECT string_agg(body, ' ' ORDER BY place) FROM writes) FROM lock_fences");

@@ -1,14 +1,14 @@
 // What docs/use/FENCING.md promises of the migration, the procedure lockmgr_fence and the trigger.
 
-import { deepEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { fencedPostgresTransaction, postgresFenceSql, postgresFenceTable } from "../../../src/client/guards/index.cts";
 import { releasedFile } from "../../../tools/releases.ts";
-import { blocksOf } from "../../docs/page.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { at, until, withCluster } from "../../support/nodes/cluster.ts";
 import { root, run } from "../../support/run.ts";
 import { type Environment, errorCodeOf, type Postgres } from "../guards/packages.ts";
+import { fencingPage, onPage, outputOf, project } from "./snippets.ts";
 
 interface Database {
   readonly connect: () => Promise<Postgres>;
@@ -20,13 +20,11 @@ const call = "CALL lockmgr_fence($1, $2)";
 const table = "CREATE TABLE reports (id bigint PRIMARY KEY, body text); INSERT INTO reports VALUES (7, 'old')";
 const write = "UPDATE reports SET body = 'new'";
 const accepted = "no error";
-
-function onPage(beginning: string): string {
-  const blocks = blocksOf(readFileSync(join(root, "docs/use/FENCING.md"), "utf8"));
-  const block = blocks.find(({ text }) => text.startsWith(beginning));
-  if (block === undefined) throw new Error(`FENCING.md has no block that begins with ${beginning}`);
-  return block.text;
-}
+const unfenced = { code: "42501", message: "lockmgr: a write to reports needs a fenced transaction" };
+const lacksTriggers = {
+  code: "42501",
+  message: /^lockmgr: cannot check a write to reports, because lock_fences lacks its triggers.* Reject all earlier/,
+};
 
 /** A connection to a database with the migration, and a table with the trigger. */
 async function prepared({ connect }: Database): Promise<Postgres> {
@@ -53,6 +51,35 @@ const untilBlocked = (db: Postgres, count = 1) =>
     "the statement waits",
     async () => (await cell(db, "SELECT count(*) FROM pg_locks WHERE NOT granted")) === `${count}`,
   );
+
+/** Drops the table with the fence of a real grant, sends `afterDrop`, and follows the page's repair. */
+const checkRepair = (database: Database, afterDrop: string): Promise<void> =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const cwd = project({
+      "repair.sh": onPage("set -e"),
+      lockmgr: `#!/bin/sh\nexec "${process.execPath}" "${join(root, "dist/src/cli/main.js")}" "$@"`,
+    });
+    chmodSync(join(cwd, "lockmgr"), 0o755);
+    const env = { ...database.env, PATH: `${cwd}:${database.env.PATH}`, LOCKMGR_ENDPOINTS: at(sites, 0).grpc };
+    const shell = (command: string) => outputOf(["sh", "-c", command], { cwd, env });
+    const grant = async () => BigInt(await shell("lockmgr run report:7 -- printenv LOCK_TOKEN"));
+    const db = await prepared(database);
+    const [stale, latest] = [await grant(), await grant()];
+    equal(await fenced(db, latest), accepted);
+    await db.query(`DROP TABLE lock_fences; ${afterDrop}`);
+    // A recreated table stores this token.
+    await fenced(db, stale);
+
+    await shell(onPage("$ lockmgr run fence-repair").slice(2));
+    deepEqual([await fenced(db, stale), await fenced(db, latest), await body(db)], ["23514", "23514", `${latest}`]);
+    const guarded = fencedPostgresTransaction(db, { resource: "report:7", token: Number(stale) }, () =>
+      db.query(write),
+    );
+    await rejects(guarded, { code: "23514" });
+    const [older, newer] = [await grant(), await grant()];
+    deepEqual([await fenced(db, newer), await fenced(db, older), await body(db)], [accepted, "LM001", `${newer}`]);
+    await rejects(db.query(write), unfenced);
+  });
 
 export const procedureRules: Readonly<Record<string, (database: Database) => Promise<void>>> = {
   "the three steps of the page work in psql, without a node": async ({ connect, env }) => {
@@ -162,10 +189,7 @@ export const procedureRules: Readonly<Record<string, (database: Database) => Pro
       ["BEGIN", "SAVEPOINT inner_block", fence(5), "ROLLBACK TO inner_block"],
     ]) {
       for (const statement of before) await errorCodeOf(db.query(statement));
-      await rejects(db.query(write), {
-        code: "42501",
-        message: "lockmgr: a write to reports needs a fenced transaction",
-      });
+      await rejects(db.query(write), unfenced);
       await db.query("ROLLBACK");
     }
     await db.query(`BEGIN; SET LOCAL lockmgr.fenced = 'on'; ${write}; COMMIT`);
@@ -189,6 +213,81 @@ export const procedureRules: Readonly<Record<string, (database: Database) => Pro
       await db.query(`${before} ${postgresFenceSql}`);
       deepEqual([await fenced(db, 4), await fenced(db, 5), await body(db)], ["LM001", accepted, "5"]);
       equal(await errorCodeOf(db.query(write)), "42501");
+    }
+  },
+
+  "the migration upgrades a database of 0.5.0 or 0.6.0, whose trigger still rejects TRUNCATE": async ({ connect }) => {
+    const db = await connect();
+    for (const released of [
+      `${postgresFenceTable}; ${await releasedFile("3bb8e2fe", "examples/fenced-write/require-fence.sql")}`,
+      await releasedFile("3c98feea", "sql/lockmgr-fence.sql"),
+    ]) {
+      await db.query(`DROP SCHEMA public CASCADE; CREATE SCHEMA public; ${released} ${table};
+        CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
+          EXECUTE FUNCTION require_fence()`);
+      await fencedPostgresTransaction(db, { resource: "report:7", token: 5 }, () => db.query(write));
+      await db.query(postgresFenceSql);
+      deepEqual([await fenced(db, 4), await fenced(db, 5), await body(db)], ["LM001", accepted, "5"]);
+      for (const statement of [write, "TRUNCATE reports"]) await rejects(db.query(statement), unfenced);
+    }
+  },
+
+  "if lock_fences lacks a trigger, the error names that cause and a section of the page": async (database) => {
+    const db = await prepared(database);
+    for (const accident of [
+      `DROP TABLE lock_fences; ${postgresFenceTable}`,
+      "DROP TRIGGER token_offered ON lock_fences",
+      "DROP TRIGGER token_stored ON lock_fences",
+    ]) {
+      await db.query(`BEGIN; ${accident}; CALL lockmgr_fence('report:7', 5)`);
+      await rejects(db.query(write), lacksTriggers);
+      await db.query("ROLLBACK");
+    }
+    const section = /under "(.*)" in FENCING.md/.exec(postgresFenceSql)?.[1];
+    ok(fencingPage().includes(`\n### ${section}\n`), section);
+  },
+
+  "with intact triggers, an unfenced writer is blamed, even if it cannot see lock_fences": async (database) => {
+    const db = await prepared(database);
+    await db.query("CREATE ROLE stranger; GRANT UPDATE ON reports TO stranger");
+    for (const setting of ["", "SET ROLE stranger", "SET search_path = ''"]) {
+      await db.query(setting);
+      await rejects(db.query("UPDATE public.reports SET body = 'new'"), unfenced);
+    }
+  },
+
+  "after the repair of a dropped table, no earlier token writes": (database) => checkRepair(database, ""),
+
+  "after the repair of a table without triggers, no earlier token writes": (database) =>
+    checkRepair(database, postgresFenceTable),
+
+  "after a fence is deleted with its entity, a stale holder can only insert it again": async (database) => {
+    const db = await prepared(database);
+    equal(await fenced(db, 34), accepted);
+    await db.query(onPage("BEGIN;", "DELETE FROM lock_fences"));
+    equal(await cell(db, "SELECT count(*) FROM lock_fences"), "0");
+    deepEqual([await fenced(db, 33), await body(db)], [accepted, undefined]);
+    await db.query("BEGIN; CALL lockmgr_fence('report:7', 33); INSERT INTO reports VALUES (7, 'stale'); COMMIT");
+    equal(await body(db), "stale");
+  },
+
+  "a stale holder deletes neither the entity nor its fence": async (database) => {
+    const db = await prepared(database);
+    equal(await fenced(db, 36), accepted);
+    await rejects(db.query(onPage("BEGIN;", "DELETE FROM lock_fences")), { code: "LM001" });
+    await db.query("ROLLBACK");
+    deepEqual([await fenced(db, 35), await body(db)], ["LM001", "36"]);
+  },
+
+  "a fence has the size that the page gives, within 15 %": async (database) => {
+    const db = await prepared(database);
+    const sizes = [...fencingPage().matchAll(/about (\d+) bytes/g)].map(([, bytes]) => Number(bytes));
+    const rows = 20_000;
+    for (const [index, id] of ["100000 + i", "md5(text(i))::uuid"].entries()) {
+      await db.query(`TRUNCATE lock_fences;
+        INSERT INTO lock_fences SELECT concat('report:', ${id}), i FROM generate_series(1, ${rows}) i`);
+      const bytes = Number(await cell(db, "SELECT pg_total_relation_size('lock_fences')")) / rows;
+      ok(Math.abs(bytes / Number(sizes[index]) - 1) < 0.15, `${bytes} bytes for ${id}`);
     }
   },
 

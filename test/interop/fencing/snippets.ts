@@ -7,6 +7,9 @@ import { blocksOf } from "../../docs/page.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { type RunOptions, root, run } from "../../support/run.ts";
+import type { Server } from "../../support/servers.ts";
+
+export type Environment = Server["env"];
 
 export interface Library {
   /** Its heading in the page. */
@@ -28,10 +31,17 @@ export interface Library {
 
 export const fencingFolder: string = join(root, "test", "interop", "fencing");
 
+export const fencingPage = (): string => readFileSync(join(root, "docs", "use", "FENCING.md"), "utf8");
+
+/** The first block of the page that begins with this text and contains `part`. */
+export const onPage = (beginning: string, part = ""): string =>
+  blocksOf(fencingPage()).find(({ text }) => text.startsWith(beginning) && text.includes(part))?.text ??
+  assert.fail(`FENCING.md has no block that begins with ${beginning}`);
+
 /** The first block under each heading of this level in a section of the page. */
 export function snippetsOf(section: string, level: "###" | "####"): Map<string, string> {
-  const page = readFileSync(join(root, "docs", "use", "FENCING.md"), "utf8");
-  const text = page.split(/^## /m).find((part) => part.startsWith(`${section}\n`)) ?? assert.fail(`no ${section}`);
+  const sections = fencingPage().split(/^## /m);
+  const text = sections.find((part) => part.startsWith(`${section}\n`)) ?? assert.fail(`no ${section}`);
   const [, ...parts] = text.split(`\n${level} `);
   return new Map(parts.map((part) => [part.slice(0, part.indexOf("\n")), `${blocksOf(part)[0]?.text}\n`]));
 }
@@ -52,3 +62,9 @@ export async function outputOf([program = "", ...args]: readonly string[], optio
   assert.equal(code, 0, output);
   return stdout;
 }
+
+export const query = async (env: Environment, sql: string): Promise<string> =>
+  (await outputOf(["psql", "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "-c", sql], { env })).trim();
+
+export const urlOf = (env: Environment): string =>
+  `postgresql://${env.PGUSER}@${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}`;

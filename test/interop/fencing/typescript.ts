@@ -38,7 +38,7 @@ model Report {
 }`;
 
 /** The libraries of the nightly tier are the `devDependencies`. */
-async function install(isUsual: boolean): Promise<string> {
+export async function installLibraries(isUsual: boolean): Promise<string> {
   const manifests = join(fencingFolder, "npm");
   const flag = isUsual ? "--omit=dev" : "--include=dev";
   const folder = cachedFolder("fencing-npm", flag, readFileSync(join(manifests, "package-lock.json"), "utf8"));
@@ -61,7 +61,7 @@ const library = (name: string, db: string, more: Partial<Library> = {}): Library
       "main.ts": main,
       "schema.prisma": prismaSchema,
     });
-    symlinkSync(await install(more.isUsual === true), join(cwd, "node_modules"));
+    symlinkSync(await installLibraries(more.isUsual === true), join(cwd, "node_modules"));
     if (name === "Prisma") {
       // Prisma downloads its engine for migrations unless this names a file. `generate` does not need that engine.
       const env = { PRISMA_SCHEMA_ENGINE_BINARY: "/bin/false", CHECKPOINT_DISABLE: "1" };
