@@ -24,7 +24,7 @@ const sources = tracked
 
 const languages = [
   "",
-  ..."text mermaid sh console ts js go python java kotlin json sql yaml xml proto diff promql ini dockerfile".split(
+  ..."text mermaid sh console ts js go python java kotlin groovy json sql yaml xml proto diff promql ini dockerfile".split(
     " ",
   ),
 ];

@@ -46,7 +46,7 @@ const repository = join(root, "node_modules", ".cache", "maven");
 /** The option of Maven that selects the repository with the modules that `buildJava` has installed. */
 export const repositoryOption: string = `-Dmaven.repo.local=${repository}`;
 
-function linkDownloads(): void {
+export function linkDownloads(repository: string): void {
   const shared = join(homedir(), ".m2", "repository");
   for (const group of ["com", "io", "net", "org"]) mkdirSync(join(shared, group), { recursive: true });
   mkdirSync(repository, { recursive: true });
@@ -58,7 +58,7 @@ function linkDownloads(): void {
 /** Runs the command of JAVA.md, without the tests. Without the tools there is no folder. */
 export const buildJava: () => Promise<Found> = buildOnce("java", async () => {
   if (!has("Java")) return { folder: null, reason: "java" };
-  linkDownloads();
+  linkDownloads(repository);
   const strict = "-Dmaven.compiler.failOnWarning=true";
   const args = [...installArguments, "--quiet", "-DskipTests", strict, repositoryOption, ...classpathGoal];
   const built = await maven(args, { cwd: root });
