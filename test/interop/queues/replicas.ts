@@ -36,7 +36,8 @@ def step():
 
 /** `programs` is the folder of `celery`, and `redis` that of `redis-server`. */
 export async function checkGracefulStop(programs: string, redis: string): Promise<void> {
-  const blocks = blocksOf(readFileSync(join(root, "docs/use/RECIPES.md"), "utf8"));
+  // Docker and systemd both continue a line after a backslash.
+  const blocks = blocksOf(readFileSync(join(root, "docs/use/RECIPES.md"), "utf8").replace(/ \\\n */g, " "));
   const [, ...args]: string[] = JSON.parse(blocks.find(({ text }) => text.startsWith("CMD "))?.text.slice(4) ?? "");
   const unit = blocks.find(({ text }) => text.includes("KillMode=mixed"))?.text ?? "";
   equal(/^ExecStart=\S+ (.*)$/m.exec(unit)?.[1], args.join(" "));
