@@ -59,6 +59,8 @@ export function brokenReferences(path: string, page = read(path)): string[] {
   return [
     ...links.filter((link) => !leads(path, link, page)).map((link) => `link ${link}`),
     ...matches(prose, /`([\w/.-]+\.(?:ts|md|proto|ya?ml))`/g)
+      // Spring Boot's configuration is a file of the reader.
+      .filter((file) => file !== "application.yaml")
       .filter((file) => !tracked.some((known) => `/${known}`.endsWith(`/${file}`)))
       .map((file) => `file ${file}`),
     ...blocks

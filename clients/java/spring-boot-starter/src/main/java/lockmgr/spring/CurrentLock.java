@@ -26,6 +26,10 @@ public final class CurrentLock {
     return locks.element();
   }
 
+  static boolean exists() {
+    return LOCKS.get() != null;
+  }
+
   /** Returns whether the lock is a new grant, and not that of an enclosing method. */
   static boolean enter(HeldLock lock) {
     if (LOCKS.get() == null) {

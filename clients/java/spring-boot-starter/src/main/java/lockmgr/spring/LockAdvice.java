@@ -38,8 +38,12 @@ record LockAdvice(
     };
   }
 
+  /** There is no lock if an inner proxy has called itself. */
   MethodInterceptor insideTransaction() {
-    return call -> methodOf(call) == null ? call.proceed() : transactions.rollBackIfLost(call);
+    return call ->
+        CurrentLock.exists() && methodOf(call) != null
+            ? transactions.rollBackIfLost(call)
+            : call.proceed();
   }
 
   private LockedMethod methodOf(MethodInvocation call) {

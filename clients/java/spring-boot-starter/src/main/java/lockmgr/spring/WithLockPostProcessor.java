@@ -112,15 +112,19 @@ final class WithLockPostProcessor
       beans.registerDependentBean(clientName, String.valueOf(name));
     }
     if (bean instanceof Advised proxy && !proxy.isFrozen()) {
-      var advices = Stream.of(proxy.getAdvisors()).map(Advisor::getAdvice).toList();
-      var transactions = Transactions.among(advices);
+      var layers = layersOf(proxy);
+      var transactions =
+          Transactions.among(layers.stream().flatMap(it -> advicesOf(it).stream()).toList());
       var lock = new LockAdvice(ofTarget, ofProxy, transactions, client);
-      int transaction = indexOf(advices, transactions::areBegunBy);
-      if (transaction < advices.size()) {
-        proxy.addAdvice(transaction + 1, lock.insideTransaction());
+      for (var layer : layers) {
+        int index = indexOf(layer, transactions::areBegunBy);
+        if (index < layer.getAdvisorCount()) {
+          layer.addAdvice(index + 1, lock.insideTransaction());
+        }
       }
-      int cache = indexOf(advices, CacheInterceptor.class::isInstance);
-      proxy.addAdvice(ofTarget.all().isEmpty() ? 0 : Math.min(cache, transaction), lock);
+      int position =
+          indexOf(proxy, it -> it instanceof CacheInterceptor || transactions.areBegunBy(it));
+      proxy.addAdvice(ofTarget.all().isEmpty() ? 0 : position, lock);
       return bean;
     }
     var factory = new ProxyFactory(bean);
@@ -129,9 +133,23 @@ final class WithLockPostProcessor
     return factory.getProxy(bean.getClass().getClassLoader());
   }
 
-  /** Returns the size of the list if no advice matches. */
-  private static int indexOf(List<Advice> advices, Predicate<Advice> matches) {
-    return (int) advices.stream().takeWhile(matches.negate()).count();
+  /** A repository begins its transactions in its own proxy, which one for caching may wrap. */
+  private static List<Advised> layersOf(Advised proxy) {
+    return Stream.<Object>iterate(
+            proxy,
+            it -> it instanceof Advised layer && !layer.isFrozen(),
+            AopProxyUtils::getSingletonTarget)
+        .map(Advised.class::cast)
+        .toList();
+  }
+
+  private static List<Advice> advicesOf(Advised proxy) {
+    return Stream.of(proxy.getAdvisors()).map(Advisor::getAdvice).toList();
+  }
+
+  /** Returns the number of advices if none matches. */
+  private static int indexOf(Advised proxy, Predicate<Advice> matches) {
+    return (int) advicesOf(proxy).stream().takeWhile(matches.negate()).count();
   }
 
   private LockedMethods methodsOf(Class<?> type) {

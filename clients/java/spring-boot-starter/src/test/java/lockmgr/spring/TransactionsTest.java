@@ -17,15 +17,19 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseBuilder;
 import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseType;
+import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.UnexpectedRollbackException;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -159,6 +163,45 @@ class TransactionsTest {
     assertThrows(
         UnexpectedRollbackException.class,
         () -> store.unlocked(() -> assertLost(() -> store.locked(stale))));
+    assertEquals(List.of(), committed());
+  }
+
+  /** Wraps the proxy that has the transactions, as a cache wraps that of a repository. */
+  static class Wrapped {
+    @Bean
+    Store store(DataSourceTransactionManager transactions) {
+      var inner = new ProxyFactory(new Store());
+      inner.addAdvice(
+          new TransactionInterceptor(
+              (TransactionManager) transactions, new AnnotationTransactionAttributeSource()));
+      var outer = new ProxyFactory();
+      outer.setTarget(inner.getProxy());
+      return (Store) outer.getProxy();
+    }
+
+    @Bean
+    DataSourceTransactionManager transactions(JdbcTemplate database) {
+      return new DataSourceTransactionManager(database.getDataSource());
+    }
+
+    @Bean
+    JdbcTemplate database() {
+      return new JdbcTemplate(new Database().source());
+    }
+  }
+
+  @Test
+  void aLossRollsBackTheTransactionOfAnInnerProxy() {
+    var context = applications.startWithNode(List.of(), Wrapped.class);
+    client = context.getBean(LockClient.class);
+    database = context.getBean(JdbcTemplate.class);
+    database.execute("create table notes (text varchar)");
+    Executable stale =
+        () -> {
+          write("stale");
+          lose();
+        };
+    assertLost(() -> context.getBean(Store.class).locked(stale));
     assertEquals(List.of(), committed());
   }
 
