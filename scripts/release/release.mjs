@@ -1,7 +1,7 @@
 // `npm run release -- --image REPOSITORY --dry-run|--publish`: publishes the current commit as two npm packages and an
 // image, and tags it. `--repository` adds the public Go module, and `--maven-group` the Java artifacts. Everything is
 // checked and built before anything is published. After a failure, the same command completes the release. See
-// CONTRIBUTING.md.
+// docs/internals/RELEASING.md.
 
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";

@@ -399,21 +399,38 @@ for (const [name, { command, backends, newNode }] of Object.entries(proxyCases))
   });
 }
 
-test("clients get the proxy's address of ca/clients, unless that file names nodes or a lost host", async () => {
-  for (const [listed, expected] of [
-    ["https://a.example:443,https://[2001:db8::1]:443", "https://a.example:443,https://[2001:db8::1]:443"],
-    ["https://a.example:9090", "https://locks.example:9090"],
-    ["https://a.example:9090,https://b.example:9090", "https://locks.example:9090"],
-    ["https://lost.example:9090", "https://locks.example:9090"],
-  ]) {
-    const { path, read, run } = await prepared();
-    await run("addProxy", ["locks.example", "a.example", "2001:db8::1"]);
-    writeFileSync(path("ca/clients/lockmgr.env"), `LOCKMGR_ENDPOINTS=${listed}\n`);
+test("clients get the proxy's address that ca/clients records", async () => {
+  const listed = "https://a.example:443,https://[2001:db8::1]:443";
+  const { path, read, run } = await prepared();
+  await run("addProxy", ["locks.example", "a.example", "2001:db8::1"]);
+  writeFileSync(path("ca/clients/lockmgr.env"), `LOCKMGR_ENDPOINTS=${listed}\n`);
+  await run("addPrincipal", ["web"], { see: [""] });
+  await run("removeNode", ["n2"]);
+  for (const folder of ["web", "ca/clients"])
+    equal(settingOf(read(`${folder}/lockmgr.env`), "LOCKMGR_ENDPOINTS"), listed);
+});
+
+test("an address of the proxy that is not recorded is asked for, and never guessed", async () => {
+  // 0.6.0 has recorded none.
+  for (const listed of [null, "https://a.example:9090", "https://lost.example:9090"]) {
+    const { path, read, run, lose, printed } = await prepared();
+    await run("addProxy", ["locks.example", "a.example"]);
+    if (listed === null) lose("ca/clients");
+    else writeFileSync(path("ca/clients/lockmgr.env"), `LOCKMGR_ENDPOINTS=${listed}\n`);
     await run("addPrincipal", ["web"], { see: [""] });
+    match(printed(), /address of the proxy is not recorded/);
+    equal(settingOf(read("web/lockmgr.env"), "LOCKMGR_ENDPOINTS"), "https://a.example:9090,https://b.example:9090");
     await run("removeNode", ["n2"]);
-    for (const folder of ["web", "ca/clients"])
-      equal(settingOf(read(`${folder}/lockmgr.env`), "LOCKMGR_ENDPOINTS"), expected);
+    deepEqual(backendsIn(printed()), [n1]);
+    doesNotMatch(printed(), /Copy \S+lockmgr\.env/);
   }
+});
+
+test("a proxy on the host of a node does not get the address of that node", async () => {
+  const { path, run, printed } = await prepared();
+  await run("addProxy", ["a.example"]);
+  match(printed(), /A node has the default port on a.example/);
+  equal(existsSync(path("ca/clients/lockmgr.env")), false);
 });
 
 test("replace-token writes a lost profile for the proxy, but the operator's for the nodes", async () => {

@@ -31,16 +31,23 @@ function namesProxy(endpoints: readonly string[], hosts: readonly string[], node
 }
 
 /**
- * Where clients reach the proxy with these hosts; null if there are none. Its certificate names no port, so an address
- * of the proxy in `ca/clients` overrides the default.
+ * Where clients reach the proxy with these hosts, if `ca/clients` records that. Its certificate names no port, and a
+ * guessed one could belong to a node or to nothing.
  */
 export function proxyEndpoints(directory: string, hosts: readonly string[], nodes: readonly Node[]): string[] | null {
-  const [host] = hosts;
-  if (host === undefined) return null;
   const path = join(directory, clientSettings);
   const listed = existsSync(path) ? endpointsIn(readText(path)) : [];
-  return namesProxy(listed, hosts, nodes) ? listed : [endpointOf({ host, port: proxyPorts.grpc })];
+  return namesProxy(listed, hosts, nodes) ? listed : null;
 }
+
+/** The address that the shipped configurations give a proxy on the first host; null if a node has it. */
+export function shippedEndpoints(hosts: readonly string[], nodes: readonly Node[]): string[] | null {
+  const endpoints = hosts.slice(0, 1).map((host) => endpointOf({ host, port: proxyPorts.grpc }));
+  return namesProxy(endpoints, hosts, nodes) ? endpoints : null;
+}
+
+export const recordInstruction = (directory: string): string =>
+  `For later profiles, write the proxy's address as LOCKMGR_ENDPOINTS into ${shellPath(directory, clientSettings)}.`;
 
 export const proxyInstructions = (nodes: readonly Node[]): string[] => [
   "Put exactly these nodes into the configuration of the proxy, and reload it:",
@@ -54,9 +61,9 @@ export function endpointsChange(directory: string, before: readonly Node[], afte
   const hosts = proxyHosts(directory);
   const proxy = proxyEndpoints(directory, hosts, before);
   const files: Files = { [clientSettings]: profileSettings(proxy ?? endpoints) };
-  const instructions = proxy === null ? [] : proxyInstructions(after);
+  const instructions = hosts.length === 0 ? [] : proxyInstructions(after);
   if ([...former].sort().join() === [...endpoints].sort().join()) return { files, instructions };
-  if (proxy === null) instructions.push(`The endpoints have changed. ${copyToClients(directory, "lockmgr.env")}`);
+  if (hosts.length === 0) instructions.push(`The endpoints have changed. ${copyToClients(directory, "lockmgr.env")}`);
   else instructions.push(operatorInstruction(after));
   for (const name of profilesIn(directory).map((folder) => `${folder}/lockmgr.env`)) {
     const text = readText(join(directory, name));

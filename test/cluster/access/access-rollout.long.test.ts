@@ -1,4 +1,4 @@
-// The steps of "Add access rights to a running cluster" in SECURITY.md, under load.
+// The steps of "Enable access control on a running cluster" in SECURITY.md, under load.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

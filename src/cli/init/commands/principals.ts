@@ -28,7 +28,7 @@ import {
 } from "../cluster.ts";
 import { checkNewFolders, principalFolder } from "../folders.ts";
 import { checkName } from "../nodes.ts";
-import { clientSettings, profileFiles, proxyEndpoints } from "../profiles.ts";
+import { clientSettings, profileFiles, proxyEndpoints, recordInstruction } from "../profiles.ts";
 import { backendReminder, proxyHosts } from "../proxy.ts";
 
 interface Entry {
@@ -113,8 +113,16 @@ export const addPrincipal: Action = editing((subject) => {
 
 /** The operator connects to the nodes even if they have a proxy, so that `health` checks each of them. */
 function newProfile({ directory, cluster, name }: Subject, token: string): Change {
-  const proxy = name === "operator" ? null : proxyEndpoints(directory, proxyHosts(directory), cluster.nodes);
-  if (proxy === null) return { files: principalFolder(cluster, name, token), instructions: [] };
+  const hosts = name === "operator" ? [] : proxyHosts(directory);
+  const proxy = proxyEndpoints(directory, hosts, cluster.nodes);
+  if (proxy === null) {
+    const unknown = [
+      "The address of the proxy is not recorded. Set it as LOCKMGR_ENDPOINTS in this profile, which names the nodes.",
+      recordInstruction(directory),
+      ...backendReminder(cluster.nodes),
+    ];
+    return { files: principalFolder(cluster, name, token), instructions: hosts.length === 0 ? [] : unknown };
+  }
   return {
     files: principalFolder(cluster, name, token, proxy),
     instructions: [

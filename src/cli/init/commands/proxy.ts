@@ -6,7 +6,7 @@ import { changing, dateOf, expiryUnder, shellPath } from "../change.ts";
 import { readCluster, trustedBy } from "../cluster.ts";
 import { issuedFile, profileSettings } from "../folders.ts";
 import { parseHost } from "../nodes.ts";
-import { clientSettings, proxyEndpoints } from "../profiles.ts";
+import { clientSettings, proxyEndpoints, recordInstruction, shippedEndpoints } from "../profiles.ts";
 import { consoleOrigins, hostsInFile, proxyChange, proxyHosts } from "../proxy.ts";
 
 export const addProxy: Action = changing(async (call, directory) => {
@@ -20,7 +20,7 @@ export const addProxy: Action = changing(async (call, directory) => {
     issuer,
     hosts,
   });
-  const endpoints = proxyEndpoints(directory, hosts, cluster.nodes) as string[];
+  const endpoints = proxyEndpoints(directory, hosts, cluster.nodes) ?? shippedEndpoints(hosts, cluster.nodes);
   const origins = consoleOrigins(hosts);
   const isAccepted = cluster.nodes.every((node) => hostsInFile(directory, issuedFile(node)).includes(nodeHost));
   const renewal = [
@@ -28,7 +28,7 @@ export const addProxy: Action = changing(async (call, directory) => {
     `  lockmgr renew-certificates ${shellPath(directory)}`,
   ];
   return {
-    files: { ...files, [clientSettings]: profileSettings(endpoints) },
+    files: { ...files, ...(endpoints !== null && { [clientSettings]: profileSettings(endpoints) }) },
     instructions: [
       `The certificate of the proxy is valid for ${hosts.join(", ")} until ${dateOf(issuer.expiry)}.`,
       ...(lost.length === 0
@@ -36,7 +36,9 @@ export const addProxy: Action = changing(async (call, directory) => {
         : [`It replaces the former one, and is not valid for ${lost.join(", ")}. To keep a host, name it again.`]),
       ...(isAccepted ? [] : renewal),
       ...instructions,
-      `Each client needs LOCKMGR_ENDPOINTS=${endpoints.join()}, as in ${shellPath(directory, clientSettings)}.`,
+      ...(endpoints === null
+        ? [`A node has the default port on ${hosts[0]}, so give the proxy another one.`, recordInstruction(directory)]
+        : [`Each client needs LOCKMGR_ENDPOINTS=${endpoints.join()}, as in ${shellPath(directory, clientSettings)}.`]),
       ...(origins === ""
         ? []
         : [`For the console, each node needs HTTP_ORIGINS=${origins} in its lockmgr.env, and a restart.`]),

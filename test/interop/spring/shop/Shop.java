@@ -1,6 +1,5 @@
 package shop;
 
-import java.util.List;
 import lockmgr.spring.LockGroups;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -17,7 +16,6 @@ public class Shop {
 
   @Bean
   LockGroups lockGroups() {
-    var groups = List.of("order", "nightly");
-    return name -> groups.stream().filter(name::startsWith).findFirst().orElse("other");
+    return name -> name.matches("(order|nightly)/.*") ? name.split("/")[0] : "other";
   }
 }
