@@ -6,17 +6,18 @@ import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import Slugger from "github-slugger";
 import MarkdownIt from "markdown-it";
-import mermaid from "mermaid";
+import { draw } from "./diagrams.mjs";
 import { files, filesIn } from "./files.mjs";
 
 /**
  * @typedef {ReturnType<MarkdownIt["parse"]>[number]} Token
- * @typedef {{ text: string, link: string }} Entry
+ * @typedef {{ text: string, link: string, items?: Entry[] }} Entry
  * @typedef {object} Page
  * @property {string} file Its name for VitePress.
  * @property {string} markdown
  * @property {Token[]} tokens
  * @property {Record<string, string>} addresses The address on the site for each link, and for the text of each diagram.
+ * @property {Record<string, string>} titles The title of the page for each link to a Markdown file.
  * @typedef {object} Manual
  * @property {Page[]} pages
  * @property {Map<string, string | Buffer>} assets The files that are served as they are.
@@ -56,18 +57,20 @@ export async function readManual() {
 
   for (const path of ["README.md", ...filesIn("docs")].filter((path) => path.endsWith(".md"))) pageAt(path);
   // The loop also visits the pages that it adds.
-  for (const [path, { tokens, addresses }] of pages) {
+  for (const [path, { tokens, addresses, titles }] of pages) {
     for (const link of linksOf(tokens)) {
       const address = follow(path, link);
       if (address === undefined) problems.push(`${path}: broken link ${link}`);
       // The search finds a heading only while its own link is a bare anchor.
       else if (!link.startsWith("#")) addresses[link] = address;
+      const target = targetOf(path, link).path;
+      if (target?.endsWith(".md")) titles[link] = titleOf(pageAt(target));
     }
     for (const { content } of tokens.filter(({ info }) => info === "mermaid")) {
-      const address = `diagrams/${assets.size}.svg`;
+      const address = `diagrams/${assets.size}`;
       addresses[content] = address;
-      await mermaid.render("diagram", content).then(
-        ({ svg }) => assets.set(address, svg),
+      await draw(content).then(
+        ({ wide, narrow }) => assets.set(`${address}.svg`, wide).set(`${address}-narrow.svg`, narrow),
         ({ message }) => problems.push(`${path}: broken diagram: ${message}`),
       );
     }
@@ -77,22 +80,27 @@ export async function readManual() {
 }
 
 /**
- * The sections of the index, each with the pages that it is the first to link to as a whole.
+ * The sections of the index, of which the first has no name. Each row of their tables is an entry: the first page that
+ * the row links to as a whole, with the others below it. A page is listed once.
  * @type {(pageAt: (path: string) => Page) => Manual["navigation"]}
  */
 function navigationOf(pageAt) {
   const listed = new Set();
-  const sections = pageAt(index).markdown.split(/^(?=## )/m);
-  return sections.slice(1).map((section) => {
-    const tokens = parser.parse(section, {});
-    const items = linksOf(tokens).flatMap((link) => {
+  /** @type {(row: string) => Entry[]} */
+  const entriesOf = (row) => {
+    const [first, ...items] = linksOf(parser.parse(row, {})).flatMap((link) => {
       const { path, anchor } = targetOf(index, link);
       if (!path?.endsWith(".md") || anchor !== undefined || listed.has(path)) return [];
       listed.add(path);
-      return [{ text: headingsOf(pageAt(path).tokens)[0] ?? path, link: `/${pageAt(path).file}` }];
+      return [{ text: titleOf(pageAt(path)), link: `/${pageAt(path).file}` }];
     });
-    return { text: headingsOf(tokens)[0] ?? "", items };
-  });
+    return first === undefined ? [] : [items.length > 0 ? { ...first, items } : first];
+  };
+  const sections = pageAt(index).markdown.split(/^(?=## )/m);
+  return sections.map((section) => ({
+    text: /^## (.*)/.exec(section)?.[1] ?? "",
+    items: (section.match(/^\|.*/gm) ?? []).flatMap(entriesOf),
+  }));
 }
 
 /**
@@ -111,7 +119,7 @@ function targetOf(from, link) {
 function readPage(path) {
   const markdown = path.endsWith(".md") ? readFileSync(path, "utf8") : sourcePage(path);
   const file = `${visible(path).replace(/\.md$/, "")}.md`.replace(/(?<=^|\/)(README)?\.md$/, "index.md");
-  return { file, markdown, tokens: parser.parse(markdown, {}), addresses: {} };
+  return { file, markdown, tokens: parser.parse(markdown, {}), addresses: {}, titles: {} };
 }
 
 /** @type {(path: string) => string} */
@@ -145,6 +153,9 @@ const headingsOf = (tokens) =>
   tokens
     .filter((_, position) => tokens[position - 1]?.type === "heading_open")
     .map(({ children }) => (children ?? []).map(({ content }) => content).join(""));
+
+/** @type {(page: Page) => string} */
+const titleOf = ({ tokens, file }) => headingsOf(tokens)[0] ?? file;
 
 /** @type {(tokens: Token[]) => string[]} */
 function anchorsOf(tokens) {

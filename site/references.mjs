@@ -18,10 +18,26 @@ const tools = [
   { probe: ["mvn", "--version"], remedy: "Maven (on Debian: maven)" },
 ];
 
+/** Each opens on `start`, the page of its main function or class. */
 const references = [
-  { text: "TypeScript", inputs: [...filesIn("src/client"), "site/package-lock.json"], make: typeDoc },
-  { text: "Python", inputs: [...filesIn("clients/python/src"), "site/requirements.txt"], make: pdoc },
-  { text: "Java", inputs: [...filesIn("clients/java"), ...filesIn("proto")], make: javadoc },
+  {
+    text: "TypeScript",
+    start: "functions/lockmgr.connect.html",
+    inputs: [...filesIn("src/client"), "site/package-lock.json"],
+    make: typeDoc,
+  },
+  {
+    text: "Python",
+    start: "lockmgr.html",
+    inputs: [...filesIn("clients/python/src"), "site/requirements.txt"],
+    make: pdoc,
+  },
+  {
+    text: "Java",
+    start: "lockmgr/LockClient.html",
+    inputs: [...filesIn("clients/java"), ...filesIn("proto")],
+    make: javadoc,
+  },
 ];
 
 /** Adds them to the assets of the site. @type {(assets: string) => Promise<import("./manual.mjs").Entry[]>} */
@@ -32,12 +48,12 @@ export async function addReferences(assets) {
     throw new Error(`cannot make the API references:${remedies}\nor leave them out: npm run docs -- --no-api`);
   }
   const entries = [];
-  for (const { text, inputs, make } of references) {
+  for (const { text, start, inputs, make } of references) {
     const path = `api/${text.toLowerCase()}`;
     const folder = join(built, path);
     await makeOnce(folder, [...inputs, "site/references.mjs"], () => make(folder, inputs));
     cpSync(folder, join(assets, path), { recursive: true });
-    entries.push({ text, link: `/${path}/` });
+    entries.push({ text, link: `/${path}/${start}` });
   }
   return entries;
 }
@@ -50,6 +66,8 @@ async function typeDoc(folder) {
     entryPoints: ["index.ts", "guards/index.cts", "testing/index.cts"].map((file) => `src/client/${file}`),
     tsconfig: "src/client/tsconfig.json",
     readme: "none",
+    // Otherwise the module lockmgr would be listed beside a folder of the same name.
+    navigation: { includeFolders: false },
     disableSources: true,
     excludeExternals: true,
     // The compiler of the project has checked the sources.
@@ -71,8 +89,10 @@ async function pdoc(folder) {
     run([python, "-m", "pip", "install", "--quiet", "-r", "site/requirements.txt", "-e", "clients/python"]);
   });
   // pdoc would list no module outside __all__, and hide what a class inherits from a private one, such as Lock.token.
+  // It follows the order of __all__, so the main names move to the front.
   const program = `import lockmgr, pdoc.__main__
-lockmgr.__all__ += ["guards", "metrics", "testing"]
+main = ["connect", "Client", "Lock", "connect_async", "AsyncClient", "AsyncLock"]
+lockmgr.__all__ = list(dict.fromkeys([*main, *lockmgr.__all__, "guards", "metrics", "testing"]))
 own = lambda cls: [member for member in cls.members.values() if member.taken_from[0].startswith("lockmgr")]
 pdoc.doc.Class.own_members = property(own)
 pdoc.__main__.cli()`;

@@ -11,6 +11,7 @@ import { dirname, join } from "node:path";
  * @property {Entry[]} references
  * @property {Manual["navigation"]} navigation
  * @property {Record<string, Page["addresses"]>} addresses By the file of the page.
+ * @property {Record<string, Page["titles"]>} titles By the file of the page.
  */
 
 /** @type {(folder: string, manual: Manual, options: Pick<Plan, "base" | "references">) => void} */
@@ -23,5 +24,6 @@ export function stage(folder, { pages, assets, navigation }, options) {
   for (const { file, markdown } of pages) write(file, markdown);
   for (const [path, contents] of assets) write(join("public", path), contents);
   const addresses = Object.fromEntries(pages.map((page) => [page.file, page.addresses]));
-  write("plan.json", JSON.stringify(/** @satisfies {Plan} */ ({ ...options, navigation, addresses })));
+  const titles = Object.fromEntries(pages.map((page) => [page.file, page.titles]));
+  write("plan.json", JSON.stringify(/** @satisfies {Plan} */ ({ ...options, navigation, addresses, titles })));
 }

@@ -4,14 +4,22 @@ import { readFileSync } from "node:fs";
 import { slug } from "github-slugger";
 import { defineConfig } from "vitepress";
 import type { Plan } from "../stage.mjs";
+import { linkTitles } from "./links.ts";
 import { plainMarkdown } from "./markdown.ts";
 import { search } from "./search.ts";
+import { tableLabels } from "./tables.ts";
 import { languageTabs } from "./tabs.ts";
 
 const plan: Plan = JSON.parse(readFileSync(new URL("../dist/pages/plan.json", import.meta.url), "utf8"));
 // With a target, the router of VitePress leaves a link to the browser.
 const items = plan.references.map((entry) => ({ ...entry, target: "_self" }));
 const references = items.length > 0 ? [{ text: "API reference", items }] : [];
+
+// The first pages and the next two sections are open. Any other group opens when it contains the current page.
+const sidebar = [...plan.navigation, ...references].map(({ text, items }, position) => ({
+  ...(position > 0 && { text, collapsed: position > 2 }),
+  items: items.map((entry) => ({ ...entry, ...(entry.items && { collapsed: true }) })),
+}));
 
 export default defineConfig({
   title: "lockmgr",
@@ -30,14 +38,14 @@ export default defineConfig({
     anchor: { slugify: (heading) => slug(heading) },
     // The highlighter has no grammar for PromQL, and would warn.
     languages: [{ name: "promql", scopeName: "source.promql", patterns: [], repository: {} }],
-    config: (parser) => void parser.use(plainMarkdown, plan).use(languageTabs),
+    config: (parser) => void parser.use(linkTitles, plan).use(plainMarkdown, plan).use(languageTabs).use(tableLabels),
   },
   // Images are assets, and have their final addresses.
   vue: { template: { transformAssetUrls: false } },
   vite: { build: { chunkSizeWarningLimit: 2_000 } },
   themeConfig: {
     nav: [{ text: "Contents", link: "/docs/" }, ...references],
-    sidebar: [...plan.navigation, ...references].map((section) => ({ ...section, collapsed: false })),
+    sidebar,
     outline: [2, 3],
     search: { provider: "local", options: search },
   },

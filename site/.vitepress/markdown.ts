@@ -12,7 +12,9 @@ export function plainMarkdown(parser: MarkdownRenderer, { base, addresses }: Pla
     for (const token of tokens.filter(({ info }) => info === "mermaid")) {
       const address = base + known[token.content];
       token.type = "html_block";
-      token.content = `<a class="diagram" href="${address}" target="_self"><img src="${address}" alt="Diagram"></a>\n`;
+      token.content = `<a class="diagram" href="${address}.svg" target="_self"><picture>
+<source media="(max-width: 639px)" srcset="${address}-narrow.svg"><img src="${address}.svg" alt="Diagram">
+</picture></a>\n`;
     }
     for (const token of tokens.flatMap(({ children }) => children ?? [])) {
       const attribute = token.type === "image" ? "src" : "href";
