@@ -59,7 +59,7 @@ export const fingerprintOf = (part: Part, table: readonly Part[], files: Files):
 const foreignTests: readonly (readonly [file: RegExp, place: RegExp])[] = [
   // The pattern ./... leaves out testdata, and all that begins with "." or "_".
   [/_test\.go$/, /^(clients|test\/interop\/guards\/postgres)\/go(?!.*\/([._]|testdata\/))\//],
-  [/(Tests?|TestCase|IT)\.java$/, /^clients\/java\/[\w-]+\/src\/test\/java\//],
+  [/(Tests?|TestCase|IT)\.java$/, /^(clients\/java\/[\w-]+\/src\/test\/java|test\/interop\/spring\/shop\/tests)\//],
   [
     /((^|\/)test_[^/]+|_test)\.py$/,
     /^(clients\/python\/tests\/test_\w+\.py$|test\/interop\/guards\/postgres\/python\/|packages\/wheel\/test_installed\.py$)/,
