@@ -6,7 +6,9 @@ import type { DefaultTheme } from "vitepress";
 /** Reduces a word of a page or a question to the stem of the manual's own term. */
 const processTerm = (term: string): string | null => {
   const word = term.toLowerCase();
-  if (/^(a|an|and|are|can|do|does|for|how|i|in|is|it|my|of|on|the|to|was|what|why|with)$/.test(word)) return null;
+  const stopWords =
+    "a an and are at by can do does for from has how i if in is it my of on or the to was what why with";
+  if (stopWords.split(" ").includes(word)) return null;
   const synonyms: readonly (readonly [RegExp, string])[] = [
     [/^(loses?|losing|loss)$/, "lost"],
     [/^(rotat(e|es|ed|ing|ion)|renewals?)$/, "renew"],
@@ -15,7 +17,7 @@ const processTerm = (term: string): string | null => {
     [/^k8s$/, "kubernetes"],
   ];
   const usual = synonyms.find(([pattern]) => pattern.test(word))?.[1] ?? word;
-  return usual.replace(/(?<=..[^s])s$/, "").replace(/(?<=...)(ing|ed|e)$/, "");
+  return usual.replace(/(?<=..[^s])s$/, "").replace(/(?<=...)(ing|ness|ed|e)$/, "");
 };
 
 /** Pages that solve a problem for every reader come first. Special cases, internals and the past come last. */
@@ -35,6 +37,8 @@ export const search: DefaultTheme.LocalSearchOptions = {
       // A short word is too near to many others.
       fuzzy: (term) => (term.length > 5 ? 0.2 : false),
       prefix: (_term, position, terms) => position === terms.length - 1,
+      // Each completion adds to the score, and "lock" has hundreds: every metric begins with it.
+      weights: { prefix: 0.1, fuzzy: 0.45 },
     },
   },
 };

@@ -1,9 +1,9 @@
 // Builds the manual as a site, below a base path as on GitHub Pages, and reads it in a real browser. It leaves
 // screenshots in site/dist/screenshots.
 
-import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import { lacking } from "../../support/needs.ts";
@@ -11,33 +11,27 @@ import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
 import { children, type RunResult, root, run } from "../../support/run.ts";
 import { launchBrowser, withTab } from "../console/browser.ts";
+import { questions } from "./questions.ts";
 
 const main = join(root, "site", "main.mjs");
 const runMsMax = 1_800_000;
 
 const screens = { phone: { width: 375, height: 740 }, desktop: { width: 1440, height: 900 } };
 
-/** The page that answers each question. */
-const answers = {
-  cron: "use/RECIPES",
-  Prisma: "use/FENCING",
-  "lock lost": "use/TROUBLESHOOTING",
-  "rotate certificate": "operate/RUNBOOK",
-  "leader election": "use/RECIPES",
-  semaphore: "use/LOCKS",
-  "job ran twice": "use/TROUBLESHOOTING",
-  "restore a backup": "operate/RUNBOOK",
-  "Prometheus alerts": "operate/MONITORING",
-  "split brain": "operate/ACCIDENTS",
-  "how do I replace a node": "operate/RUNBOOK",
-};
-
-/** A page of each API reference, and a text on it. */
-const comments = {
-  TypeScript: ["functions/lockmgr.connect.html", "Connects to"],
-  Python: ["lockmgr.html", "Connects to the nodes"],
-  Java: ["lockmgr/LockClient.html", "tryAcquire"],
+/** The first heading or member of each API reference, and a text of its comment. */
+const openings = {
+  TypeScript: ["h1", /^Function connect/, "Connects to"],
+  Python: ["main > section[id] .name", /^connect$/, "Connects to the nodes"],
+  Java: ["h1", /^Interface LockClient/, "tryAcquire"],
 } as const;
+
+/** The addresses of the home page and of the pages in a directory. */
+const pagesIn = (directory: string): string[] => [
+  "",
+  ...readdirSync(join(root, directory), { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(".md"))
+    .map((path) => `${directory}/${path.replace("README.md", "").replace(/\.md$/, ".html")}`),
+];
 
 export async function runSite(report: Report): Promise<void> {
   const lack = lacking("a git checkout", "Python", "Java");
@@ -96,27 +90,88 @@ async function reading(
     return page.locator(".VPSidebar");
   };
 
-  await rule("the first three results of a search include the right page", "", async (page) => {
+  await rule("the first three results of a search include the right section", "", async (page) => {
     const misses: string[] = [];
     await page.getByRole("button", { name: "Search" }).click();
-    for (const [question, answer] of Object.entries(answers)) {
+    for (const [question, answers] of questions) {
       const links = await (await search(page, question)).all();
       const found = await Promise.all(links.slice(0, 3).map((link) => link.getAttribute("href")));
-      if (!found.some((address) => address?.includes(`/docs/${answer}.html`))) misses.push(`${question}: ${found}`);
+      const sections = found.map((address) => new URL(address ?? "", http).href.replace(".html#", "#"));
+      const isAnswered = answers.some((answer) => sections.includes(new URL(answer, `${http}/docs/`).href));
+      if (!isAnswered) misses.push(`${question}: ${found}`);
     }
     await photograph(page, "search");
     deepEqual(misses, []);
   });
 
-  await rule("the navigation leads to a page, whose diagrams are drawn", "", async (page) => {
+  await rule("the navigation starts with Getting started, and opens a reference only on its page", "", async (page) => {
     await photograph(page, "home");
+    const navigation = await openNavigation(page);
+    equal(await navigation.getByRole("link").first().textContent(), "Getting started");
+    const references = navigation.getByRole("link", { name: /reference$|^Lock semantics$|^Java$/ });
+    deepEqual(await references.allTextContents(), []);
+    await photograph(page, "navigation");
+    ok(await navigation.evaluate((bar) => bar.scrollWidth <= bar.clientWidth), "the navigation is clipped");
+    await navigation.getByRole("link", { name: "Go client" }).click();
+    await heading(page, "Go client").waitFor();
+    await openNavigation(page);
+    await references.waitFor();
+    deepEqual(await references.allTextContents(), ["Go client reference"]);
+  });
+
+  if (screen === "desktop") {
+    await rule("no example in the README or docs/use is clipped", "", async (page) => {
+      const clipped: string[] = [];
+      for (const path of pagesIn("docs/use")) {
+        await page.goto(`${http}/${path}`);
+        await page.addStyleTag({ content: ".tab-group > section { display: block !important }" });
+        const lines = await page
+          .locator(".vp-doc pre")
+          .evaluateAll((blocks) =>
+            blocks
+              .filter((block) => block.clientWidth === 0 || block.scrollWidth > block.clientWidth)
+              .map((block) => block.textContent.split("\n").sort((a: string, b: string) => b.length - a.length)[0]),
+          );
+        clipped.push(...lines.map((line) => `${path}: ${line}`));
+      }
+      deepEqual(clipped, []);
+    });
+
+    await rule("no link shows the file name of a page", "", async (page) => {
+      const pages = pagesIn("docs");
+      const isFileName = (text: string) => text.endsWith(".md") || pages.some((path) => path.endsWith(`/${text}.html`));
+      const names: string[] = [];
+      for (const path of pages) {
+        await page.goto(`${http}/${path}`);
+        const texts = await page.locator(".vp-doc a").allTextContents();
+        names.push(...texts.filter((text) => isFileName(text) && !["CLI", "HTTP", "SDK"].includes(text)));
+      }
+      deepEqual(names, []);
+    });
+  }
+
+  await rule("a setting shows its description without scrolling", "docs/operate/CONFIGURATION.html", async (page) => {
+    const description = page.locator("td", { hasText: "the region of this node" }).first();
+    const right = await description.evaluate((cell) => cell.getBoundingClientRect().right);
+    await description.scrollIntoViewIfNeeded();
+    await photograph(page, "table");
+    ok(right <= viewport.width, `the description ends at ${right} px`);
+  });
+
+  await rule("the navigation leads to a page, whose diagrams are legible and fit", "", async (page) => {
     await (await openNavigation(page)).getByRole("link", { name: "Concepts", exact: true }).click();
     await heading(page, "Concepts").waitFor();
     const diagrams = await page.locator(".diagram img").all();
     equal(diagrams.length, readFileSync(join(root, "docs/use/CONCEPTS.md"), "utf8").split("```mermaid").length - 1);
-    for (const diagram of diagrams) await diagram.evaluate((image) => image.decode());
-    await page.locator(".diagram").nth(1).scrollIntoViewIfNeeded();
-    await photograph(page, "diagram");
+    for (const [position, diagram] of diagrams.entries()) {
+      await diagram.evaluate((image) => image.decode());
+      await diagram.scrollIntoViewIfNeeded();
+      await photograph(page, `diagram-${position}`);
+      const width = (await diagram.boundingBox())?.width ?? 0;
+      // Mermaid draws its labels at 14 px.
+      const labelPx = (14 * width) / (await diagram.evaluate((image) => image.naturalWidth));
+      ok(labelPx >= 11 && width <= viewport.width, `diagram ${position}: ${width} px wide, labels of ${labelPx} px`);
+    }
     equal(await page.evaluate("document.documentElement.scrollWidth"), viewport.width);
   });
 
@@ -145,14 +200,17 @@ async function reading(
     await photograph(page, "source");
   });
 
-  for (const [language, [path, comment]] of Object.entries(comments)) {
-    await rule(`the navigation leads to the API reference of ${language}`, "", async (page) => {
-      await (await openNavigation(page)).getByRole("link", { name: language, exact: true }).click();
+  for (const [language, [selector, name, comment]] of Object.entries(openings)) {
+    await rule(`the API reference of ${language} opens on its main function or class`, "", async (page) => {
+      const navigation = await openNavigation(page);
+      await navigation.getByRole("heading", { name: "API reference" }).click();
+      await navigation.getByRole("link", { name: language, exact: true }).click();
       await page.waitForURL(`${http}/api/${language.toLowerCase()}/**`);
-      await page.getByText("guards").or(page.getByText("lockmgr.junit")).first().waitFor({ state: "attached" });
-      await page.goto(`${http}/api/${language.toLowerCase()}/${path}`);
+      match((await page.locator(selector).first().textContent()) ?? "", name);
       await page.getByText(comment).first().waitFor();
       await photograph(page, language);
+      await page.goto(`${http}/api/${language.toLowerCase()}/`);
+      await page.getByText("guards").or(page.getByText("lockmgr.junit")).first().waitFor({ state: "attached" });
     });
   }
 }
@@ -195,13 +253,17 @@ async function building(report: Report): Promise<void> {
     ]);
   });
 
-  await report.rule("site: text stays text, anchors are those of GitHub, and three languages get no tabs", async () => {
+  await report.rule("site: text and anchors are as on GitHub, links get titles, three languages no tabs", async () => {
+    const links = "[HTTP](HTTP.md) [HTTP.md](HTTP.md) [LOCKS](LOCKS.md#a) [locks](LOCKS.md)";
     const page = "# 1.0: `a` & b\n{{ 1 + 1 }} <name> :) {.a}\n## TypeScript\n## Python\n## Go\n## Other\n## Java";
-    const { code, output } = await build({ "README.md": page }, ["--no-api"]);
+    const linked = { "docs/README.md": links, "docs/HTTP.md": "# HTTP API", "docs/LOCKS.md": "# Semantics\n## a" };
+    const { code, output } = await build({ "README.md": page, ...linked }, ["--no-api"]);
     equal(code, 0, output);
     const html = readFileSync(join(root, "site/dist/html/index.html"), "utf8");
     match(html, /<h1 id="10-a--b".*<p>\{\{ 1 \+ 1 \}\} &lt;name&gt; :\) \{\.a\}<\/p>/s);
     doesNotMatch(html, /tab-group/);
+    const index = readFileSync(join(root, "site/dist/html/docs/index.html"), "utf8");
+    match(index, />HTTP<\/a> <a [^>]*>HTTP API<\/a> <a [^>]*>Semantics<\/a> <a [^>]*>locks<\/a>/);
   });
 
   await report.rule("site: a missing tool fails the build, and the error names the remedy", async () => {
