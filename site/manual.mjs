@@ -11,7 +11,8 @@ import { files, filesIn } from "./files.mjs";
 
 /**
  * @typedef {ReturnType<MarkdownIt["parse"]>[number]} Token
- * @typedef {{ text: string, link: string, items?: Entry[] }} Entry
+ * @typedef {{ text: string, link: string }} Entry
+ * @typedef {Entry & { items?: Entry[] }} Branch
  * @typedef {object} Page
  * @property {string} file Its name for VitePress.
  * @property {string} markdown
@@ -21,7 +22,7 @@ import { files, filesIn } from "./files.mjs";
  * @typedef {object} Manual
  * @property {Page[]} pages
  * @property {Map<string, string | Buffer>} assets The files that are served as they are.
- * @property {{ text: string, items: Entry[] }[]} navigation
+ * @property {{ text: string, items: Branch[] }[]} navigation
  */
 
 const index = "docs/README.md";
@@ -86,7 +87,7 @@ export async function readManual() {
  */
 function navigationOf(pageAt) {
   const listed = new Set();
-  /** @type {(row: string) => Entry[]} */
+  /** @type {(row: string) => Branch[]} */
   const entriesOf = (row) => {
     const [first, ...items] = linksOf(parser.parse(row, {})).flatMap((link) => {
       const { path, anchor } = targetOf(index, link);

@@ -16,7 +16,8 @@ const items = plan.references.map((entry) => ({ ...entry, target: "_self" }));
 const references = items.length > 0 ? [{ text: "API reference", items }] : [];
 
 // The first pages and the next two sections are open. Any other group opens when it contains the current page.
-const sidebar = [...plan.navigation, ...references].map(({ text, items }, position) => ({
+const sections: Plan["navigation"] = [...plan.navigation, ...references];
+const sidebar = sections.map(({ text, items }, position) => ({
   ...(position > 0 && { text, collapsed: position > 2 }),
   items: items.map((entry) => ({ ...entry, ...(entry.items && { collapsed: true }) })),
 }));
