@@ -25,6 +25,8 @@ import { starterClasses } from "./shop-replica.ts";
 interface Frameworks {
   readonly boot: string;
   readonly shedlock: string;
+  /** The profile of pom.xml that adds libraries. */
+  readonly profile?: "tests";
 }
 
 interface Instance {
@@ -40,6 +42,7 @@ interface Instance {
 
 const older: Frameworks = { boot: "3.5.16", shedlock: "6.10.0" };
 const newer: Frameworks = { boot: "4.2.0", shedlock: "7.10.1" };
+const forTests: Frameworks = { ...newer, profile: "tests" };
 const sources = join(root, "test", "interop", "spring");
 export const programs = ["Application.java", "Examples.java"].map((name) => join(sources, name));
 const modules = ["shedlock", "spring-integration"];
@@ -50,15 +53,16 @@ export async function runSpring(report: Report, word: string): Promise<void> {
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
   await runShop(report, [older.boot, newer.boot]);
   if (word === "shop") return;
-  for (const frameworks of [older, newer]) await download(frameworks);
+  for (const frameworks of [older, newer, forTests]) await download(frameworks);
   const olderPath = await compile(older, programs);
-  const newerPath = await compile(newer, [...programs, ...[...modules, "spring-boot-starter"].flatMap(testsOf)]);
+  const newerPath = await compile(newer, programs);
+  const testsPath = await compile(forTests, [...modules, "spring-boot-starter"].flatMap(testsOf));
   await withCluster({ size: 3 }, async (cluster) => {
     const endpoints = cluster.sites.map(({ grpc }) => grpc).join(",");
     const instances = [olderPath, newerPath, newerPath].map((classpath) => start(classpath, endpoints));
     try {
       await report.rule(`spring: the JUnit tests pass with Boot ${newer.boot} and ShedLock ${newer.shedlock}`, () =>
-        runJunit([newerPath, starterClasses].join(delimiter), at(cluster.sites, 0).grpc),
+        runJunit([testsPath, starterClasses].join(delimiter), at(cluster.sites, 0).grpc),
       );
       for (const instance of instances) await instance.next("started");
       const operator = await connect(endpoints, {
@@ -241,13 +245,15 @@ function start(classpath: string, endpoints: string): Instance {
 }
 
 const pom = readFileSync(join(sources, "pom.xml"), "utf8");
-const librariesOf = ({ boot, shedlock }: Frameworks): string => cachedFolder("spring", boot, shedlock, pom);
+const librariesOf = ({ boot, shedlock, profile }: Frameworks): string =>
+  cachedFolder("spring", boot, shedlock, profile ?? "", pom);
 
 /** Returns null on success, otherwise the error. */
 const download = (frameworks: Frameworks): Promise<void> =>
   downloadLibraries(librariesOf(frameworks), pom, [
     `-Dboot.version=${frameworks.boot}`,
     `-Dshedlock.version=${frameworks.shedlock}`,
+    ...(frameworks.profile === undefined ? [] : [`-P${frameworks.profile}`]),
   ]);
 
 function testsOf(module: string): string[] {
@@ -270,7 +276,7 @@ export function springClasspath(folder: string = javaFolder, frameworks: Framewo
 
 /** Compiles against the artifacts as they were built, and the frameworks of an application. Returns the class path. */
 async function compile(frameworks: Frameworks, files: readonly string[]): Promise<string> {
-  const classes = emptyBuildFolder(`spring-${frameworks.boot}`);
+  const classes = emptyBuildFolder(`spring-${frameworks.profile ?? frameworks.boot}`);
   const classpath = [classes, springClasspath(javaFolder, frameworks)].join(delimiter);
   await javac([classpath, starterClasses].join(delimiter), classes, ["-parameters", ...files]);
   return classpath;

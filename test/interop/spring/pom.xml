@@ -52,4 +52,30 @@
       <artifactId>junit-platform-console</artifactId>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <!-- What the starter's tests need. Spring Boot would configure these in the applications. -->
+    <profile>
+      <id>tests</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-jdbc</artifactId>
+        </dependency>
+        <dependency>
+          <groupId>com.h2database</groupId>
+          <artifactId>h2</artifactId>
+        </dependency>
+        <dependency>
+          <groupId>org.aspectj</groupId>
+          <artifactId>aspectjweaver</artifactId>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework.retry</groupId>
+          <artifactId>spring-retry</artifactId>
+          <version>2.0.12</version>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>
