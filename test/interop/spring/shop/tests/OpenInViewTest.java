@@ -24,11 +24,11 @@ import org.springframework.test.context.DynamicPropertySource;
 @SpringBootTest(webEnvironment = WebEnvironment.RANDOM_PORT, properties = "spring.config.name=none")
 @ExtendWith(OutputCaptureExtension.class)
 class OpenInViewTest {
-  @RegisterExtension static final LockmgrExtension node = new LockmgrExtension();
+  @RegisterExtension static final LockmgrExtension NODE = new LockmgrExtension();
 
   @DynamicPropertySource
   static void useNode(DynamicPropertyRegistry registry) {
-    registry.add("lockmgr.endpoints", node::endpoint);
+    registry.add("lockmgr.endpoints", NODE::endpoint);
   }
 
   @LocalServerPort int port;

@@ -14,18 +14,18 @@ import org.springframework.test.context.DynamicPropertySource;
 
 @SpringBootTest
 class OrdersLockTest {
-  @RegisterExtension static final LockmgrExtension node = new LockmgrExtension();
+  @RegisterExtension static final LockmgrExtension NODE = new LockmgrExtension();
 
   @DynamicPropertySource
   static void useNode(DynamicPropertyRegistry registry) {
-    registry.add("lockmgr.endpoints", node::endpoint);
+    registry.add("lockmgr.endpoints", NODE::endpoint);
   }
 
   @Autowired Orders orders;
 
   @Test
   void timesOutWhileTheOrderIsLocked() throws InterruptedException {
-    try (var lock = node.client().acquire("order/7")) {
+    try (var lock = NODE.client().acquire("order/7")) {
       var failure = assertThrows(LockException.class, () -> orders.addItem(7));
       assertEquals(LockException.Code.WAIT_TIMEOUT, failure.code());
     }
