@@ -13,6 +13,8 @@ import { type Node, portsOf } from "./nodes.ts";
 
 export interface Change {
   readonly files: Files;
+  /** Written with the files, but not listed: scripts copy what is listed, and these do not belong with it. */
+  readonly records?: Files;
   readonly instructions: readonly string[];
 }
 
@@ -25,7 +27,7 @@ export const changing = (plan: (call: Call, directory: string) => Promise<Change
       const completed = escaped(recover(directory).join(", "));
       if (completed !== "") call.output.note(`an interrupted command is now complete; it has written ${completed}`);
       const change = await plan(call, directory);
-      writeFiles(directory, change.files);
+      writeFiles(directory, { ...change.files, ...change.records });
       return change;
     });
     // Scripts copy the listed files to the nodes, and no node needs the record of its certificate.

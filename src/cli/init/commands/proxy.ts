@@ -28,7 +28,8 @@ export const addProxy: Action = changing(async (call, directory) => {
     `  lockmgr renew-certificates ${shellPath(directory)}`,
   ];
   return {
-    files: { ...files, ...(endpoints !== null && { [clientSettings]: profileSettings(endpoints) }) },
+    files,
+    records: endpoints === null ? {} : { [clientSettings]: profileSettings(endpoints) },
     instructions: [
       `The certificate of the proxy is valid for ${hosts.join(", ")} until ${dateOf(issuer.expiry)}.`,
       ...(lost.length === 0
