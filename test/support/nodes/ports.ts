@@ -5,7 +5,8 @@
 import { readFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 
-const lowest = 10_000;
+/** Above 10080, the highest port that `fetch` and browsers refuse: https://fetch.spec.whatwg.org/#port-blocking */
+export const lowest = 10_100;
 const blockSize = 100;
 const blocks = Math.floor((endOfBlocks() - lowest) / blockSize);
 
