@@ -8,7 +8,7 @@ import { isInstalled, root } from "../support/run.ts";
 import { installGrpcurl, pathWithTools } from "../support/toolchains.ts";
 import { type Block, blocksOf, isShown, type Step, stepsOf } from "./page.ts";
 import { compilePrograms } from "./programs.ts";
-import { freeDistance, movePorts, type Server, serverCommand, startServer } from "./servers.ts";
+import { movePorts, reservePorts, type Server, serverCommand, startServer } from "./servers.ts";
 import { openShell } from "./shell.ts";
 
 const isProgram = ({ language }: Block): boolean => language === "js" || language === "ts";
@@ -39,7 +39,8 @@ export async function runPage(page: string, options: PageOptions = {}): Promise<
   const { text, examples = join(root, "examples"), isServed = false } = options;
   const blocks = blocksOf(text ?? readFileSync(join(root, page), "utf8"));
   if (!blocks.some((block) => block.language === "sh" || isProgram(block))) return;
-  const distance = isServed ? 0 : await freeDistance();
+  const reserved = isServed ? null : await reservePorts();
+  const distance = reserved?.distance ?? 0;
   const forTest = (example: string) => movePorts(example, distance);
   const folder = readersFolder(blocks, examples);
   let server: Server | null = null;
@@ -73,6 +74,7 @@ export async function runPage(page: string, options: PageOptions = {}): Promise<
   } finally {
     shell.close();
     await (server as Server | null)?.stop();
+    reserved?.release();
     removeDirectory(folder);
   }
 }

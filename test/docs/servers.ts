@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { isReady } from "../support/nodes/node-process.ts";
-import { isFree } from "../support/nodes/ports.ts";
+import { isFree, listenOn } from "../support/nodes/ports.ts";
 import { patienceMs } from "../support/patience.ts";
 import { root } from "../support/run.ts";
 
@@ -23,15 +23,26 @@ export interface Server {
 }
 
 /**
- * The distance by which all ports are moved: to between 6700 and 10000, because `fetch` refuses some lower ports, and
- * other tests  use higher ones.
+ * The distances by which all ports can be moved: to between 6700 and 10000, because `fetch` refuses some lower ports,
+ * and other tests use higher ones. No two distances share a port, or the port that reserves them.
  */
-export async function freeDistance(): Promise<number> {
-  for (;;) {
-    const distance = Math.floor(Math.random() * 2_000) - 1_350;
+const distances = [-1_380, 600].flatMap((first) =>
+  [0, 20, 40, 60, 80].flatMap((tens) => [0, 2, 4, 6, 8].map((ones) => first + tens + ones)),
+);
+const reservingPort = 8081;
+
+/** Pages run in parallel and restart their servers, so each keeps its ports until it calls `release`. */
+export async function reservePorts(): Promise<{ distance: number; release: () => void }> {
+  for (const distance of distances) {
+    const reservation = await listenOn(reservingPort + distance);
+    if (reservation === null) continue;
+    const release = () => void reservation.close();
+    reservation.unref();
     const free = await Promise.all(ports.map((port) => isFree(port + distance)));
-    if (free.every(Boolean)) return distance;
+    if (free.every(Boolean)) return { distance, release };
+    release();
   }
+  throw new Error(`no free ports for a page: all ${distances.length} sets are in use`);
 }
 
 export const movePorts = (text: string, distance: number): string =>

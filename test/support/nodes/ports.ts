@@ -54,7 +54,8 @@ export async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-const listenOn = (port: number): Promise<Server | null> =>
+/** Null if the port is in use. */
+export const listenOn = (port: number): Promise<Server | null> =>
   new Promise((resolve) => {
     const server = createServer();
     server.once("error", () => resolve(null));
