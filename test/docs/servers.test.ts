@@ -7,7 +7,8 @@ import { reservePorts } from "./servers.ts";
 const test = suite("docs/servers");
 
 test("pages whose servers have not started yet share no port", async () => {
-  const reserved = await Promise.all(Array.from({ length: 12 }, reservePorts));
+  const reserved = [];
+  for (let page = 0; page < 12; page += 1) reserved.push(await reservePorts());
   for (const { release } of reserved) release();
   const ports = reserved.flatMap(({ distance }) =>
     [8080, 8180, 8280, 9090, 9091, 9190, 9191, 9290, 9291].map((port) => port + distance),
