@@ -19,6 +19,7 @@ export const releases = {
   c571f2e0: "c571f2e0a73c95d051e4337eb890546f95aa5791",
   "3bb8e2fe": "3bb8e2fe047155a92ff66d010a6e237dfe64dddd",
   "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2",
+  "76fdc414": "76fdc41432aabff89d4a3a05793d0443b05c483f",
 } as const;
 export type Release = keyof typeof releases;
 

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { type Release, releasedFile } from "../../../tools/releases.ts";
+import { isSince, type Release, releasedFile } from "../../../tools/releases.ts";
 import {
   buildReleasedJava,
   dependenciesOf,
@@ -29,7 +29,11 @@ import { installExamples } from "../../support/toolchains.ts";
 import { runJunit } from "./junit.ts";
 
 const boots = ["3.5.16", "4.2.0"];
-const shopFiles = ["Bare", "Jobs", "Order", "Orders", "Routes", "Shop"].map((name) => `${name}.java`);
+const shopFilesOf = (release: Release): string[] =>
+  [
+    ...["Bare", "Jobs", "Order", "Orders", "Routes", "Shop"],
+    ...(isSince("76fdc414", release) ? ["Audit", "Checkout", "JobRoutes", "LockFailures", "OrderRepository"] : []),
+  ].map((name) => `${name}.java`);
 const bareLibraries =
   /\/(spring-(boot(-autoconfigure)?|core|jcl|beans|context|aop|expression)|commons-logging|micrometer-(obs|com)\w+)-\d/;
 
@@ -53,7 +57,7 @@ export async function runReleasedStarter(report: Report, release: Release): Prom
         const { own, libraries } = await compileShop(release, boot);
         await withCluster({ size: 1 }, async (cluster) => {
           await runBare([...own, ...libraries.filter((jar) => bareLibraries.test(jar))], cluster);
-          await runShop([...own, ...libraries], cluster, database);
+          await runShop(release, [...own, ...libraries], cluster, database);
         });
       });
     }
@@ -71,7 +75,8 @@ async function compileShop(release: Release, boot: string): Promise<{ own: strin
   const sourceOf = (file: string) => releasedFile(release, `test/interop/spring/shop/${file}`);
   const pom = await sourceOf("pom.xml");
   const folder = cachedFolder("spring-shop", boot, pom);
-  await downloadLibraries(folder, pom, [`-Dboot.version=${boot}`]);
+  const profiles = isSince("76fdc414", release) ? [`-Pboot${Number.parseInt(boot, 10)}`] : [];
+  await downloadLibraries(folder, pom, [`-Dboot.version=${boot}`, ...profiles]);
   const libraries = readdirSync(folder)
     .filter((name) => name.endsWith(".jar"))
     .map((name) => join(folder, name));
@@ -80,7 +85,7 @@ async function compileShop(release: Release, boot: string): Promise<{ own: strin
     .split(delimiter)
     .filter((jar) => !/micrometer|opentelemetry|reactor|junit/.test(jar));
   const artifactsOf = (modules: string) => [starterOf(modules), join(modules, "client/target/classes"), ...grpc];
-  const classes = temporaryDirectory();
+  const [classes, shopFiles] = [temporaryDirectory(), shopFilesOf(release)];
   for (const file of shopFiles) writeFileSync(join(classes, file), await sourceOf(file));
   const compile = (modules: string, target: string) =>
     javac([...artifactsOf(modules), ...libraries].join(delimiter), target, [
@@ -105,8 +110,8 @@ async function runBare(classpath: readonly string[], cluster: Cluster): Promise<
   assert.match(output, /holding \[bare\/7\]/);
 }
 
-/** Open-in-view stays on, which is Spring Boot's default. The starter may warn of it, but the shop must work. */
-async function runShop(classpath: readonly string[], cluster: Cluster, { env, observer }: Database): Promise<void> {
+/** The shop of 0.6.0 leaves open-in-view on, which is Spring Boot's default. Later manuals turn it off. */
+async function runShop(release: Release, classpath: readonly string[], cluster: Cluster, { env, observer }: Database): Promise<void> {
   await observer.query(`DROP TABLE IF EXISTS orders; TRUNCATE lock_fences;
     CREATE TABLE orders (id bigint PRIMARY KEY, items int); INSERT INTO orders VALUES (7, 0), (8, 0)`);
   const port = await freePort();
@@ -117,16 +122,20 @@ async function runShop(classpath: readonly string[], cluster: Cluster, { env, ob
       ...["--server.address=127.0.0.1", `--server.port=${port}`, "--report.cron=-"],
       `--spring.datasource.url=jdbc:${postgresUrl(env)}`,
       "--management.endpoints.web.exposure.include=metrics",
+      ...(isSince("76fdc414", release) ? ["--spring.jpa.open-in-view=false"] : []),
     ],
     port,
     signal: "SIGKILL",
     env: {},
   });
+  const deadline = performance.now() + patienceMs;
   const send = async (path: string, method = "POST"): Promise<string> => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`, {
       method,
       signal: AbortSignal.timeout(patienceMs),
     });
+    // Since 0.7.0, an order waits for two seconds. A caller that gets a 503 has added nothing, and asks again.
+    if (response.status === 503 && performance.now() < deadline) return response.text().then(() => send(path, method));
     assert.ok(response.ok, `${path}: ${response.status}\n${shop.output()}`);
     return response.text();
   };

@@ -41,6 +41,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   c571f2e0: ["rules/apply", "rules/apply-context", "table/table"],
   "3bb8e2fe": ["rules/apply", "rules/apply-context", "table/table"],
   "3c98feea": ["rules/apply", "rules/apply-context", "table/table"],
+  "76fdc414": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
