@@ -28,9 +28,10 @@ export const compatibleReleases = (Object.keys(releases) as Release[]).filter(
   (release): release is Exclude<Release, "b606a57"> => release !== "b606a57",
 );
 
-/** Tests compare with the last release, or with all if RELEASES=all is set, as in the nightly tier. */
-export const isTested = (release: string): boolean =>
-  process.env.RELEASES === "all" || release === compatibleReleases.at(-1);
+/** The nightly tier sets RELEASES=all: every release is tested, with every version of the frameworks. */
+export const testsAllReleases: boolean = process.env.RELEASES === "all";
+/** Otherwise, only the last release is built and compared. */
+export const isTested = (release: string): boolean => testsAllReleases || release === compatibleReleases.at(-1);
 export const testedReleases = compatibleReleases.filter(isTested);
 
 /** Whether `release` is `first` or a later one. */

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { checkS3Conditions, fencedS3Update, readFencedS3, type S3Store } from "../../../src/client/guards/index.cts";
-import { buildRelease } from "../../../tools/releases.ts";
+import { buildRelease, testedReleases } from "../../../tools/releases.ts";
 import type { Report } from "../../support/report.ts";
 import { type Environment, errorCodeOf, load } from "./packages.ts";
 
@@ -99,14 +99,19 @@ export async function s3Rules(report: Report, env: Environment): Promise<void> {
     deepEqual(await readFencedS3(store, at("outer")), { value: "next holder", token: 2n });
   });
 
-  const released = createRequire(import.meta.url)(
-    join(await buildRelease("9e4d005c"), "dist/src/client/guards/index.cjs"),
-  ) as { readonly fencedS3Update: typeof fencedS3Update };
+  const released = new Map<string, typeof fencedS3Update>();
+  for (const release of testedReleases.filter((name) => name === "9e4d005c" || name === testedReleases.at(-1))) {
+    const guards = join(await buildRelease(release), "dist/src/client/guards/index.cjs");
+    released.set(release, createRequire(import.meta.url)(guards).fencedS3Update);
+  }
 
   for (const [who, update, token, expected] of [
     ["the same holder", fencedS3Update, 1, "no error"],
     ["the next holder", fencedS3Update, 2, "no error"],
-    ["the guard of 9e4d005c", released.fencedS3Update, 2, "UNKNOWN_OUTCOME"],
+    ...[...released].map(
+      ([release, update]) =>
+        [`the guard of ${release}`, update, 2, release === "9e4d005c" ? "UNKNOWN_OUTCOME" : "no error"] as const,
+    ),
   ] as const) {
     await report.rule(`s3: a PUT that the SDK repeats after a write of ${who} is applied once`, async () => {
       const place = at(`repeat-${who.replaceAll(" ", "-")}`);
@@ -119,16 +124,18 @@ export async function s3Rules(report: Report, env: Environment): Promise<void> {
     });
   }
 
-  await report.rule("s3: this guard and that of 9e4d005c share a document, also when they collide", async () => {
-    const options = { ...at("mixed"), token: 1 };
-    await released.fencedS3Update(store, options, append("a"));
-    await fencedS3Update(store, options, append("b"));
-    await fencedS3Update(store, options, async (words: readonly string[] = []) => {
-      if (!words.includes("c")) await released.fencedS3Update(store, options, append("c"));
-      return [...words, "d"];
+  for (const [release, update] of released) {
+    await report.rule(`s3: this guard and that of ${release} share a document, also when they collide`, async () => {
+      const options = { ...at(`mixed-${release}`), token: 1 };
+      await update(store, options, append("a"));
+      await fencedS3Update(store, options, append("b"));
+      await fencedS3Update(store, options, async (words: readonly string[] = []) => {
+        if (!words.includes("c")) await update(store, options, append("c"));
+        return [...words, "d"];
+      });
+      deepEqual((await readFencedS3(store, options))?.value, ["a", "b", "c", "d"]);
     });
-    deepEqual((await readFencedS3(store, options))?.value, ["a", "b", "c", "d"]);
-  });
+  }
 
   await report.rule("s3: a missing bucket is an error, not an empty document", async () => {
     const nowhere = { bucket: "no-such-bucket", key: "a", token: 1 };

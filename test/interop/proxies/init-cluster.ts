@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { connect } from "../../../src/client/index.ts";
-import { buildRelease } from "../../../tools/releases.ts";
+import { buildRelease, isTested } from "../../../tools/releases.ts";
 import { Operator } from "../../deploy/runbook/operator.ts";
 import { Missing } from "../../support/needs.ts";
 import type { Report } from "../../support/report.ts";
@@ -41,12 +41,23 @@ export async function runInitCluster(report: Report): Promise<void> {
     return printed;
   };
 
-  await operator.found(`${await buildRelease("3bb8e2fe")}/dist/src/cli/main.js`);
-  await report.rule("add-proxy asks for a renewal in a folder of 0.5.0, whose nodes both proxies reject", async () => {
-    assert.match(await type("lockmgr add-proxy cluster 127.0.0.1 localhost"), /lockmgr renew-certificates cluster/);
-    assert.equal(statSync(path("ca/proxy/proxy.pem")).mode & 0o777, 0o600);
-    await behindProxies((proxy) => assert.rejects(open(proxy, 2_000)));
-  });
+  if (isTested("3bb8e2fe")) {
+    await operator.found(`${await buildRelease("3bb8e2fe")}/dist/src/cli/main.js`);
+    await report.rule(
+      "add-proxy asks for a renewal in a folder of 0.5.0, whose nodes both proxies reject",
+      async () => {
+        assert.match(await type("lockmgr add-proxy cluster 127.0.0.1 localhost"), /lockmgr renew-certificates cluster/);
+        assert.equal(statSync(path("ca/proxy/proxy.pem")).mode & 0o777, 0o600);
+        await behindProxies((proxy) => assert.rejects(open(proxy, 2_000)));
+      },
+    );
+  } else {
+    await operator.found();
+    await report.rule("add-proxy issues a certificate that only its owner can read", async () => {
+      await type("lockmgr add-proxy cluster 127.0.0.1 localhost");
+      assert.equal(statSync(path("ca/proxy/proxy.pem")).mode & 0o777, 0o600);
+    });
+  }
   await report.rule("after the renewal, a library and the console work through both proxies", async () => {
     const former = readFileSync(path("ca/proxy/proxy.pem"), "utf8");
     assert.match(await change("lockmgr renew-certificates cluster"), /proxy\.pem to .* the proxy, and reload it/);

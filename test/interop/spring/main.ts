@@ -1,7 +1,8 @@
 // Tests the provider for ShedLock and the registry for Spring Integration with both major versions of these frameworks,
 // in instances of a Spring Boot application. This test decides when a tick happens and when a job ends, so no rule
 // depends on a clock. The part `java` runs the JUnit tests of these artifacts and of the starter with the older
-// frameworks. The word "shop" selects the application with the starter.
+// frameworks. The word "shop" selects the application with the starter, and "all" adds the starter's JUnit tests with
+// the newer frameworks.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -56,7 +57,8 @@ export async function runSpring(report: Report, word: string): Promise<void> {
   for (const frameworks of [older, newer, forTests]) await download(frameworks);
   const olderPath = await compile(older, programs);
   const newerPath = await compile(newer, programs);
-  const testsPath = await compile(forTests, [...modules, "spring-boot-starter"].flatMap(testsOf));
+  const tested = word === "all" ? [...modules, "spring-boot-starter"] : modules;
+  const testsPath = await compile(forTests, tested.flatMap(testsOf));
   await withCluster({ size: 3 }, async (cluster) => {
     const endpoints = cluster.sites.map(({ grpc }) => grpc).join(",");
     const instances = [olderPath, newerPath, newerPath].map((classpath) => start(classpath, endpoints));

@@ -4,7 +4,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { isSince, testedReleases } from "../../../tools/releases.ts";
+import { compatibleReleases, isSince } from "../../../tools/releases.ts";
 import { at, until } from "../../support/nodes/cluster.ts";
 import { suite } from "../../support/suite.ts";
 import {
@@ -220,7 +220,8 @@ async function checkCountdown(http: Http, { countdown }: Times, startedAt: numbe
   assert.ok(remaining_ms >= leastMs && remaining_ms <= countdown.ms_max, `${remaining_ms} ms remain`);
 }
 
-for (const name of testedReleases) {
+// A fixture needs no build of its release, so all are opened in every run.
+for (const name of compatibleReleases) {
   const fixture = `data-${name}`;
   const contents = expectationOf<Contents>(fixture);
   const level3 = name === "9e4d005c" ? null : expectationOf<Level3>(fixture);

@@ -144,8 +144,7 @@ async function upgradeFrom(release: Release): Promise<void> {
   }
 }
 
-// Only an upgrade from a lower level raises the level, so the last such release is always tested.
-for (const name of new Set(["c571f2e0", ...testedReleases] as const)) {
+for (const name of testedReleases) {
   test(`nodes of ${name} work with new ones, and a node can go back until the last is upgraded`, () =>
     upgradeFrom(name));
 }

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { isSince, type Release, releasedFile } from "../../../tools/releases.ts";
+import { isSince, type Release, releasedFile, testsAllReleases } from "../../../tools/releases.ts";
 import {
   buildReleasedJava,
   dependenciesOf,
@@ -28,7 +28,7 @@ import { startServer } from "../../support/servers.ts";
 import { installExamples } from "../../support/toolchains.ts";
 import { runJunit } from "./junit.ts";
 
-const boots = ["3.5.16", "4.2.0"];
+const boots = testsAllReleases ? ["3.5.16", "4.2.0"] : ["4.2.0"];
 const shopFilesOf = (release: Release): string[] =>
   [
     ...["Bare", "Jobs", "Order", "Orders", "Routes", "Shop"],
@@ -46,9 +46,11 @@ export const starterOf = (modules: string): string => join(modules, "spring-boot
 /** After `buildJava` and `downloadSpring`. */
 export async function runReleasedStarter(report: Report, release: Release): Promise<void> {
   const rule = (name: string, check: () => Promise<void>) => report.rule(`java of ${release}: ${name}`, check);
-  await rule("the tests of its starter pass with today's starter", () =>
-    withCluster({ size: 1 }, (cluster) => runTests(release, cluster)),
-  );
+  if (testsAllReleases) {
+    await rule("the tests of its starter pass with today's starter", () =>
+      withCluster({ size: 1 }, (cluster) => runTests(release, cluster)),
+    );
+  }
   await installExamples();
   await withDatabase(report, async (database) => {
     await database.observer.query(await releasedFile(release, "sql/lockmgr-fence.sql"));
@@ -111,7 +113,12 @@ async function runBare(classpath: readonly string[], cluster: Cluster): Promise<
 }
 
 /** The shop of 0.6.0 leaves open-in-view on, which is Spring Boot's default. Later manuals turn it off. */
-async function runShop(release: Release, classpath: readonly string[], cluster: Cluster, { env, observer }: Database): Promise<void> {
+async function runShop(
+  release: Release,
+  classpath: readonly string[],
+  cluster: Cluster,
+  { env, observer }: Database,
+): Promise<void> {
   await observer.query(`DROP TABLE IF EXISTS orders; TRUNCATE lock_fences;
     CREATE TABLE orders (id bigint PRIMARY KEY, items int); INSERT INTO orders VALUES (7, 0), (8, 0)`);
   const port = await freePort();

@@ -138,8 +138,7 @@ function compareWith(released: typeof current, name: Release): void {
   }
 }
 
-// The last release of a lower level is always tested.
-for (const name of new Set(["c571f2e0", ...testedReleases] as const)) {
+for (const name of testedReleases) {
   const released = await rulesOf(name);
   test(`an entry has the same outcome, events, changes of leases and digest as in ${name}`, () =>
     compareWith(released, name));
