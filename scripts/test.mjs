@@ -7,6 +7,7 @@
 //   npm test -- --nightly    the files `NAME.nightly.test.ts`
 //   npm test -- --release    the files `NAME.release.test.ts`
 //   npm test -- PART…        the files whose path contains one of the words, of every tier unless flags name some
+//   npm test -- --except PART   leaves out the files whose path contains the word; may be repeated
 //
 // Prints a line for each file that ends, the whole output of a file that failed, and at the end the slowest files and
 // how many tests passed and failed.
@@ -44,6 +45,7 @@ const selected = named.length > 0 ? named : parts.length > 0 ? tiers : ["quick"]
 const files = filesUnder("test")
   .filter((path) => path.endsWith(".test.ts") && selected.includes(tierOf(path)))
   .filter((path) => parts.length === 0 || parts.some((part) => path.includes(part)))
+  .filter((path) => !flags.except?.some((part) => path.includes(part)))
   .sort((one, other) => isSlow(other) - isSlow(one) || one.localeCompare(other));
 
 const startedAt = performance.now();
@@ -69,10 +71,10 @@ process.exit(failed > 0 || files.length === 0 ? 1 : 0);
 function parseArguments() {
   const options = Object.fromEntries([...tiers, "all"].map((flag) => [flag, { type: "boolean" }]));
   try {
-    return parseArgs({ options, allowPositionals: true });
+    return parseArgs({ options: { ...options, except: { type: "string", multiple: true } }, allowPositionals: true });
   } catch (error) {
     console.error(
-      `${error.message}\nusage: npm test -- [--quick] [--medium] [--long] [--nightly] [--release] [--all] [PART…]`,
+      `${error.message}\nusage: npm test -- [--quick] [--medium] [--long] [--nightly] [--release] [--all] [--except PART] [PART…]`,
     );
     process.exit(64);
   }

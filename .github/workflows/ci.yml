@@ -19,14 +19,14 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 20
           cache: npm
       - id: list
         run: |
-          names=$(.ci/run --list)
+          names=$(.ci/run --list all)
           echo "names=$names" >> "$GITHUB_OUTPUT"
 
   part:
@@ -39,7 +39,7 @@ jobs:
       matrix:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The tests of compatibility build the releases from the history.
           fetch-depth: 0
@@ -61,17 +61,17 @@ jobs:
       matrix:
         node: [22, 24, 26]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - uses: ./.github/actions/tools
         with:
           part: node-${{ matrix.node }}
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      - run: .ci/run lint types test typescript-protocol server cluster sdk
+      - run: .ci/run lint types test typescript-protocol lock-table storage failures server cluster sdk
       - run: .github/as-root .ci/run cli
 
   macos:
@@ -79,8 +79,8 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           cache: npm

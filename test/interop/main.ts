@@ -9,7 +9,7 @@
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
 //   npm run interop -- migrations WORD   the migration tools of FENCING.md whose name contains it; only by name
-//   npm run interop -- PART LANGUAGE     the part guards, pages, proxies or released for one client library
+//   npm run interop -- PART LANGUAGE     the part guards, lint, pages, proxies or released for one client library
 
 import { runReleasedExamples } from "../released/programs/examples.ts";
 import { runReleased } from "../released/programs/languages.ts";
@@ -17,7 +17,7 @@ import { at, withCluster } from "../support/nodes/cluster.ts";
 import type { Site } from "../support/nodes/node-process.ts";
 import { newReport } from "../support/report.ts";
 import { installSchemathesis } from "../support/toolchains.ts";
-import { runAllLanguages, runClient, runNetworks, runPages } from "./clients/languages.ts";
+import { runAllLanguages, runClient, runLinters, runNetworks, runPages } from "./clients/languages.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runConsole } from "./console/rules.ts";
@@ -37,6 +37,7 @@ const report = newReport();
 const [only, word = ""] = process.argv.slice(2);
 
 const usualParts: Readonly<Record<string, () => Promise<void>>> = {
+  lint: () => runLinters(report, word),
   java: () => runClient(report, "java", word),
   python: () => runClient(report, "python", word),
   protocol: () => runProtocol(report, word),

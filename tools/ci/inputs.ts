@@ -41,16 +41,29 @@ const knownPatterns = (table: readonly Part[]): string[] => [
   ...new Set(table.flatMap(({ when, tests, inputs }) => (when === "nightly" ? [] : [...tests, ...inputs]))),
 ];
 
-function inputsOf(part: Part, table: readonly Part[], files: Files): string[] {
-  const [paths, known] = [[...files.keys()], knownPatterns(table)];
-  const code = new Set(paths.filter((path) => matches(part.tests, path)));
+/** The result also judges the paths of deleted files. */
+function isInputOf(part: Part, table: readonly Part[], files: Files): (path: string) => boolean {
+  const [known, own] = [knownPatterns(table), [...part.tests, ...part.inputs]];
+  const code = new Set([...files.keys()].filter((path) => matches(part.tests, path)));
   for (const path of code) for (const imported of files.get(path)?.imports ?? []) code.add(imported);
-  return paths.filter((path) => code.has(path) || matches(part.inputs, path) || !matches(known, path));
+  return (path) => code.has(path) || matches(own, path) || !matches(known, path);
 }
+
+/** The files that differ from the point where this branch has left `base`, including uncommitted and new ones. */
+export function changedSince(root: string, base: string): string[] {
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: root, encoding: "utf8", stdio: "pipe" });
+  const tracked = git("diff", "-z", "--name-only", "--no-renames", "--merge-base", "--end-of-options", base, "--");
+  return `${tracked}${git("ls-files", "-z", "--others", "--exclude-standard")}`.split("\0").slice(0, -1);
+}
+
+/** The parts outside the nightly tier that have one of these files as an input. */
+export const affectedBy = (changed: readonly string[], table: readonly Part[], files: Files): Part[] =>
+  table.filter((part) => part.when !== "nightly" && changed.some(isInputOf(part, table, files)));
 
 export const fingerprintOf = (part: Part, table: readonly Part[], files: Files): string =>
   digestOf(
-    inputsOf(part, table, files)
+    [...files.keys()]
+      .filter(isInputOf(part, table, files))
       .map((path) => `${path} ${files.get(path)?.digest}`)
       .join("\n"),
   );
@@ -66,13 +79,21 @@ const foreignTests: readonly (readonly [file: RegExp, place: RegExp])[] = [
   ],
 ];
 
+/** The parts outside the nightly tier that run this medium or long test file. */
+export function partsThatRun(path: string, table: readonly Part[]): Part[] {
+  const runs = (command: string): boolean => {
+    const words = /^npm test -- --medium --long (.+)$/.exec(command)?.[1]?.split(" ") ?? [];
+    const excepted = words.flatMap((word) => /^--except=(.+)/.exec(word)?.[1] ?? []);
+    return matches(words, path) && !matches(excepted, path);
+  };
+  return table.filter(({ when, commands }) => when !== "nightly" && commands.some(runs));
+}
+
 /** The test files that no part would run. */
 export function strayTests(table: readonly Part[], files: Files): string[] {
   const known = knownPatterns(table);
-  const commands = table.filter(({ when }) => when !== "nightly").flatMap((part) => part.commands);
-  const folders = commands.flatMap((command) => /^npm test -- --medium --long (\S+)$/.exec(command)?.[1] ?? []);
   return [...files.keys()].filter((path) => {
-    if (/\.(medium|long)\.test\.ts$/.test(path)) return !matches(folders, path);
+    if (/\.(medium|long)\.test\.ts$/.test(path)) return partsThatRun(path, table).length === 0;
     if (/\.test\.[cm]?[jt]sx?$/.test(path) && !/^test\/.*\.test\.ts$/.test(path)) return true;
     if (foreignTests.some(([file, place]) => file.test(path) && !place.test(path))) return true;
     return path.startsWith("test/") && !matches(known, path);

@@ -4,6 +4,7 @@ import { availableParallelism, constants } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { cacheDirectory, root } from "../releases.ts";
+import { affectedBy, changedSince, readFiles } from "./inputs.ts";
 import { allowedByDefault, isNeed, type Need, remedies } from "./needs.ts";
 import { type Part, parts } from "./parts.ts";
 import { runParts } from "./run.ts";
@@ -11,6 +12,7 @@ import { runParts } from "./run.ts";
 const { values, positionals: words } = parseArguments();
 const usual = parts.filter(({ when }) => when !== "nightly");
 const groups = new Map<string, readonly Part[]>([
+  ["required", parts.filter(({ isRequired }) => isRequired)],
   ["all", usual],
   ["nightly", parts.filter(({ when }) => when === "nightly")],
   ...parts.map((part) => [part.name, [part]] as const),
@@ -23,11 +25,17 @@ function refuse(problem: string): never {
 }
 
 function parseArguments() {
-  const options = { list: { type: "boolean" }, "allow-missing": { type: "string", multiple: true } } as const;
+  const options = {
+    list: { type: "boolean" },
+    force: { type: "boolean" },
+    since: { type: "string" },
+    "allow-missing": { type: "string", multiple: true },
+  } as const;
   try {
     return parseArgs({ options, allowPositionals: true });
   } catch (error) {
-    refuse(`${(error as Error).message}\nusage: .ci/run [--list] [--allow-missing NEED,…] [all | nightly | PART…]`);
+    const usage = "[--list] [--force] [--since COMMIT] [--allow-missing NEED,…] [required | all | nightly | PART…]";
+    refuse(`${(error as Error).message}\nusage: .ci/run ${usage}`);
   }
 }
 
@@ -35,13 +43,26 @@ const needOf = (name: string): Need =>
   isNeed(name) ? name : refuse(`unknown need: ${name} (expected ${Object.keys(remedies).join(", ")})`);
 const allowed = (values["allow-missing"] ?? []).flatMap((names) => names.split(",")).map(needOf);
 
+function affectedSince(base: string): Part[] {
+  try {
+    return affectedBy(changedSince(root, base), parts, readFiles(root));
+  } catch (error) {
+    refuse(
+      `invalid --since: "${base}" (expected a commit or branch, such as origin/main)\n${(error as Error).message}`,
+    );
+  }
+}
+
+const defaultGroup = values.list && values.since === undefined ? "all" : "required";
+const named = (words.length > 0 ? words : [defaultGroup]).flatMap(
+  (word) => groups.get(word) ?? refuse(`unknown part: ${word} (expected ${[...groups.keys()].join(", ")})`),
+);
+const selected = [...new Set([...named, ...(values.since === undefined ? [] : affectedSince(values.since))])];
+
 if (values.list) {
-  console.log(JSON.stringify(usual.map(({ name }) => name)));
+  console.log(JSON.stringify(selected.map(({ name }) => name)));
 } else {
   if (!(secondsMax > 0)) refuse(`invalid CI_SECONDS_MAX: ${process.env.CI_SECONDS_MAX} (expected a number above 0)`);
-  const named = words.flatMap(
-    (word) => groups.get(word) ?? refuse(`unknown part: ${word} (expected ${[...groups.keys()].join(", ")})`),
-  );
   // The handlers of "exit" end the running commands.
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
     process.once(signal, () => process.exit(128 + constants.signals[signal]));
@@ -50,8 +71,8 @@ if (values.list) {
   const hasPassed = await runParts({
     root,
     table: parts,
-    selected: words.length === 0 ? usual : [...new Set(named)],
-    usesPasses: words.length === 0,
+    selected,
+    usesPasses: !values.force && (words.includes("all") || values.since !== undefined),
     allowed: [...new Set([...allowedByDefault, ...allowed])],
     passesFolder: join(cacheDirectory, "passes"),
     limitMs: secondsMax * 1_000,

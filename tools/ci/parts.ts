@@ -6,6 +6,8 @@ export interface Part {
   readonly name: string;
   /** An `always` part ignores earlier results. A `nightly` one does too, and runs only on request. */
   readonly when: "always" | "changed" | "nightly";
+  /** Plain `.ci/run` runs it. It needs only the toolchains: no root, no other server, and no build of a release. */
+  readonly isRequired?: true;
   /** Shell commands. Each ends its output with "N passed, N failed", unless the part has no `tests`. */
   readonly commands: readonly string[];
   /** Its test code. These files are inputs, and so is all that they import from test/, bench/ and tools/. */
@@ -79,21 +81,49 @@ const allClients = Object.values(clients).flatMap(({ sources }) => sources);
 const check = (name: string, command: string, inputs: readonly string[] = []): Part => ({
   name,
   when: "always",
+  isRequired: true,
   commands: [command],
   tests: [],
   inputs,
   tools: [],
 });
 
-/** The medium and long tests in a folder of test/, or in one file. */
-const suite = (name: string, path: string, inputs: readonly string[], tools: readonly Tool[] = []): Part => ({
+/** The medium and long tests of the required tier: those that best protect mutual exclusion and durability. */
+const requiredTests = {
+  simulator: [
+    ...["contracts/", "queues/", "mutants/stories.long.test.ts"],
+    ...["seeds", "scenarios", "leader-time"].map((name) => `${name}.medium.test.ts`),
+  ].map((path) => `test/model/sim/${path}`),
+  "lock-table": ["deduplication", "invariants", "slices"].map(
+    (name) => `test/server/actors/lock/${name}.medium.test.ts`,
+  ),
+  storage: ["backup", "data-directory", "snapshot", "storage", "write-ahead-log"].map(
+    (name) => `test/server/storage/${name}.medium.test.ts`,
+  ),
+  failures: ["test/cluster/failures/"],
+  "released-data": ["test/released/data/directories.medium.test.ts"],
+};
+
+const required = (part: Part): Part => ({ ...part, isRequired: true });
+
+const requiredSuite = (name: keyof typeof requiredTests, inputs: readonly string[]): Part => ({
   name,
   when: "changed",
-  commands: [`npm test -- --medium --long test/${path}`],
-  tests: [`test/${path}`],
+  isRequired: true,
+  commands: [`npm test -- --medium --long ${requiredTests[name].join(" ")}`],
+  tests: requiredTests[name],
   inputs,
-  tools,
+  tools: [],
 });
+
+/** The other medium and long tests in a folder of test/, or in one file. */
+function suite(name: string, path: string, inputs: readonly string[], tools: readonly Tool[] = []): Part {
+  const exceptions = Object.values(requiredTests)
+    .flat()
+    .flatMap((test) => (test.startsWith(`test/${path}`) ? ` --except=${test}` : []));
+  const commands = [`npm test -- --medium --long test/${path}${exceptions.join("")}`];
+  return { name, when: "changed", commands, tests: [`test/${path}`], inputs, tools };
+}
 
 const folder = (name: string, inputs: readonly string[], tools: readonly Tool[] = []): Part =>
   suite(name, `${name}/`, inputs, tools);
@@ -136,15 +166,7 @@ function partsOf(language: keyof typeof clients): Part[] {
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
-      inputs: [
-        ...withNodes,
-        "deploy/proxies/",
-        "docs/use/CLIENTS.md",
-        "examples/",
-        "bench/libraries/",
-        "packages/wheel/",
-        ...(language === "java" ? ["test/interop/spring/shop/"] : []),
-      ],
+      inputs: [...withNodes, "deploy/proxies/", "docs/use/CLIENTS.md", "examples/"],
       tools: [...tools, "proxies", "stores"],
     }),
     {
@@ -181,6 +203,18 @@ function partsOf(language: keyof typeof clients): Part[] {
   ];
 }
 
+const lintOf = (language: "python" | "go" | "java"): Part =>
+  required(
+    interop(`${language}-lint`, [`lint ${language}`], {
+      tests: ["test/interop/clients/"],
+      inputs: [
+        ...["test/support/", ...clients[language].sources, "examples/", "bench/", "packages/wheel/"],
+        ...["test/interop/guards/", "test/interop/spring/shop/"],
+      ],
+      tools: clients[language].tools,
+    }),
+  );
+
 const seeds = (count: number, mode: string) => `npm run sim -- --seeds ${count} --from 3000 --mode ${mode}`;
 
 /** The parts start in this order. Slow ones come early, so that none runs alone at the end. */
@@ -198,6 +232,19 @@ export const parts: readonly Part[] = [
   check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
+  ...(["java", "go", "python"] as const).map(lintOf),
+  requiredSuite("simulator", [...server, ...sdk]),
+  requiredSuite("lock-table", server),
+  requiredSuite("storage", [...server, "src/cli/"]),
+  requiredSuite("released-data", [...commandLine, "test/released/data/fixtures/"]),
+  requiredSuite("failures", commandLine),
+  required(
+    interop("together", ["together"], {
+      tests: ["test/interop/clients/"],
+      inputs: [...server, ...allClients],
+      tools: ["python", "go", "java"],
+    }),
+  ),
 
   ...(["java", "python", "typescript", "go"] as const).flatMap(partsOf).map(withLightNodes),
   folder("cluster", commandLine),
@@ -262,11 +309,6 @@ export const parts: readonly Part[] = [
       tools: ["python", "go", "java", "stores"],
     }),
   ),
-  interop("together", ["together"], {
-    tests: ["test/interop/clients/"],
-    inputs: [...server, ...allClients],
-    tools: ["python", "go", "java"],
-  }),
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
   interop("foreign", ["stubs", "proxies foreign", "proxies init"], {
     tests: ["test/interop/foreign/", "test/interop/proxies/"],
@@ -282,6 +324,7 @@ export const parts: readonly Part[] = [
       "npm run interop -- released",
       "npm run interop -- released-examples",
       "npm run interop -- pages",
+      "npm run interop -- proxies init",
       "npm run charts",
     ].map((command) => `RELEASES=all ${command}`),
   ),
@@ -291,8 +334,12 @@ export const parts: readonly Part[] = [
     ...["regions", "liveness", "queues", "members", "restores", "sdk", "tickets"].map((mode) => seeds(10, mode)),
     seeds(60, "wipes"),
   ]),
-  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "npm run interop -- guards"]),
-  night("libraries", ["npm run interop -- fencing all", "npm run interop -- migrations"]),
+  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "RELEASES=all npm run interop -- guards"]),
+  night("libraries", [
+    "npm run interop -- fencing all",
+    "npm run interop -- migrations",
+    "npm run interop -- spring all",
+  ]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
   night("site", ["npm run interop -- site"]),
   night("containers", ["npm run containers"]),

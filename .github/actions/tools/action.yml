@@ -9,25 +9,30 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v6
+    - uses: actions/setup-node@v7
       with:
         node-version: 20
         cache: npm
-    # The runner has Go, Python, Maven, GnuPG, Chromium and Docker.
+    - uses: actions/setup-go@v7
+      with:
+        go-version-file: clients/go/go.mod
+        # The cache below covers all Go modules.
+        cache: false
+    # The runner has Python, Maven, GnuPG, Chromium and Docker.
     - run: |
         sudo apt-get update
         sudo apt-get install --yes --no-install-recommends \
           fish haproxy iproute2 nginx pgbouncer postgresql redis-server tinyproxy-bin zsh
       shell: bash
-    - uses: actions/setup-java@v5
+    - uses: actions/setup-java@v6
       with:
         distribution: temurin
         java-version: 17
         cache: maven
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
-    - uses: actions/cache@v4
+    - uses: actions/cache@v6
       with:
         path: |
           ~/.cache/lockmgr

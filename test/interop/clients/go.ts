@@ -61,41 +61,43 @@ export async function buildGoDriver(): Promise<Toolchain> {
   return { command: ["env", "GORACE=halt_on_error=1", program], reason: "" };
 }
 
-export const goChecks = {
-  "the driver and the tests have the race detector": async () => {
-    if ((await goFlags()).includes("-race=false")) throw new Missing("cgo");
-  },
+export const goLinters = {
   "gofmt and go vet find nothing": async () => {
     const bench = join(root, "bench", "libraries", "go");
     assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench])), "");
     await go("vet", ["./..."]);
     await go("vet", [join(replicaFolder, "replica.go")]);
-    stdoutOf(await runFetching("go", ["mod", "download"], { cwd: bench }));
-    await go("vet", ["."], { cwd: bench });
+    for (const cwd of [join(folder, otel), bench]) {
+      stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));
+      await go("vet", ["./..."], { cwd });
+    }
+  },
+  "the stubs match the schema": async () => {
+    const fresh = temporaryDirectory();
+    const buf = join(root, "node_modules", ".bin", "buf");
+    stdoutOf(await runFetching(buf, ["generate", "--output", fresh], { cwd: folder }));
+    assert.ok(stubsIn(fresh) === stubsIn(folder), "the stubs are stale: run `npm run generate`");
+  },
+};
+
+export const goChecks = {
+  "the driver and the tests have the race detector": async () => {
+    if ((await goFlags()).includes("-race=false")) throw new Missing("cgo");
   },
   [replicaRule]: async (endpoint: string) => {
     const program = join(temporaryDirectory(), "replica");
     await go("build", ["-o", program, join(replicaFolder, "replica.go")]);
     await checkReplica([program], endpoint);
   },
-  "the stubs match the schema": async () => {
-    const fresh = temporaryDirectory();
-    const buf = join(root, "node_modules", ".bin", "buf");
-    stdoutOf(await runFetching(buf, ["generate", "--output", fresh], { cwd: folder }));
-    assert.ok(stubsIn(fresh) === stubsIn(folder), "the stubs are stale: run `go generate` in clients/go");
-  },
   "the tests of all packages pass": async (endpoint: string) => {
     await assertAllTestsFound(folder);
     const packages = (await go("list", ["./..."])).split("\n").filter((name) => name !== "" && name !== kit);
     await goTest(packages, { env: { LOCKMGR_ENDPOINTS: endpoint } });
   },
-  "the observer for OpenTelemetry passes its tests and go vet, and the example of GO.md compiles": async (
-    endpoint: string,
-  ) => {
+  "the observer for OpenTelemetry passes its tests, and the example of GO.md compiles": async (endpoint: string) => {
     const cwd = join(folder, otel);
     stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));
     await assertAllTestsFound(cwd);
-    await go("vet", ["./..."], { cwd });
     assert.match(await goTest(["./..."], { cwd, env: { LOCKMGR_ENDPOINTS: endpoint } }), /^--- PASS/m);
     const page = blocksOf(readFileSync(join(root, "docs/use/GO.md"), "utf8"));
     const example = join(temporaryDirectory(), "example.go");

@@ -96,16 +96,20 @@ const readPage = () => readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"
 const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
 const variablesOf = (endpoint: string) => ({ LOCKMGR_TEST_ENDPOINT: endpoint, LOCKMGR_SERVER: server });
 
+/** `buildJava` has compiled the modules, and fails after any warning. */
+export const javaLinters = {
+  "all modules, the example of a replica, the benchmark and the tests of the guard pass the linters": lint,
+  "the example of a replica and the benchmark compile without warnings": async () => {
+    const args = ["-Xlint:all,-path,-try", "-Werror", replica, join(benchmarkFolder, "Pairs.java")];
+    await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
+  },
+};
+
 export const javaChecks = {
   "all modules pass their tests": async (endpoint: string) => {
     const env = variablesOf(endpoint);
     // This goal compiles nothing, so other parts can run the classes at the same time.
     assertTested(await maven([...allTests, "-DexcludedGroups=virtual-threads", repositoryOption], { env }));
-  },
-  "all modules, the example of a replica, the benchmark and the tests of the guard pass the linters": lint,
-  "the example of a replica and the benchmark compile without warnings": async () => {
-    const args = ["-Xlint:all,-path,-try", "-Werror", replica, join(benchmarkFolder, "Pairs.java")];
-    await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
   },
   [replicaRule]: (endpoint: string) =>
     checkReplica(["java", ...quickStart, "-cp", clientClasspath(), replica], endpoint),

@@ -7,11 +7,11 @@ import { openCollector } from "../../support/nodes/collector.ts";
 import { patienceMs } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import type { Toolchain } from "../../support/toolchains.ts";
-import { buildGoDriver, goChecks, goPageChecks } from "./go.ts";
-import { buildJavaDriver, javaChecks, javaPageChecks } from "./java.ts";
+import { buildGoDriver, goChecks, goLinters, goPageChecks } from "./go.ts";
+import { buildJavaDriver, javaChecks, javaLinters, javaPageChecks } from "./java.ts";
 import { kotlinChecks } from "./kotlin.ts";
 import { runInNamespace } from "./networks/namespace.ts";
-import { buildPythonDriver, pythonChecks, pythonPageChecks } from "./python.ts";
+import { buildPythonDriver, pythonChecks, pythonLinters, pythonPageChecks } from "./python.ts";
 import { reactorChecks } from "./reactor.ts";
 import { runScenarios, type Scenario, type Service } from "./scenario.ts";
 import { accidentScenarios } from "./scenarios/accidents.ts";
@@ -37,6 +37,8 @@ interface Language {
   readonly driver: () => Promise<Toolchain>;
   /** An argument with which the driver uses a second interface of the client. */
   readonly variant?: string;
+  /** The linters, the type checker, and the comparison of the stubs with the schema. */
+  readonly linters?: Readonly<Record<string, () => Promise<void>>>;
   /** Further rules for this language only. */
   readonly checks?: Checks;
   /** Those that run the examples of its pages. */
@@ -50,10 +52,17 @@ const typescriptDriver = fileURLToPath(new URL("typescript-driver.js", import.me
 
 export const languages: Readonly<Record<"typescript" | "python" | "go" | "java", Language>> = {
   typescript: { driver: async () => ({ command: [process.execPath, typescriptDriver], reason: "" }) },
-  python: { driver: buildPythonDriver, variant: "asyncio", checks: pythonChecks, pageChecks: pythonPageChecks },
-  go: { driver: buildOnce("go-driver", buildGoDriver), checks: goChecks, pageChecks: goPageChecks },
+  python: {
+    driver: buildPythonDriver,
+    variant: "asyncio",
+    linters: pythonLinters,
+    checks: pythonChecks,
+    pageChecks: pythonPageChecks,
+  },
+  go: { driver: buildOnce("go-driver", buildGoDriver), linters: goLinters, checks: goChecks, pageChecks: goPageChecks },
   java: {
     driver: buildOnce("java-driver", buildJavaDriver),
+    linters: javaLinters,
     checks: javaChecks,
     pageChecks: { ...javaPageChecks, ...kotlinChecks, ...reactorChecks },
   },
@@ -139,6 +148,17 @@ export async function runClient(report: Report, name: keyof typeof languages, wo
 async function runChecks(report: Report, name: string, checks: Checks, service: Service): Promise<void> {
   for (const [rule, check] of Object.entries(checks)) {
     await report.rule(`${name}: ${rule}`, () => check(at(service.cluster.sites, 0).grpc, service));
+  }
+}
+
+/** Runs the linters of the languages whose name contains `word`. */
+export async function runLinters(report: Report, word: string): Promise<void> {
+  const chosen = Object.entries(languages).filter(([name, { linters }]) => linters && name.includes(word));
+  if (chosen.length === 0) throw new Error(`no language with its own linters contains "${word}"`);
+  for (const [name, { driver, linters = {} }] of chosen) {
+    const { command, reason } = await driver();
+    if (command === null) report.skip(`the linters of the ${name} client`, reason);
+    else for (const [rule, check] of Object.entries(linters)) await report.rule(`${name}: ${rule}`, check);
   }
 }
 

@@ -112,18 +112,21 @@ async function runTests(files: readonly string[], env: RunOptions["env"], python
   throwIfSkipped(skipping.length > 0, skipping.join(""), "Linux", "user namespaces");
 }
 
-export const pythonChecks = {
+export const pythonLinters = {
   "ruff and mypy find nothing": async () => {
     await develop("ruff", ["format", "--no-cache", "--diff", "--config", "pyproject.toml", ".", ...otherFolders]);
     await develop("ruff", ["check", "--no-cache", "--config", "pyproject.toml", ".", ...otherFolders]);
     await develop("mypy", ["--cache-dir", mypyCache("sources"), "src", "tests", ...otherFolders]);
   },
-  [replicaRule]: (endpoint: string) => checkReplica(pythonCommand(join(replicaFolder, "replica.py")), endpoint),
   "the stubs match the schema": async () => {
     const fresh = temporaryDirectory();
     await develop("./generate.sh", [fresh]);
-    assert.ok(stubsIn(fresh) === stubsIn(join(folder, "src")), "the stubs are stale: run clients/python/generate.sh");
+    assert.ok(stubsIn(fresh) === stubsIn(join(folder, "src")), "the stubs are stale: run `npm run generate`");
   },
+};
+
+export const pythonChecks = {
+  [replicaRule]: (endpoint: string) => checkReplica(pythonCommand(join(replicaFolder, "replica.py")), endpoint),
   "the tests of the package pass": () =>
     withCluster({ size: 1 }, async ({ sites }) => {
       const { grpc, http } = at(sites, 0);

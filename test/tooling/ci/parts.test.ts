@@ -2,7 +2,14 @@
 
 import assert from "node:assert/strict";
 import { suite } from "uvu";
-import { type Files, fingerprintOf, readFiles, strayTests } from "../../../tools/ci/inputs.ts";
+import {
+  affectedBy,
+  type Files,
+  fingerprintOf,
+  partsThatRun,
+  readFiles,
+  strayTests,
+} from "../../../tools/ci/inputs.ts";
 import { parts } from "../../../tools/ci/parts.ts";
 import { has, needing } from "../../support/needs.ts";
 import { root } from "../../support/run.ts";
@@ -32,10 +39,19 @@ for (const [index, part] of remembered.entries()) {
 }
 
 const effects: Readonly<Record<string, readonly string[]>> = {
-  "clients/go/lock.go": ["go", "go-protocol", "go-networks", "go-pages", "go-released", "versions", "together"],
+  "clients/go/lock.go": [
+    "go",
+    "go-lint",
+    "go-protocol",
+    "go-networks",
+    "go-pages",
+    "go-released",
+    "versions",
+    "together",
+  ],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),
-  "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling/.test(name)),
+  "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling|lint/.test(name)),
   "test/cli/terminal.ts": ["cli"],
   ".github/dependabot.yml": [],
   "package-lock.json": all,
@@ -44,8 +60,11 @@ const effects: Readonly<Record<string, readonly string[]>> = {
 };
 
 for (const [path, expected] of Object.entries(effects)) {
-  test(`a change of ${path} runs ${expected === all ? "every part" : `${expected.length} parts`}`, () =>
-    assert.deepEqual(runsAfter(withFile(path)).sort(), [...expected].sort()));
+  test(`a change of ${path} runs ${expected === all ? "every part" : `${expected.length} parts`}`, () => {
+    assert.deepEqual(runsAfter(withFile(path)).sort(), [...expected].sort());
+    const affected = affectedBy([path], parts, files).filter(({ when }) => when !== "always");
+    assert.deepEqual(affected.map(({ name }) => name).sort(), [...expected].sort());
+  });
 }
 
 test("a part runs if an input is removed, or if test code that it imports from another part changes", () => {
@@ -56,6 +75,23 @@ test("a part runs if an input is removed, or if test code that it imports from a
 });
 
 test("every test file belongs to a part", () => assert.deepEqual(strayTests(parts, files), []));
+
+test("no medium or long test file runs in two parts", () => {
+  for (const path of files.keys()) {
+    if (/\.(medium|long)\.test\.ts$/.test(path)) assert.equal(partsThatRun(path, parts).length, 1, path);
+  }
+});
+
+test("the required tier has every linter, the released data and all clients, and uses only the toolchains", () => {
+  const tier = parts.filter(({ isRequired }) => isRequired);
+  for (const name of ["test", "lint", "types", "python-lint", "go-lint", "java-lint", "released-data", "together"]) {
+    assert.ok(
+      tier.some((part) => part.name === name),
+      name,
+    );
+  }
+  assert.deepEqual(new Set(tier.flatMap(({ tools }) => tools)), new Set(["python", "go", "java"]));
+});
 
 test("a test file that no part runs is found", () => {
   for (const path of ["test/new/a.test.ts", "test/interop/clients/a.long.test.ts", "src/a.test.ts", "a/b_test.go"]) {

@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
+import { affectedBy, changedSince, readFiles } from "../../../tools/ci/inputs.ts";
 import { allowedByDefault, type Need, skipLine } from "../../../tools/ci/needs.ts";
 import type { Part } from "../../../tools/ci/parts.ts";
 import { type Run, runParts } from "../../../tools/ci/run.ts";
@@ -70,6 +71,32 @@ test("everything runs on request, after a change of an unknown file, and without
   assert.deepEqual((await run({ passesFolder: temporaryDirectory() })).ran, ["a", "b", "lint"]);
   write("unknown", "");
   assert.deepEqual((await run()).ran, ["a", "b", "lint"]);
+});
+
+test("a diff affects the parts of its committed, moved, edited and new files, but not later changes of its base", () => {
+  const touched = ["committed", "source", "target", "edited", "added"];
+  const table = [...touched, "upstream", "untouched"].map((name) => part(name));
+  const { root, write } = newCheckout(table);
+  const settings = ["user.name=test", "user.email=test@example.com", "commit.gpgsign=false"].flatMap((it) => [
+    "-c",
+    it,
+  ]);
+  const git = (...lines: string[]) => {
+    for (const line of lines) execFileSync("git", [...settings, ...line.split(" ")], { cwd: root, stdio: "pipe" });
+  };
+  git("checkout -b base", "add .", "commit -m first");
+  write("upstream/script", "");
+  git("commit -am upstream", "checkout -b topic HEAD~");
+  assert.deepEqual(changedSince(root, "base"), []);
+  write("committed/script", "");
+  git("mv source/script target/moved", "commit -am topic");
+  write("edited/script", "");
+  write("added/größe", "");
+  assert.deepEqual(
+    affectedBy(changedSince(root, "base"), table, readFiles(root)).map(({ name }) => name),
+    touched,
+  );
+  assert.throws(() => changedSince(root, "unknown"), /unknown/);
 });
 
 test("another version of a tool runs the parts that use it", async () => {
