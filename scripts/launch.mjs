@@ -31,6 +31,7 @@ const programs = new Map([
   ["mutants", { path: "test/model/sim/mutants/main.js", startsOthers: true }],
   ["screenshots", { path: "test/interop/console/screenshots.js", startsOthers: true }],
   ["sim", { path: "test/model/sim/command/run.js" }],
+  ["stubs", { path: "tools/stubs.js", startsOthers: true }],
 ]);
 
 if (!programs.has(name)) {

@@ -1,9 +1,12 @@
 // Follows FIRST-CHANGE.md in a copy of the repository: its edits are all that a new operation needs.
 
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../support/nodes/node-process.ts";
+import { until } from "../support/nodes/cluster.ts";
+import { spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { freePort } from "../support/nodes/ports.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 import { blocksOf, isShown } from "./page.ts";
@@ -44,21 +47,34 @@ async function shell(cwd: string, command: string): Promise<string> {
 test("the edits of the page add an operation that compiles, passes its tests, and works on a node", async () => {
   const copy = temporaryDirectory();
   for (const path of tracked) cpSync(join(root, path), join(copy, path));
-  symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
+  // No link, because the checks build in node_modules/.cache, where other tests have their programs.
+  await shell(copy, "git init --quiet && git add --all && npm ci --ignore-scripts --no-audit");
   for (const { language, text } of blocks) if (language === "diff") edit(copy, text);
-  await shell(copy, "git init --quiet");
   for (const line of blockWith("npm run generate")) await shell(copy, line.slice(2));
 
-  const [site] = (await planSites(1, temporaryDirectory())) as [Site];
-  const node = await untilReady(launch(site, { program: join(copy, "dist/src/main.js") }));
+  const port = String(await freePort());
+  const start = `exec ${blockWith("npm start")[0]?.slice(2).replace("8080", port)}`;
+  const node = spawnChild(["sh", "-c", start], { cwd: copy, env: process.env });
+  const ended = once(node, "close");
   try {
+    for (const output of [node.stdout, node.stderr]) output.resume();
+    await until("the node is ready", () =>
+      fetch(`http://127.0.0.1:${port}/readyz`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    );
     const lines = blockWith("curl");
     let last = "";
-    for (const line of lines.slice(0, -1)) last = await shell(copy, line.slice(2).replace("localhost:8080", site.http));
+    for (const line of lines.slice(0, -1)) last = await shell(copy, line.slice(2).replace("8080", port));
     assert.ok(isShown(last, lines.at(-1) as string), last);
+    assert.not.ok(existsSync(join(copy, "data")));
   } finally {
-    await kill(node);
+    node.kill();
+    await ended;
   }
+  // The parts that compare with generated or recorded files. The whole tier would triple the time of this test.
+  await shell(copy, "npm run format && .ci/run lint proto generated test go-lint python-lint");
 });
 
 test.run();
