@@ -22,7 +22,7 @@ import java.util.function.Function;
  */
 public interface LockClient extends AutoCloseable {
   /** The version of this library. */
-  String VERSION = "0.7.0";
+  String VERSION = "0.8.0";
 
   /** Connects with the default settings. List all nodes, as {@code "host:port,host:port"}. */
   static LockClient connect(String endpoints) {
