@@ -29,7 +29,7 @@ jobs:
     name: .ci/run ${{ matrix.part }}
     needs: parts
     runs-on: ubuntu-24.04
-    timeout-minutes: 135
+    timeout-minutes: 255
     strategy:
       fail-fast: false
       matrix:

@@ -229,14 +229,14 @@ export const parts: readonly Part[] = [
   ]),
   check("types", "tsc -b", ["bench/"]),
   check("proto", "buf lint"),
-  check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/"]),
+  check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/", "tools/stubs.ts"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },
   { ...check("test", "npm test"), tests: ["test/tooling/", "test/packages/"] },
   ...(["java", "go", "python"] as const).map(lintOf),
+  requiredSuite("released-data", [...commandLine, "test/released/data/fixtures/"]),
   requiredSuite("simulator", [...server, ...sdk]),
   requiredSuite("lock-table", server),
   requiredSuite("storage", [...server, "src/cli/"]),
-  requiredSuite("released-data", [...commandLine, "test/released/data/fixtures/"]),
   requiredSuite("failures", commandLine),
   required(
     interop("together", ["together"], {
@@ -252,7 +252,7 @@ export const parts: readonly Part[] = [
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
   withLightNodes(folder("sdk", [...commandLine, "docs/operate/MONITORING.md"])),
-  folder("tooling", sdk),
+  folder("tooling", [...sdk, "tools/stubs.ts"]),
   folder("released", [...commandLine, "tools/migrate/"]),
   suite(
     "server-package",

@@ -14,7 +14,7 @@ export type Environment = Server["env"];
 export interface Library {
   /** Its heading in the page. */
   readonly name: string;
-  /** It runs in `.ci/run`, and also through PgBouncer. The others run in the nightly tier. */
+  /** It runs in `.ci/run all`, and also through PgBouncer. The others run in the nightly tier. */
   readonly isUsual?: true;
   /**
    * If PREVIOUS_HOLDER is set, its program first loads the report, as a request does before it takes the lock. It keeps
