@@ -32,6 +32,13 @@ export interface RunningNode {
   readonly kill: () => void;
 }
 
+/** The files with which the nodes serve their clients over TLS. */
+export interface Tls {
+  readonly cert: string;
+  readonly key: string;
+  readonly ca: string;
+}
+
 /** Runs one call at a time. Both reject if the lock was not acquired or released. */
 export interface Client {
   readonly acquire: () => Promise<void>;

@@ -47,25 +47,31 @@ export function exitIfMissing(languages: readonly Language[], servers: readonly 
   process.exit(69);
 }
 
+/** Builds the package at `path` in the Go module, with the client of a release or of the checkout. */
+export async function buildGo(name: string, path: string, release?: Release): Promise<string> {
+  const cwd = emptyBuildFolder(`bench-go-${name}-${release ?? "checkout"}`);
+  cpSync(join(folder, "go"), cwd, { recursive: true });
+  if (release !== undefined) rmSync(join(cwd, "observer.go"));
+  const client = join(await sourcesOf(release), "clients", "go");
+  check(problemOf(await run("go", ["mod", "edit", `-replace=lockmgr=${client}`], { cwd })));
+  check(await fetchStep("go", ["mod", "download"], { cwd }));
+  check(
+    problemOf(
+      await run("go", ["build", "-buildvcs=false", "-ldflags=-w", "-o", "program", path], {
+        cwd,
+        withinMs: buildMsMax,
+      }),
+    ),
+  );
+  return join(cwd, "program");
+}
+
 export const go: Language = {
   name: "Go",
   tools: ["go"],
   peers: { etcd: "etcd" },
   warmUpSeconds: 10,
-  build: async (release) => {
-    const cwd = emptyBuildFolder(`bench-go-${release ?? "checkout"}`);
-    cpSync(join(folder, "go"), cwd, { recursive: true });
-    if (release !== undefined) rmSync(join(cwd, "observer.go"));
-    const client = join(await sourcesOf(release), "clients", "go");
-    check(problemOf(await run("go", ["mod", "edit", `-replace=lockmgr=${client}`], { cwd })));
-    check(await fetchStep("go", ["mod", "download"], { cwd }));
-    check(
-      problemOf(
-        await run("go", ["build", "-buildvcs=false", "-ldflags=-w", "-o", "pairs"], { cwd, withinMs: buildMsMax }),
-      ),
-    );
-    return [join(cwd, "pairs")];
-  },
+  build: async (release) => [await buildGo("pairs", ".", release)],
 };
 
 export const python: Language = {

@@ -6,7 +6,7 @@ import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { at } from "../../test/support/nodes/cluster.ts";
 import { freePort } from "../../test/support/nodes/ports.ts";
 import { hostAt } from "../networks/delay.ts";
-import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
+import { type Client, lockOf, type Running, type System, shareNodes, type Tls } from "../system.ts";
 import { type Connection, connectGrpc } from "./grpc.ts";
 import { ask, clusterOf, startProgram } from "./programs.ts";
 import { shareConnections } from "./socket.ts";
@@ -28,7 +28,7 @@ function messageOf(fields: Readonly<Record<number, number | string | Uint8Array>
 }
 
 export function etcd(program: string, latencyMs: number): System[] {
-  const start = shareNodes((nodes) => startNodes(program, nodes, nodes > 1 ? latencyMs : 0));
+  const start = shareNodes((nodes) => startEtcd(program, nodes, nodes > 1 ? latencyMs : 0));
   return [
     { name: "etcd", nodesMax: 3, start, connect: openKeyClient },
     { name: "etcd, one lock", nodesMax: 3, start, connect: openLockClient },
@@ -77,21 +77,26 @@ async function openLockClient(address: string, number: number): Promise<Client> 
   };
 }
 
-async function startNodes(program: string, size: number, latencyMs: number): Promise<Running> {
-  const ports: { client: number; peer: number }[] = [];
-  for (let node = 0; node < size; node += 1) ports.push({ client: await freePort(), peer: await freePort() });
+export async function startEtcd(program: string, size: number, latencyMs: number, tls?: Tls): Promise<Running> {
+  const ports: { client: number; peer: number; status: number }[] = [];
+  for (let node = 0; node < size; node += 1)
+    ports.push({ client: await freePort(), peer: await freePort(), status: await freePort() });
+  const scheme = tls ? "https" : "http";
   const peerHost = hostAt(latencyMs);
   const cluster = ports.map(({ peer }, node) => `n${node}=http://${peerHost}:${peer}`).join(",");
   // The default, unless it is below the ten round trips that etcd's guide to tuning asks for. 50 s is its maximum.
   const electionMs = Math.min(50_000, Math.max(1_000, 10 * latencyMs));
   const programs = await Promise.all(
-    ports.map(({ client, peer }, node) =>
+    ports.map(({ client, peer, status }, node) =>
       startProgram(program, {
         port: client,
+        statusPort: status,
         prepare: (directory) => [
           ...["--name", `n${node}`, "--data-dir", directory, "--initial-cluster", cluster, "--log-level", "error"],
-          ...["--listen-client-urls", `http://${host}:${client}`],
-          ...["--advertise-client-urls", `http://${host}:${client}`],
+          ...["--listen-client-urls", `${scheme}://${host}:${client}`],
+          ...["--advertise-client-urls", `${scheme}://${host}:${client}`],
+          ...["--listen-metrics-urls", `http://${host}:${status}`],
+          ...(tls ? ["--cert-file", tls.cert, "--key-file", tls.key] : []),
           ...["--listen-peer-urls", `http://${host}:${peer}`],
           ...["--initial-advertise-peer-urls", `http://${peerHost}:${peer}`],
           ...["--election-timeout", `${electionMs}`, "--heartbeat-interval", `${electionMs / 10}`],
@@ -102,6 +107,6 @@ async function startNodes(program: string, size: number, latencyMs: number): Pro
     ),
   );
   return clusterOf(programs, async (place) =>
-    (await ask(at(ports, place).client, "GET /metrics HTTP/1.0\r\n\r\n")).includes("etcd_server_is_leader 1"),
+    (await ask(at(ports, place).status, "GET /metrics HTTP/1.0\r\n\r\n")).includes("etcd_server_is_leader 1"),
   );
 }

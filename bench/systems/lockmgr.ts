@@ -1,7 +1,11 @@
 // lockmgr itself: real nodes, with clients of its two native interfaces over gRPC. The SDK uses sessions, and programs
 // in other languages mostly use unary calls.
 
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { get } from "node:https";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import {
   AcquireRequest,
   AcquireResponse,
@@ -10,13 +14,13 @@ import {
   ReleaseRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
-import { at, leaderOf, startSites } from "../../test/support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, startSites, until } from "../../test/support/nodes/cluster.ts";
 import { planSites, removeDirectory, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
 import { hostAt } from "../networks/delay.ts";
 import { executable } from "../runtime.ts";
 import { acquireMessage, openSession, releaseMessage, type Session, tokenOf } from "../session.ts";
-import { type Client, lockOf, type Running, type System, shareNodes } from "../system.ts";
+import { type Client, lockOf, type Running, type System, shareNodes, type Tls } from "../system.ts";
 import { connectGrpc } from "./grpc.ts";
 import { shareConnections } from "./socket.ts";
 
@@ -32,6 +36,9 @@ interface NodeOptions {
   readonly isOneRegion?: boolean;
   /** The setting THREADS. */
   readonly threads: string;
+  readonly tls?: Tls | undefined;
+  /** Additional settings. */
+  readonly env?: Readonly<Record<string, string>>;
   /** Runs a release with this Node.js. Default: the checkout. */
   readonly release?: { readonly name: Release; readonly executable: string };
 }
@@ -106,7 +113,7 @@ export async function openUnaryClient(address: string, number: number): Promise<
 }
 
 async function startNodes(size: number, nodeOptions: NodeOptions): Promise<Running> {
-  const { profile, latencyMs, isOneRegion = latencyMs === 0, threads, release } = nodeOptions;
+  const { profile, latencyMs, isOneRegion = latencyMs === 0, threads, release, tls, env } = nodeOptions;
   const nodeArgs = profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile}`];
   const build = release && {
     program: join(await buildRelease(release.name), "dist/src/main.js"),
@@ -114,7 +121,13 @@ async function startNodes(size: number, nodeOptions: NodeOptions): Promise<Runni
   };
   // Delayed addresses are not those of loopback, but nothing outside the namespace reaches them.
   const access = latencyMs > 0 && size > 1 ? { OPEN_ACCESS: "true" } : {};
-  const options = { executable, ...build, nodeArgs, env: { LOG_LEVEL: "warn", THREADS: threads, ...access } };
+  const secure = tls && { TLS_CERT: tls.cert, TLS_KEY: tls.key, TLS_CA: tls.ca };
+  const options = {
+    executable,
+    ...build,
+    nodeArgs,
+    env: { LOG_LEVEL: "warn", THREADS: threads, ...access, ...secure, ...env },
+  };
   const directory = temporaryDirectory();
   const sites = await (isOneRegion ? planSites(size, directory) : planSites(1, directory, size));
   // The only addresses in the settings are those of the other nodes.
@@ -133,7 +146,7 @@ async function startNodes(size: number, nodeOptions: NodeOptions): Promise<Runni
   }));
   return {
     nodes,
-    leader: async () => at(nodes, await leaderOf(cluster)),
+    leader: async () => at(nodes, await (tls ? secureLeaderOf(cluster, tls) : leaderOf(cluster))),
     stop: async () => {
       // Node writes the profile only if the process ends cleanly.
       if (profile !== null) {
@@ -144,4 +157,17 @@ async function startNodes(size: number, nodeOptions: NodeOptions): Promise<Runni
       removeDirectory(directory);
     },
   };
+}
+
+async function secureLeaderOf({ sites }: Cluster, tls: Tls): Promise<number> {
+  const isLeader = async (port: number): Promise<boolean> => {
+    const [response] = await once(get(`https://127.0.0.1:${port}/v1/status`, { ca: readFileSync(tls.ca) }), "response");
+    return ((await json(response)) as { isLeader: boolean }).isLeader;
+  };
+  let leader = -1;
+  await until("the cluster has a leader", async () => {
+    leader = (await Promise.all(sites.map(({ httpPort }) => isLeader(httpPort)))).indexOf(true);
+    return leader >= 0;
+  });
+  return leader;
 }

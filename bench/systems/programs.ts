@@ -28,6 +28,8 @@ export function findProgram(name: string): string | null {
 
 interface ProgramOptions {
   readonly port: number;
+  /** The port for `request`, if it is another one. */
+  readonly statusPort?: number;
   /** Returns the arguments. May write files into the directory, which is removed at the end. */
   readonly prepare: (directory: string) => readonly string[];
   /** The program is ready when its response to the request contains the expected text. */
@@ -38,7 +40,7 @@ interface ProgramOptions {
 /** Starts a server with one node, and waits until it is ready. */
 export async function startProgram(
   path: string,
-  { port, prepare, request, expected }: ProgramOptions,
+  { port, statusPort = port, prepare, request, expected }: ProgramOptions,
 ): Promise<Running> {
   const directory = temporaryDirectory();
   // ZooKeeper writes its log to ZOO_LOG_DIR.
@@ -53,7 +55,7 @@ export async function startProgram(
   const kill = () => void child.kill("SIGKILL");
   const ended = once(child, "close");
   const giveUpAt = performance.now() + patienceMs;
-  while (!(await ask(port, request)).includes(expected)) {
+  while (!(await ask(statusPort, request)).includes(expected)) {
     if (child.exitCode !== null || performance.now() > giveUpAt) throw new Error(`${path} did not start\n${output}`);
     await pause(50);
   }

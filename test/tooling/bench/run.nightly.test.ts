@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { usePrograms } from "../../deploy/tools.ts";
 import { findOrInstall, iproute, redis, zookeeper } from "../../support/debian.ts";
-import { type Lack, lacking, needing, skippedWithout } from "../../support/needs.ts";
+import { type Lack, lacking, skippedWithout } from "../../support/needs.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench");
@@ -95,8 +95,13 @@ withDelays("--latency delays the nodes of all systems", async () => {
   assert.is(medians.filter((ms) => ms >= 2 * 40).length, 2, output);
 });
 
-needing("Go", test)("crowd counts the clients that the death of the leader disconnects", async () => {
-  assert.match(await runOnce("crowd.js", "--clients", "60"), /^ +60 +\d+ +\d+ +[1-9]\d* +\d/m);
-});
+skippedWithout(lackOfPeers || lacking("Go"), test)(
+  "crowd counts the clients that the death of the leader disconnects",
+  async () => {
+    const output = await runOnce("crowd/main.js", "--clients", "60", "--tls", "--at-leader");
+    for (const name of ["lockmgr", "etcd"])
+      assert.match(output, new RegExp(`^ +${name} +kill +60 +[\\d,]+ +\\d+ +\\d+ +[1-9]\\d* +\\d`, "m"));
+  },
+);
 
 test.run();
