@@ -172,7 +172,7 @@ groups:
           severity: warning
         annotations:
           summary: "clients of {{ $labels.job }} have lost locks because their leases expired"
-          runbook: "Look for clients that have crashed, paused or lost their network, and for a TTL that is too short."
+          runbook: "Look for crashed, paused or disconnected clients, nodes that lack CPU time, or too short a TTL."
       - alert: LockmgrLongWait
         # A node without a leader does not learn that a wait has ended.
         expr: max by (job) (lockmgr_lock_longest_wait_seconds and lockmgr_raft_has_leader == 1) > 600

@@ -20,6 +20,8 @@ export interface ThreadControl {
   readonly start: (known: Ports) => Promise<Ports | StartProblem>;
   /** See `IoActor.ready`. */
   readonly ready: () => Promise<void>;
+  /** See `IoActor.shed`. */
+  readonly shed: (spanMs: number) => Promise<void>;
   /** Stops an actor that does I/O. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Ends the thread immediately. The call never returns a result. */

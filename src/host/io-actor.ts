@@ -41,6 +41,8 @@ export interface IoActor<Self extends ActorName> {
   readonly ready?: Promise<void>;
   readonly receive: (message: IoMessage<Self>) => void;
   readonly inspect: () => Inspection;
+  /** Before a stop: sends its clients to other nodes gradually, within this time. */
+  readonly shed?: (spanMs: number) => Promise<void>;
   /** Stops cleanly: when the promise resolves, no work is in progress. */
   readonly stop: () => Promise<void>;
 }

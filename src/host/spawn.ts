@@ -51,6 +51,8 @@ export interface Threads {
   readonly start: () => Promise<{ readonly problems: readonly StartProblem[]; readonly ports: Ports }>;
   /** Resolves when the node can serve clients for the first time. */
   readonly ready: () => Promise<unknown>;
+  /** See `IoActor.shed`. */
+  readonly shed: (spanMs: number) => Promise<void>;
   /** Stops all instances of an I/O actor. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Sends a message from the supervisor. */
@@ -171,6 +173,10 @@ export function spawnThreads(options: SpawnOptions): Threads {
     all,
     start,
     ready: () => Promise.all(all.map(({ control }) => control.ready())),
+    shed: async (spanMs) => {
+      const hosts = all.filter(({ actors }) => actors.includes("clients"));
+      await Promise.all(hosts.map(({ control }) => control.shed(spanMs)));
+    },
     stop: async (actor) => {
       const hosts = all.filter(({ actors }) => actors.includes(actor));
       await Promise.all(hosts.map(({ control }) => control.stop(actor)));

@@ -15,6 +15,8 @@ import { now } from "./timers.ts";
 
 /** How long a clean stop waits for requests in progress, and then for their records. */
 const drainMsMax = 5_000;
+/** The part of that time in which a node with many sessions ends them. */
+const shedMsMax = 4_000;
 /** How long an I/O actor may take to stop. */
 const stopMsMax = 10_000;
 /**
@@ -206,9 +208,12 @@ async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): 
     threads.post("raft", { type: "transferLeadership" });
     const transferred = new Promise<void>((resolve) => awaited.set("transferSettled", resolve));
     if (!(await within(2 * settings.config.node.electionMsMax, transferred))) log.warn("leadership transfer timed out");
+    const shedAt = now();
+    await within(shedMsMax, threads.shed(shedMsMax));
+    const leftMs = drainMsMax - Math.min(shedMsMax, between(shedAt, now()));
     threads.post("gateway", { type: "drain" });
     const drained = new Promise<void>((resolve) => awaited.set("drained", resolve));
-    if (!(await within(drainMsMax, drained))) log.warn("some requests were still in progress when the node stopped");
+    if (!(await within(leftMs, drained))) log.warn("some requests were still in progress when the node stopped");
     threads.post("lock", { type: "flush" });
     const flushed = new Promise<void>((resolve) => awaited.set("flush", resolve));
     if (!(await within(drainMsMax, flushed))) log.warn("flush of the history timed out");

@@ -92,6 +92,8 @@ export interface HostedThread {
   readonly start: () => Promise<Ports>;
   /** See `IoActor.ready`. */
   readonly ready: () => Promise<void>;
+  /** See `IoActor.shed`. */
+  readonly shed: (spanMs: number) => Promise<void>;
   /** Stops an I/O actor. Messages that are sent to it afterwards are dropped. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   readonly inspect: () => Readonly<Record<string, Inspection>>;
@@ -131,6 +133,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
   let messagesRead = 0;
   let ports: Ports = {};
   let ready: Promise<void> | undefined;
+  let shed: HostedThread["shed"] | undefined;
 
   function fail(failure: Failure): void {
     if (broken) return;
@@ -226,6 +229,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
     const running: IoActor<"peers"> = await start(context);
     ports = { ...ports, ...running.ports };
     ready ??= running.ready;
+    shed ??= running.shed;
     actor.inspect = running.inspect;
     actor.read = (message) => running.receive(message as IoMessage<"peers">);
     actor.stop = async () => {
@@ -267,6 +271,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
   return {
     start,
     ready: async () => ready,
+    shed: async (spanMs) => shed?.(spanMs),
     stop: async (actor) => hosted.get(actor)?.stop(),
     inspect: () => Object.fromEntries([...hosted.values()].map((actor) => [actor.name, actor.inspect()])),
     messagesRead: () => messagesRead,

@@ -31,6 +31,7 @@ import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, shared, stopping } from "./request-context.ts";
+import { shedStreams, streamsPerStepMin } from "./shedding.ts";
 import type { Failure } from "./status-codes.ts";
 import { OpenStreams } from "./stream.ts";
 import {
@@ -203,7 +204,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       slowConsumers: admission.responses.aborted(),
       unfinishedBytes: admission.unfinished.used(),
       unfinishedRequestsAborted: admission.requests.aborted(),
-      readsRunning: admission.reads.running() + admission.checks.running() + admission.history.running(),
+      readsRunning: [admission.reads, admission.checks, admission.comparisons, admission.history].reduce(
+        (sum, { running }) => sum + running(),
+        0,
+      ),
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...access.inspect(),
@@ -212,6 +216,13 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       ...metrics.inspect(),
       ...monitoring?.inspect(),
     }),
+    shed: async (spanMs) => {
+      // A node that still leads has found no successor, so its clients have nowhere to go.
+      if (streams.size <= streamsPerStepMin || clusterStatus?.leader === settings.config.node.nodeId) return;
+      readiness.stop();
+      grpc.stopListening();
+      await shedStreams({ streams, spanMs, now });
+    },
     stop: async () => {
       clearInterval(sweep);
       monitoring?.stop();

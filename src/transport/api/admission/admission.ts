@@ -5,8 +5,9 @@ import { type Instant, type Millis, millis } from "../../../actors/core/scalars.
 import type { Settings } from "../../../config/settings.ts";
 import { newShares, type Shares } from "./fair-share.ts";
 import { Intake } from "./intake.ts";
-import { newReads, pages, type Reads, singleLocks, waitingMax, waitingMin } from "./large-reads.ts";
+import { leaseLists, newReads, pages, type Reads, singleLocks, waitingMax, waitingMin } from "./large-reads.ts";
 import { type LongCalls, newLongCalls } from "./long-calls.ts";
+import { RenewalBatches } from "./renewal-batches.ts";
 import { newTransfers, type Transfers } from "./transfers.ts";
 import { newTurnScheduler, type TurnScheduler } from "./turn-scheduler.ts";
 
@@ -27,12 +28,15 @@ export interface Admission {
   readonly reads: Reads;
   /** Reads of single locks. */
   readonly checks: Reads;
+  /** Lists of what one lease holds or waits for. */
+  readonly comparisons: Reads;
   /** Pages of the history. They wait for the disk, so they must not take the turns of other reads. */
   readonly history: Reads;
   /** The watches that clients request. The watch that every session has on its own lease does not count. */
   readonly watches: Shares;
   readonly longCalls: LongCalls;
   readonly intake: Intake;
+  readonly renewals: RenewalBatches;
   /** Calls begin in slices: a client can send thousands at once. */
   readonly begins: TurnScheduler;
   /** The pages of these watches are written in slices: thousands of them can receive the same event. */
@@ -62,16 +66,16 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
   const principalOf = (connection: object): string | undefined => principals.get(connection);
   const unsent = newShares(partOf(responseBytesMax), principalOf);
   const waiting = newShares(Math.max(partOf(waitingMax), waitingMin), principalOf);
-  const newPages = () => newReads({ ...pages, runningMax: partOf(pages.runningMax) }, { unsent, waiting, principalOf });
-  const reads = newPages();
-  const history = newPages();
-  const checks = newReads(
-    { ...singleLocks, runningMax: partOf(singleLocks.runningMax) },
-    { unsent, waiting, principalOf },
-  );
+  const newQueue = (limits: typeof pages): Reads =>
+    newReads({ ...limits, runningMax: partOf(limits.runningMax) }, { unsent, waiting, principalOf });
+  const reads = newQueue(pages);
+  const history = newQueue(pages);
+  const checks = newQueue(singleLocks);
+  const comparisons = newQueue(leaseLists);
   const ended = (): void => {
     reads.startNext();
     checks.startNext();
+    comparisons.startNext();
     history.startNext();
   };
   // A connection may use half of it, which must be enough for the largest request.
@@ -90,10 +94,12 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     unsent,
     reads,
     checks,
+    comparisons,
     history,
     watches: newShares(partOf(watchesMax), principalOf),
     longCalls: newLongCalls(settings.streamsPerConnectionMax),
     intake: new Intake(),
+    renewals: new RenewalBatches(now),
     begins: newTurnScheduler(beginsPerTurn),
     pages: newTurnScheduler(pagesPerTurn),
     abortOverdue: () => {

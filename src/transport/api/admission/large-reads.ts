@@ -37,6 +37,11 @@ export const pages: ReadLimits = { runningMax: 2, responseBytes: 500_000 };
 /** Reads of single locks. Their responses are usually small, but can be as large as a page. */
 export const singleLocks: ReadLimits = { runningMax: 128, responseBytes: 4_000 };
 /**
+ * Lists of one lease, which every client reads after a failover (V1 of PROTOCOL.md). They are usually small, so several
+ * share a confirmation round. Renewals have no such limit, and pass the lists that wait.
+ */
+export const leaseLists: ReadLimits = { runningMax: 16, responseBytes: 64_000 };
+/**
  * A connection with this many bytes of unsent responses starts no read: more of them would only delay other clients.
  */
 export const unreadBytesMax = 4_000_000;

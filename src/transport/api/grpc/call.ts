@@ -73,7 +73,7 @@ export interface Service {
 export type Services = Map<string, Service>;
 
 /** A connection as its calls see it. */
-interface Connection {
+export interface Connection {
   readonly socket: Socket;
   callBegan(): void;
   callEnded(): void;

@@ -1,6 +1,6 @@
 // Bounds and counts what Node.js and grpc-js keep of the requests of one call. Their public APIs cannot: a single byte
 // of an unfinished message keeps a whole buffer of the socket in memory, and 16 kB of compressed messages become 10 MB.
-// This file and src/system/channel.ts use private members of grpc-js, so package.json names its exact version.
+// This file, protocol.ts and src/system/channel.ts use private members of grpc-js, so package.json pins its version.
 //
 // `npm test -- api/grpc` shows whether another version fits.
 
@@ -29,6 +29,8 @@ const leftoverBytesMax = 1_024;
 export class RequestMemory {
   /** Called by `check` while a part of a message has arrived, and no whole message waits. */
   onPartial: (() => void) | null = null;
+  /** Called when bytes arrive. */
+  onBytes: (() => void) | null = null;
   readonly #call: PrivateMembers;
   readonly #bytesMax: number;
   /** Where the frames end that are still kept. These and the next three fields are offsets in the stream. */
@@ -90,6 +92,7 @@ export class RequestMemory {
   }
 
   #keep(frame: Buffer): Buffer {
+    this.onBytes?.();
     this.#arrived += frame.length;
     pushLast(this.#frameEnds, this.#arrived);
     const copy = Buffer.allocUnsafeSlow(frame.length);

@@ -1,42 +1,31 @@
 // The gRPC server: its socket, its connections and its shutdown. grpc-js speaks HTTP/2 and gRPC on each connection.
 //
-// The node accepts connections itself, for TLS, reloaded certificates and IO_THREADS. Each gets a server of grpc-js of
-// its own, because a call does not reveal its socket. An interceptor takes over every call, so that credentials are
-// checked before the request is read, and many messages are written without waiting for each. grpc-js cannot reset a
-// single stream, so a slow consumer loses its whole connection.
+// The node accepts connections itself, for TLS, reloaded certificates and IO_THREADS. grpc-js cannot reset a single
+// stream, so a slow consumer loses its whole connection.
 
-import type { Socket } from "node:net";
-import {
-  logVerbosity,
-  Server,
-  ServerCredentials,
-  ServerInterceptingCall,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  setLogVerbosity,
-  status,
-} from "@grpc/grpc-js";
+import type { Http2Session } from "node:http2";
+import { createServer, type Socket } from "node:net";
+import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Logger } from "pino";
 import { listen, trackConnections } from "../../../host/listen.ts";
 import { limitLines } from "../../../host/logger.ts";
 import { remoteHostOf } from "../../../system/hosts.ts";
 import type { Certificates } from "../../security/certificates.ts";
 import { forClients, newServer } from "../../security/tls.ts";
-import { spareStreams } from "../admission/long-calls.ts";
+import { unlessAbandoned } from "../admission/abandoned.ts";
 import type { Transfer, Transfers } from "../admission/transfers.ts";
-import type { RequestContext } from "../request-context.ts";
-import { type Service, type Services, serveCall } from "./call.ts";
-import { GoawayGuard, needsGoawayGuard } from "./goaway-guard.ts";
-import { RequestMemory } from "./request-memory.ts";
+import { GoawayGuard, hasRequest, needsGoawayGuard } from "./goaway-guard.ts";
+import { type Context, newProtocol, probeMs, type Serve } from "./protocol.ts";
+import type { RequestMemory } from "./request-memory.ts";
 
 interface GrpcServer {
   readonly port: number;
   readonly connections: () => number;
+  /** Refuses new connections, and keeps serving the open ones. */
+  readonly stopListening: () => void;
   /** Accepts no more calls. Resolves when all have ended, at the latest when `deadline` resolves. */
   readonly stop: (deadline: Promise<void>) => Promise<void>;
 }
-
-type Context = RequestContext & { readonly services: Services };
 
 /** Connections are checked this often, instead of having timers of their own. */
 const checkMs = 100;
@@ -48,12 +37,6 @@ const startBytes = 33;
 /** A connection without calls is closed after this time, and destroyed if its client ignores that. */
 const idleMsMax = 600_000;
 const closeMsMax = 30_000;
-/**
- * TCP and HTTP/2 each probe the client after `probeMs`. TCP finds a lost machine within ten more seconds. A ping waits
- * behind all unread responses, which can be megabytes of a backup, so its answer may take long.
- */
-const probeMs = 30_000;
-const pingMsMax = 600_000;
 
 /** Starts to listen. */
 export async function openGrpcServer(
@@ -64,35 +47,54 @@ export async function openGrpcServer(
   const { connectionsMax, grpcAddress, ioThreads } = context.settings;
   // grpc-js would print every invalid header of a client, tokens included.
   setLogVerbosity(logVerbosity.NONE);
+  const serve = newProtocol(context);
   const logCut = limitLines(log);
   const connections = new Set<Connection>();
+  /** The connections that need a check. One that waits in a stream needs none until bytes arrive. */
+  const watched = new Set<Connection>();
   /** Runs only while there are connections. */
   let checking: NodeJS.Timeout | undefined;
   const check = (): void => {
-    for (const connection of connections) connection.check();
+    for (const connection of watched) if (!connection.check()) watched.delete(connection);
   };
-  const server = newServer(certificates, forClients("h2"), (socket) => {
+  const open = (socket: Socket, isGuarded = needsGuard): void => {
     if (socket.destroyed) return;
-    const connection = new Connection(socket, context, logCut);
+    const watch = (): void => void (socket.destroyed || watched.add(connection));
+    const connection = new Connection(socket, context, { serve, log: logCut, watch, isGuarded });
+    watch();
     if (connections.size === 0) checking = setInterval(check, checkMs).unref();
     connections.add(connection);
     socket.once("close", () => {
       connections.delete(connection);
+      watched.delete(connection);
       if (connections.size === 0) clearInterval(checking);
     });
-  });
+  };
+  const secure = certificates && newServer(certificates, forClients("h2"), open);
+  const admit = (socket: Socket, buffered?: Buffer): void => {
+    if (secure !== null) secure.emit("connection", socket);
+    else open(socket, needsGuard || (buffered !== undefined && hasRequest(buffered)));
+  };
+  const { intake } = context.admission;
+  const server = createServer({ noDelay: true }, (socket) => {
+    if (intake.isAccepting) unlessAbandoned(socket, (buffered) => admit(socket, buffered));
+    else admit(socket);
+    intake.accepted();
+  }).once("close", () => secure?.close());
   const sockets = trackConnections(server);
   server.maxConnections = Math.ceil(connectionsMax / ioThreads);
-  server.on("connection", () => context.admission.intake.accepted());
   // After a failover, all clients of a node come at once. Beyond the backlog, TCP lets them try again after seconds.
   const port = await listen(server, { ...grpcAddress, reusePort: ioThreads > 1, backlog: connectionsMax }, "GRPC_PORT");
   // For instance, too many open files. Clients try again.
   server.on("error", ({ message }) => log.warn({ reason: message }, "cannot accept a gRPC connection"));
+  const closed = new Promise<void>((resolve) => server.once("close", resolve));
+  const stopListening = (): void => void (server.listening && server.close());
   return {
     port,
+    stopListening,
     connections: () => connections.size,
     stop: async (deadline) => {
-      const closed = new Promise<void>((resolve) => server.close(() => resolve()));
+      stopListening();
       for (const connection of connections) connection.close();
       await Promise.race([closed, deadline]);
       for (const socket of sockets) socket.destroy();
@@ -101,22 +103,33 @@ export async function openGrpcServer(
   };
 }
 
-/** Each connection has its own server of grpc-js: a call does not reveal its socket, and a server closes all at once. */
+interface Host {
+  readonly serve: Serve;
+  readonly log: ReturnType<typeof limitLines>;
+  readonly isGuarded: boolean;
+  /** Asks for regular checks. */
+  readonly watch: () => void;
+}
+
+const needsGuard = needsGoawayGuard(process.versions.node);
+
 class Connection {
+  readonly watch: () => void;
   readonly socket: Socket;
   /** Those of all open streams. */
   readonly memories = new Set<RequestMemory>();
   readonly #requests: Transfers;
   /** The sum of `memories` at the last check. */
   readonly #unfinished: Transfer;
-  readonly #server: Server;
+  readonly #session: Http2Session;
   readonly #guard: GoawayGuard | null;
   readonly #log: ReturnType<typeof limitLines>;
   #calls = 0;
   #idleMs = 0;
   #isClosing = false;
 
-  constructor(socket: Socket, context: Context, log: ReturnType<typeof limitLines>) {
+  constructor(socket: Socket, context: Context, { serve, log, watch, isGuarded }: Host) {
+    this.watch = watch;
     this.socket = socket;
     this.#log = log;
     this.#requests = context.admission.requests;
@@ -125,12 +138,11 @@ class Connection {
     );
     this.#requests.suspend(this.#unfinished);
     socket.once("close", () => this.#requests.end(this.#unfinished));
-    this.#server = newGrpcServer(this, context);
-    this.#guard = needsGoawayGuard(process.versions.node) ? new GoawayGuard(socket, () => this.close()) : null;
+    this.#guard = isGuarded ? new GoawayGuard(socket, () => this.close()) : null;
     socket.setKeepAlive(true, probeMs).on("error", () => undefined);
     // Node.js would reject a TLS client that has not named its protocol, as some proxies do not.
     Object.assign(socket, { alpnProtocol: "h2" });
-    this.#server.createConnectionInjector(ServerCredentials.createInsecure()).injectConnection(this.#guard ?? socket);
+    this.#session = serve(this, this.#guard ?? socket);
   }
 
   callBegan(): void {
@@ -140,6 +152,7 @@ class Connection {
 
   callEnded(): void {
     this.#calls -= 1;
+    this.watch();
   }
 
   /** Asks the client to send no more requests, and closes the connection when its calls have ended. */
@@ -147,7 +160,7 @@ class Connection {
     if (this.#isClosing) return;
     this.#isClosing = true;
     this.#idleMs = 0;
-    if (this.#guard === null) this.#server.tryShutdown(() => undefined);
+    if (this.#guard === null) this.#session.close();
     else this.#guard.sendGoaway();
   }
 
@@ -158,14 +171,15 @@ class Connection {
     this.socket.destroy();
   }
 
-  check(): void {
+  /** Returns whether it needs another check. */
+  check(): boolean {
     const { socket } = this;
     let bytes = -bytesIgnored;
     for (const memory of this.memories) bytes += memory.check();
     const growth = Math.max(0, bytes) - this.#unfinished.bytes;
     if (growth !== 0) this.#requests.grow(this.#unfinished, growth);
     this.#guard?.check();
-    if (this.#calls > 0) return;
+    if (this.#calls > 0) return bytes > -bytesIgnored || this.#guard !== null;
     this.#idleMs += checkMs;
     if (!this.#isClosing) {
       if (this.#idleMs >= idleMsMax) this.close();
@@ -173,63 +187,6 @@ class Connection {
     } else if (this.#idleMs >= closeMsMax) socket.destroy();
     // The last trailers have had the time of a whole check to reach the socket.
     else if (this.#idleMs > checkMs && socket.writableLength === 0) socket.end();
+    return true;
   }
 }
-
-function newGrpcServer(connection: Connection, context: Context): Server {
-  const { services, settings, admission } = context;
-  const { streamsPerConnectionMax, requestBytesMax } = settings;
-  // The interceptor takes over each call. A handler would see a unary call only when it has arrived in full, and would
-  // write one message at a time.
-  const takeOver: ServerInterceptor = ({ path }, call) => {
-    const sentCode = endOnce(call);
-    if (Number(call.getDeadline()) < Date.now() - overflowMs) ignoreDeadline(call);
-    const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.memories.delete(memory));
-    connection.memories.add(memory);
-    const incoming = { path, service: services.get(path) as Service, transport: call, memory, sentCode };
-    const start = (): void => admission.begins.run(connection.socket, () => serveCall(incoming, connection, context));
-    return new ServerInterceptingCall(call, { start: () => admission.intake.run(start) });
-  };
-  const server = new Server({
-    interceptors: [takeOver],
-    "grpc.enable_channelz": 0,
-    "grpc.max_concurrent_streams": streamsPerConnectionMax + spareStreams(streamsPerConnectionMax),
-    "grpc.max_receive_message_length": requestBytesMax,
-    "grpc.keepalive_time_ms": probeMs,
-    "grpc.keepalive_timeout_ms": pingMsMax,
-  });
-  for (const path of services.keys()) server.register(path, unused, unchanged, unchanged, "bidi");
-  return server;
-}
-
-/**
- * Drops what is sent after the first status, which grpc-js may have sent itself. At a second status, grpc-js would
- * report the end of the call while Node.js still holds its unread messages, and nothing would count them any more.
- * The result tells which status has been sent.
- */
-function endOnce(call: ServerInterceptingCallInterface): () => status | null {
-  const { sendStatus } = call;
-  let code: status | null = null;
-  call.sendStatus = (sent) => {
-    code = sent.code;
-    call.sendStatus = unused;
-    call.sendMessage = unused;
-    sendStatus.call(call, sent);
-  };
-  return () => code;
-}
-
-/** grpc-js keeps a timeout in 32 bits, so one of more than 24 days can turn into a deadline this far in the past. */
-const overflowMs = 60_000;
-
-/** Drops the status that grpc-js sends at the deadline. Unlike those of the services, it has no metadata. */
-function ignoreDeadline(call: ServerInterceptingCallInterface): void {
-  const sendStatus = call.sendStatus.bind(call);
-  call.getDeadline = () => Number.POSITIVE_INFINITY;
-  call.sendStatus = (sent) => {
-    if (sent.code !== status.DEADLINE_EXCEEDED || sent.metadata) sendStatus(sent);
-  };
-}
-
-const unused = (): void => undefined;
-const unchanged = (bytes: Buffer): Buffer => bytes;

@@ -82,8 +82,9 @@ export function beginNative<Request, Response>(
   let isQueued = false;
   const call = calls.open(
     (result) => {
-      // Only little memory was reserved for a read of a single lock.
-      if (operation.type === "inspect" && !admission.unsent.allows(caller.socket, 0)) return done(noMemory);
+      // Only little memory was reserved for a read of a single lock or lease.
+      if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.unsent.allows(caller.socket, 0))
+        return done(noMemory);
       const shown = resultFor(audit, caller, operation, withNamedLease(result, request as object));
       const isClientsDeadline = left < requestMsMax + (isQueued ? waitMs : 0) && hasRunOut(context, result);
       done(isClientsDeadline ? deadlineExceeded(isQueued) : method.fromResult(shown, request));
@@ -159,6 +160,15 @@ const deadlineExceeded = (isQueued: boolean): Failure => ({
       "retry with the same request_id or idempotency-key",
 });
 
+const isLeaseList = (operation: Operation): boolean =>
+  operation.type === "leaseWaiters" || (operation.type === "list" && operation.lease !== null);
+
+function queueOf(operation: Operation): "checks" | "comparisons" | "history" | "reads" {
+  if (operation.type === "inspect") return "checks";
+  if (operation.type === "history" || operation.type === "ranking") return "history";
+  return isLeaseList(operation) ? "comparisons" : "reads";
+}
+
 /**
  * Sends a read when it is the connection's turn. The read has its own call id, so that its response arrives even if the
  * client has left. Only then is the read finished.
@@ -169,9 +179,7 @@ function beginRead(
   { caller, left, carrier }: NativeCall<unknown>,
   refuse: (failure: Failure) => void,
 ): void {
-  const { type } = message.operation;
-  const reads =
-    admission[type === "inspect" ? "checks" : type === "history" || type === "ranking" ? "history" : "reads"];
+  const reads = admission[queueOf(message.operation)];
   const { call } = message;
   const since = now();
   const refuseCall = (failure: Failure): void => {

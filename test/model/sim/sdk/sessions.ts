@@ -7,6 +7,7 @@ import { memberName, regionId } from "../../../../src/actors/core/scalars.ts";
 import type { FromStream } from "../../../../src/client/keeper/state.ts";
 import { newAdmission } from "../../../../src/transport/api/admission/admission.ts";
 import type { Reads } from "../../../../src/transport/api/admission/large-reads.ts";
+import { RenewalBatches } from "../../../../src/transport/api/admission/renewal-batches.ts";
 import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
 import { newCalls } from "../../../../src/transport/api/calls.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
@@ -49,6 +50,16 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
   const admission = newAdmission(settings, () => now(node));
   const reads: Reads = { ...admission.reads, add: ({ start }) => start(() => undefined) };
+  const renewals = new RenewalBatches(
+    () => now(node),
+    (delayMs, run) => {
+      let isCancelled = false;
+      scheduleIn(cluster.timetable, delayMs, () => node.epoch === epoch && !isCancelled && run());
+      return () => {
+        isCancelled = true;
+      };
+    },
+  );
   const turns = newTurnScheduler(8, soon);
   const context = {
     settings,
@@ -57,7 +68,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
     wallNow: () => wallNow(cluster.timetable.now),
     calls,
     streams: new OpenStreams(),
-    admission: { ...admission, reads, checks: reads, begins: turns, pages: turns },
+    admission: { ...admission, reads, checks: reads, comparisons: reads, renewals, begins: turns, pages: turns },
     cluster: () => null,
     clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
     audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },

@@ -39,6 +39,8 @@ export const openMax = 10_000;
 const unsentBytesMax = 64 * 1024;
 /** How many messages are handled before other sessions have their turn. One request can contain tens of thousands. */
 const messagesPerSlice = 16;
+/** How many messages of a session can wait for a batch: a renewal and a list. */
+const heldMax = 2;
 /** What a message takes in memory while it waits. */
 const messageBytes = 200;
 
@@ -100,9 +102,11 @@ export class Session {
   /** By the ids that the client has given them. */
   readonly #open = new LargeMap<number | string, OpenCall>(hashSeed);
   #openWatches = 0;
-  /** The messages that wait, their number, and the bytes that admission control has counted for them. */
-  readonly #inbox = { batches: [] as Batch[], size: 0, countedBytes: 0, isComplete: false };
+  /** The messages that wait, their number, how many are held for a batch, and their bytes in admission control. */
+  readonly #inbox = { batches: [] as Batch[], size: 0, held: 0, countedBytes: 0, isComplete: false };
   readonly #ownReleases = new OwnReleases();
+  /** The shortest TTL that a response of this session has named. */
+  #ttlMs = Number.POSITIVE_INFINITY;
   #awaitsTurn = false;
   #awaitsLeader = false;
   #isPaused = false;
@@ -122,8 +126,27 @@ export class Session {
     this.#keepalive.reset();
     if (messages.length > 0) this.#inbox.batches.push({ messages, size: Math.ceil(bytes / messages.length), next: 0 });
     this.#inbox.size += messages.length;
-    this.#proceed();
+    if (messages.length === 1 && this.#awaitsBatch(messages[0]?.message)) this.#inbox.held += 1;
+    else this.#release();
   }
+
+  /** A renewal and a list of the session's lease can wait. Any other message takes them along, and so never waits. */
+  #awaitsBatch(request: ClientPayload | undefined): boolean {
+    const [state, { size, held }] = [this.#state, this.#inbox];
+    if (state.type !== "open" || state.lease === 0n || size !== held + 1 || held === heldMax) return false;
+    const { renewals } = this.#shared.context.admission;
+    if (request?.$case === "renew" && (request.value.leaseId || state.lease) === state.lease) {
+      return renewals.holdsRenewal(this.#ttlMs, this.#release);
+    }
+    const isList = request?.$case === "listLocks" || request?.$case === "listLeaseWaiters";
+    return isList && request.value.leaseId === state.lease && renewals.holdsList(this.#release);
+  }
+
+  readonly #release = (): void => {
+    if (this.#inbox.held > 0) this.#shared.context.admission.renewals.forget(this.#release);
+    this.#inbox.held = 0;
+    this.#proceed();
+  };
 
   halfClosed(): void {
     this.#inbox.isComplete = true;
@@ -132,7 +155,7 @@ export class Session {
 
   /** Handles messages until all are handled or the session must wait. Then pauses or resumes reading. */
   #proceed(): void {
-    if (this.#awaitsTurn) return;
+    if (this.#awaitsTurn || this.#inbox.held > 0) return;
     const inbox = this.#inbox;
     const { wire } = this.#stream;
     const { intake } = this.#shared.context.admission;
@@ -316,6 +339,7 @@ export class Session {
       meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
       if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
         this.#ownReleases.answered(value.token, context.clusterStatus()?.term);
+      if ("ttlMs" in result) this.#ttlMs = Math.min(this.#ttlMs, Number(result.ttlMs));
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   }
@@ -415,6 +439,7 @@ export class Session {
   #ended(code: status): void {
     this.#state = { type: "ended" };
     this.#keepalive.stop();
+    this.#shared.context.admission.renewals.forget(this.#release);
     this.#inbox.batches = [];
     this.#inbox.size = 0;
     this.#countInbox();

@@ -1,0 +1,105 @@
+// The one grpc-js server of a thread, which speaks HTTP/2 and gRPC on all its connections. An interceptor takes over every
+// call, so that credentials are checked before the request is read, and many messages are written without waiting for
+// each. The public API reveals neither the connection of a call nor its HTTP/2 session, so this file uses private members.
+
+import type { Http2Server, Http2Session, ServerHttp2Stream } from "node:http2";
+import type { Duplex } from "node:stream";
+import {
+  Server,
+  ServerCredentials,
+  ServerInterceptingCall,
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor,
+  status,
+} from "@grpc/grpc-js";
+import { spareStreams } from "../admission/long-calls.ts";
+import type { RequestContext } from "../request-context.ts";
+import { type Connection, type Service, type Services, serveCall } from "./call.ts";
+import { RequestMemory } from "./request-memory.ts";
+
+export type Context = RequestContext & { readonly services: Services };
+type Served = Connection & { readonly memories: Set<RequestMemory>; readonly watch: () => void };
+
+/** Serves the calls that arrive on `stream`. */
+export type Serve = (connection: Served, stream: Duplex) => Http2Session;
+
+/**
+ * TCP and HTTP/2 each probe the client after `probeMs`. TCP finds a lost machine within ten more seconds. A ping waits
+ * behind all unread responses, which can be megabytes of a backup, so its answer may take long.
+ */
+export const probeMs = 30_000;
+const pingMsMax = 600_000;
+
+export function newProtocol(context: Context): Serve {
+  const { services, settings, admission } = context;
+  const { streamsPerConnectionMax, requestBytesMax } = settings;
+  const connections = new WeakMap<Http2Session, Served>();
+  // A handler would see a unary call only when it has arrived in full, and would write one message at a time.
+  const takeOver: ServerInterceptor = ({ path }, call) => {
+    const { session } = (call as unknown as { readonly stream: ServerHttp2Stream }).stream;
+    const connection = session && connections.get(session);
+    // The stream is destroyed already.
+    if (connection === undefined) return new ServerInterceptingCall(call, { start: unused });
+    const sentCode = endOnce(call);
+    if (Number(call.getDeadline()) < Date.now() - overflowMs) ignoreDeadline(call);
+    const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.memories.delete(memory));
+    connection.memories.add(memory);
+    memory.onBytes = connection.watch;
+    connection.watch();
+    const incoming = { path, service: services.get(path) as Service, transport: call, memory, sentCode };
+    const start = (): void => admission.begins.run(connection.socket, () => serveCall(incoming, connection, context));
+    return new ServerInterceptingCall(call, { start: () => admission.intake.run(start) });
+  };
+  const server = new Server({
+    interceptors: [takeOver],
+    "grpc.enable_channelz": 0,
+    "grpc.max_concurrent_streams": streamsPerConnectionMax + spareStreams(streamsPerConnectionMax),
+    "grpc.max_receive_message_length": requestBytesMax,
+    "grpc.keepalive_time_ms": probeMs,
+    "grpc.keepalive_timeout_ms": pingMsMax,
+  });
+  for (const path of services.keys()) server.register(path, unused, unchanged, unchanged, "bidi");
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const { http2Servers } = server as unknown as { readonly http2Servers: Map<Http2Server, unknown> };
+  const announced: Http2Session[] = [];
+  for (const http2 of http2Servers.keys()) http2.on("session", (session) => announced.push(session));
+  return (connection, stream) => {
+    // Node.js announces the session during this call.
+    injector.injectConnection(stream);
+    const session = announced.pop() as Http2Session;
+    connections.set(session, connection);
+    return session;
+  };
+}
+
+/**
+ * Drops what is sent after the first status, which grpc-js may have sent itself. At a second status, grpc-js would
+ * report the end of the call while Node.js still holds its unread messages, and nothing would count them any more.
+ * The result tells which status has been sent.
+ */
+function endOnce(call: ServerInterceptingCallInterface): () => status | null {
+  const { sendStatus } = call;
+  let code: status | null = null;
+  call.sendStatus = (sent) => {
+    code = sent.code;
+    call.sendStatus = unused;
+    call.sendMessage = unused;
+    sendStatus.call(call, sent);
+  };
+  return () => code;
+}
+
+/** grpc-js keeps a timeout in 32 bits, so one of more than 24 days can turn into a deadline this far in the past. */
+const overflowMs = 60_000;
+
+/** Drops the status that grpc-js sends at the deadline. Unlike those of the services, it has no metadata. */
+function ignoreDeadline(call: ServerInterceptingCallInterface): void {
+  const sendStatus = call.sendStatus.bind(call);
+  call.getDeadline = () => Number.POSITIVE_INFINITY;
+  call.sendStatus = (sent) => {
+    if (sent.code !== status.DEADLINE_EXCEEDED || sent.metadata) sendStatus(sent);
+  };
+}
+
+const unused = (): void => undefined;
+const unchanged = (bytes: Buffer): Buffer => bytes;

@@ -1,0 +1,27 @@
+// Ends the streams of a stopping node a few at a time, so that their clients do not all reconnect together. The
+// remaining streams are still served.
+
+import { setTimeout as pause } from "node:timers/promises";
+import { stopping } from "./request-context.ts";
+import type { Stream } from "./stream.ts";
+
+export const stepMs = 100;
+/** This many clients may reconnect together. A node that has no more stops without a delay. */
+export const streamsPerStepMin = 16;
+
+interface Shedding {
+  readonly streams: ReadonlySet<Pick<Stream, "fail">>;
+  readonly spanMs: number;
+  readonly now: () => number;
+  readonly wait?: (delayMs: number) => Promise<void>;
+}
+
+/** Leaves the last few to the stop. It ignores new streams, which a proxy may open on its old connections. */
+export async function shedStreams({ streams, spanMs, now, wait = pause }: Shedding): Promise<void> {
+  const [all, startedAt] = [[...streams], now()];
+  for (let ended = 0; all.length - ended > streamsPerStepMin && now() - startedAt < spanMs; await wait(stepMs)) {
+    const due = Math.max(ended + streamsPerStepMin, Math.ceil((all.length * (now() - startedAt + stepMs)) / spanMs));
+    for (const stream of all.slice(ended, due)) stream.fail(stopping);
+    ended = due;
+  }
+}

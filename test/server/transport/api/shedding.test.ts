@@ -1,0 +1,37 @@
+// A stopping node ends its streams gradually. The time is virtual.
+
+import assert from "node:assert/strict";
+import { suite } from "uvu";
+import { shedStreams, stepMs, streamsPerStepMin } from "../../../../src/transport/api/shedding.ts";
+
+const test = suite("transport/api/shedding");
+
+/** Returns how many streams end in each step. */
+async function stepsOf(count: number, lateMs = 0): Promise<number[]> {
+  const steps: number[] = [];
+  let [time, ended] = [0, 0];
+  const streams = new Set(Array.from({ length: count }, () => ({ fail: () => void ended++ })));
+  const wait = async (delayMs: number) => {
+    time += delayMs + lateMs;
+    steps.push(ended);
+    ended = 0;
+  };
+  await shedStreams({ streams, spanMs: 40 * stepMs, now: () => time, wait });
+  return steps;
+}
+
+test("thousands of streams end evenly within the time", async () =>
+  assert.deepEqual(await stepsOf(2_000), Array(40).fill(50)));
+
+test("few streams do not delay the stop", async () => {
+  assert.deepEqual(await stepsOf(streamsPerStepMin), []);
+  assert.deepEqual(await stepsOf(2 * streamsPerStepMin), [streamsPerStepMin]);
+});
+
+test("late timers do not extend the time, and leave few streams to the end", async () => {
+  const steps = await stepsOf(2_000, stepMs);
+  assert.equal(steps.length, 20);
+  assert.ok(steps.reduce((sum, count) => sum + count) >= 1_900, String(steps));
+});
+
+test.run();
