@@ -45,6 +45,7 @@ type Client struct {
 	cancels    sync.WaitGroup // The cancellations that the service has not confirmed.
 	requests   chan struct{}  // A semaphore for requestsMax.
 	background chan struct{}  // A semaphore for backgroundMax.
+	woken      chan struct{}  // Has an item while the keeper must run its checks.
 	origins    origins
 	goroutines goroutines
 	logCalls   atomic.Int64
@@ -163,9 +164,10 @@ func newClient(config Config) *Client {
 	c := &Client{
 		config: config, patience: min(max(config.TTL/6, 300*time.Millisecond), 3*time.Second),
 		closeTimeout: defaultTimeout, confirmTimeout: min(config.RequestTimeout, 3*time.Second), exitTimeout: time.Second,
-		requests: make(chan struct{}, requestsMax), background: make(chan struct{}, backgroundMax),
-		blocks:  blocks{running: map[*Lock]bool{}, changed: make(chan struct{}, 1)},
-		closing: closing{onlyCallersLeft: make(chan struct{}), done: make(chan struct{})},
+		requests: make(chan struct{}, requestsMax), woken: make(chan struct{}, 1),
+		background: make(chan struct{}, backgroundMax),
+		blocks:     blocks{running: map[*Lock]bool{}, changed: make(chan struct{}, 1)},
+		closing:    closing{onlyCallersLeft: make(chan struct{}), done: make(chan struct{})},
 	}
 	c.ctx, c.stop = context.WithCancelCause(context.Background())
 	c.open, c.beginClose = context.WithCancel(c.ctx)
@@ -257,8 +259,8 @@ func (c *Client) call(
 		if s.lease.cluster != cluster {
 			return nil, errLeaseEnded
 		}
-		if failures == 0 && isForLocks {
-			s.session.acquires.Add(1)
+		if failures == 0 && isForLocks && s.session.acquires.Add(1) == busyRequestsMin {
+			c.wakeKeeper()
 		}
 		response, err := s.session.call(ctx, m)
 		if released := response.GetReleased(); released.GetAlreadyReleased() && failures > 0 {

@@ -53,6 +53,8 @@ func (k *keeper) run(endpoints []endpoint) {
 	k.directory, k.inbox, k.avoided = newDirectory(endpoints, &k.goroutines), make(chan func()), map[string]time.Time{}
 	k.beginSearch(now())
 	k.publish(k.directory.outage(errNoResponse))
+	suspensions.add(k.Client)
+	defer suspensions.remove(k.Client)
 	for timer := time.NewTimer(0); ; timer.Reset(k.wakeAt.Sub(now())) {
 		select {
 		case <-k.ctx.Done():
@@ -61,14 +63,21 @@ func (k *keeper) run(endpoints []endpoint) {
 			handle()
 		case result := <-k.directory.results:
 			result.apply()
+		case <-k.woken:
+			if l := k.lease; l != nil {
+				l.ifValid(l.setTimer)
+			}
 		case <-timer.C:
 		}
-		k.wakeAt = now().Add(resumeCheck)
+		k.wakeAt = now().Add(k.renewalInterval())
 		k.checkSession()
 		k.checkAttempts()
 		k.checkMove()
 		k.checkSearch()
 		k.checkRoutine()
+		if k.search != nil && k.search.newest == nil || k.move != nil { // Look-ups and the program's watches set no timer.
+			k.wakeAt = earlier(k.wakeAt, now().Add(resumeCheck))
+		}
 	}
 }
 

@@ -103,6 +103,7 @@ func (l *lease) extend(sent time.Time, usable time.Duration) (isLatest bool) {
 		if deadline := sent.Add(usable); deadline.After(l.deadline) {
 			l.deadline = deadline
 			l.readClock()
+			l.setTimer()
 		}
 		if isLatest = sent.After(l.renewed); isLatest {
 			l.renewed, l.took = sent, now().Sub(sent)
@@ -116,7 +117,7 @@ func (l *lease) setTimer() {
 	if l.risk.begun != closedChannel {
 		next = next.Add(-l.ttl / 3)
 	}
-	l.timer.Reset(untilCheck(next))
+	l.timer.Reset(next.Sub(now()))
 }
 
 func (l *lease) end() time.Time {

@@ -29,6 +29,9 @@ const pagesMax = 1000
 // Without a static window, gRPC answers responses with pings to measure the bandwidth, which adds to the load of nodes.
 const windowBytes = 1 << 20
 
+// Most messages are small, and each attempt allocates these buffers.
+const bufferBytes = 8 << 10
+
 // What gRPC says about a server that does not speak HTTP/2.
 var otherProtocol = regexp.MustCompile("server preface: http2:|not a settings frame|no application protocol|ALPN")
 
@@ -80,6 +83,7 @@ func (s *session) run(config *Config, to *target, onAccepted func(), observe fun
 	})
 	connection, err := grpc.NewClient("passthrough:///"+to.node.String(), grpc.WithTransportCredentials(transport), dialer,
 		grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes),
+		grpc.WithReadBufferSize(bufferBytes), grpc.WithWriteBufferSize(bufferBytes),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: transportTimeout}))
 	if err != nil {
 		return newError(ErrInvalid, "invalid endpoint %s: %w", to.node, err)
