@@ -17,6 +17,7 @@ import (
 
 const (
 	attemptsMax      = 8 // The most attempts that are open at the same time.
+	attemptGrace     = 200 * time.Millisecond
 	transportTimeout = 30 * time.Second
 )
 
@@ -42,11 +43,18 @@ type opening struct {
 	sent time.Time // Before its first hello.
 }
 
-func (k *keeper) startAttempt(to *target) *attempt {
-	if len(k.attempts) == attemptsMax { // C8
-		i := slices.IndexFunc(k.attempts[1:], func(a *attempt) bool { return !a.isAccepted() })
-		k.closeAttempt(k.attempts[1+max(i, 0)])
+// makeRoom closes the attempts that a new one replaces (C8).
+func (k *keeper) makeRoom() {
+	kept := max(slices.IndexFunc(k.attempts, (*attempt).isAccepted), 0)
+	for i, a := range slices.Clone(k.attempts) {
+		if i != kept && (len(k.attempts) >= attemptsMax || k.lease != nil && now().Sub(a.started) >= attemptGrace) {
+			k.closeAttempt(a)
+		}
 	}
+}
+
+func (k *keeper) startAttempt(to *target) *attempt {
+	k.makeRoom()
 	a := &attempt{to: to, session: k.newSession(), started: now()}
 	a.limit, a.silentAt = a.started.Add(transportTimeout), a.started.Add(k.patience)
 	k.attempts, k.wakeAt = append(k.attempts, a), earlier(k.wakeAt, a.silentAt)

@@ -11,7 +11,7 @@ import (
 type search struct {
 	newest *attempt      // Nil before the first attempt, and after the newest has failed.
 	since  time.Time     // When the newest attempt has begun or failed.
-	gap    time.Duration // After the newest attempt, unless that is accepted.
+	gap    time.Duration // After the newest attempt, unless that is accepted or the client has had a session.
 	pause  time.Duration // Before the next round, if the newest attempt has failed.
 	tried  map[*target]bool
 	// Both make the search back off.
@@ -51,6 +51,8 @@ func (k *keeper) checkSearch() {
 func (k *keeper) gapBefore(to *target) (gap time.Duration) {
 	s := k.search
 	switch {
+	case s.newest != nil && k.lease != nil:
+		gap = 3 * k.patience
 	case s.newest != nil && s.newest.isAccepted():
 		gap = k.patience
 	case s.newest != nil:
@@ -59,7 +61,8 @@ func (k *keeper) gapBefore(to *target) (gap time.Duration) {
 		gap = s.pause
 	}
 	if k.hasLease() {
-		gap = min(gap, max(k.lease.end().Sub(s.since)/4, k.config.TTL/40))
+		left := k.lease.end().Sub(s.since)
+		gap = min(gap, max(left-k.config.TTL/4, left/4, k.config.TTL/40))
 	}
 	return gap
 }

@@ -160,6 +160,18 @@ test("a service that is slow from the start grants a lock, which outlasts the en
   }
 });
 
+test("a client that reconnects to slow nodes dials once, and a silent node among them costs no lock (C5, C8)", () => {
+  for (const silent of [0, 1]) {
+    const scene = new Scene("a:1,b:1,c:1", { client: {} }, 0).pass(100);
+    scene.acceptMs = (connection) => (connection <= silent ? never : 1_500);
+    scene.responseMs = (_, kind) => (kind === "welcome" ? 2_000 : 1);
+    const error = { code: 14, message: "connection reset", reason: "" };
+    scene.send(0, { type: "broken", stream: scene.streams[0] ?? 0, error });
+    scene.pass(20_000).assertKept();
+    if (silent === 0) assert.is(scene.streams.length, 2);
+  }
+});
+
 test("welcomes alone keep a lock, and nothing else does when they end (L2)", () => {
   const scene = new Scene("a:1", { client: {} }, 1).pass(100);
   scene.responseMs = (_, kind) => (kind === "welcome" ? 1_000 : never);

@@ -19,9 +19,11 @@ import {
   setTimer,
   toStream,
 } from "./state.ts";
-import { patienceMs, retryMs, urgency, usedMs, withJitter } from "./timing.ts";
+import { hasLargeReserve, patienceMs, retryMs, urgency, usedMs, withJitter } from "./timing.ts";
 
 const attemptsMax = 8;
+/** With a short ttl, attempts follow each other faster than a healthy node can answer. */
+const graceMs = 200;
 const transportMsMax = 30_000;
 
 /** New addresses are tried first. Known ones keep their turn, in whichever order the name server lists them. */
@@ -74,21 +76,33 @@ function setGap(keeper: Keeper, gapMs: number, passedMs = 0): void {
   setTimer(keeper, "search", 0, Math.max(0, min - passedMs), Math.max(0, max - passedMs));
 }
 
+/** C5, C8: after its first session, a client may be one of thousands that search together. */
+const isRestrained = (keeper: Keeper): boolean =>
+  (keeper.session.type === "up" || Number.isFinite(keeper.disconnectedAt)) && !hasLargeReserve(keeper);
+
+/** C8. If all nodes are slow, the oldest accepted attempt is the first to get its welcome. */
+function makeRoom(keeper: Keeper): void {
+  const open = [...keeper.attempts.values()];
+  const kept = open.find(({ greeting }) => greeting !== null) ?? open[0];
+  for (const attempt of open) {
+    const isReplaced = isRestrained(keeper) && keeper.now - attempt.dialledAt >= graceMs;
+    if (attempt !== kept && (isReplaced || keeper.attempts.size >= attemptsMax)) closeStream(keeper, attempt.stream);
+  }
+}
+
 export function continueSearch(keeper: Keeper): void {
   const { attempts, search, routes, now } = keeper;
   const route = nextRoute(keeper);
   if (route === undefined) {
     return setTimer(keeper, "search", 0, Math.ceil(Math.min(...routes.map((each) => blockedMs(keeper, each)))));
   }
-  if (attempts.size === attemptsMax) {
-    // If all nodes are slow, the oldest attempt is the first to get its welcome.
-    const later = [...attempts.values()].slice(1);
-    closeStream(keeper, (later.find(({ greeting }) => greeting === null) ?? (later[0] as Attempt)).stream);
-  }
+  if (route.problem === undefined) makeRoom(keeper);
   tryLast(keeper, route);
   search.dialledAt = now;
   search.tried.add(route);
-  setGap(keeper, Math.min((usedMs(keeper) / 20) * 2 ** search.attempts++, patienceMs(keeper)));
+  if (isRestrained(keeper))
+    setTimer(keeper, "search", 0, Math.ceil(Math.min(3 * patienceMs(keeper), urgency(keeper).gapMsMax)));
+  else setGap(keeper, Math.min((usedMs(keeper) / 20) * 2 ** search.attempts++, patienceMs(keeper)));
   const attempt: Attempt = { stream: ++keeper.lastId, route, dialledAt: now, greeting: null };
   // For a route without an address, the host only resolves the name again.
   toStream(keeper, { type: "open", stream: attempt.stream, route });
@@ -108,7 +122,8 @@ export function greet(keeper: Keeper, stream: number, route: Route): Greeting {
 export function onAccepted(keeper: Keeper, attempt: Attempt): void {
   attempt.greeting = greet(keeper, attempt.stream, attempt.route);
   setTimer(keeper, "attempt", attempt.stream, patienceMs(keeper));
-  if (attempt.stream === keeper.lastStream) setGap(keeper, patienceMs(keeper), keeper.now - attempt.dialledAt);
+  if (attempt.stream === keeper.lastStream && !isRestrained(keeper))
+    setGap(keeper, patienceMs(keeper), keeper.now - attempt.dialledAt);
 }
 
 /** The attempt has been silent for the patience, or until its limit. */

@@ -28,6 +28,9 @@ export const retryMs = (keeper: Keeper, failures: number, ttlMs?: number): numbe
 
 export const withJitter = (spanMs: number): readonly [min: number, max: number] => [spanMs / 2, spanMs];
 
+/** It leaves no time for two slow renewals in a row, so a welcome must come between them. */
+export const hasLargeReserve = ({ config }: Keeper): boolean => config.reserveMs > 0.4 * config.ttlMs;
+
 /** C7: the longest gap between two attempts, and the time from which a route may have any number of them. */
 export function urgency(keeper: Keeper): { readonly gapMsMax: number; readonly urgentAt: number } {
   let [gapMsMax, urgentAt] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
@@ -35,9 +38,9 @@ export function urgency(keeper: Keeper): { readonly gapMsMax: number; readonly u
     const spanMs = usedMs(keeper, ttlMs);
     const reserveAt = deadline - (ttlMs - spanMs);
     const endAt = keeper.now < reserveAt ? reserveAt : deadline;
-    gapMsMax = Math.min(gapMsMax, Math.max((endAt - keeper.now) / 4, spanMs / 40));
-    // A large reserve leaves no time for two slow renewals in a row, so a welcome must come between them.
-    urgentAt = Math.min(urgentAt, spanMs < 0.6 * ttlMs ? keeper.now : endAt - spanMs / 4);
+    const from = hasLargeReserve(keeper) ? keeper.now : endAt - spanMs / 4;
+    urgentAt = Math.min(urgentAt, from);
+    gapMsMax = Math.min(gapMsMax, Math.max(from - keeper.now, (endAt - keeper.now) / 4, spanMs / 40));
   }
   return { gapMsMax, urgentAt };
 }

@@ -1,6 +1,6 @@
 """Searches for a node: decides when to connect, by which route, and how long an attempt stays open (C5 to C8).
 
-An unanswered attempt does not hold up the next one, and the next one does not end it: its node may only be slow.
+An unanswered attempt delays the next one, and the oldest stays open beside it: its node may only be slow.
 """
 
 import asyncio
@@ -19,6 +19,8 @@ from .tasks import as_lock_error, first, logger
 from .timers import TRANSPORT_LIMIT, Timers
 
 ATTEMPTS_MAX = 8
+GRACE = 0.2
+"""With a short ttl, attempts follow each other faster than a healthy node can answer."""
 
 
 class Attempt(NamedTuple):
@@ -42,6 +44,7 @@ class Dialer:
         """The oldest comes first."""
         self._search: asyncio.Task[None] | None = None
         self._next_search = 0.0
+        self._has_had_session = False
 
     def begin_search(self, last: Route | None = None) -> None:
         self._search = self._search or asyncio.create_task(self._run(last))
@@ -50,7 +53,7 @@ class Dialer:
         """Keeps the attempts whose welcome could still renew the lease."""
         if self._search:
             self._search.cancel()
-        self._search = None
+        self._search, self._has_had_session = None, True
         self._attempts.pop(session, None)
         self._close(lambda stream: has_new_lease or not stream.is_accepted)
         self.outage.end()
@@ -80,7 +83,8 @@ class Dialer:
         return lease.deadline if lease and lease.is_alive() else math.inf
 
     def _gap_max(self) -> float:
-        return max((self._deadline() - now()) / 4, self._timers.ttl / 40)  # C7
+        left, ttl = self._deadline() - now(), self._timers.ttl
+        return max(left - ttl / 4, left / 4, ttl / 40)  # C7
 
     def _free_at(self, route: Route) -> float:
         """When the route may be dialled again (C6, C7)."""
@@ -96,11 +100,20 @@ class Dialer:
         if seconds > 0:
             await first(*(attempt.task for attempt in self._attempts.values()), timeout=seconds)
 
+    def _make_room(self) -> None:
+        """If all nodes are slow, the oldest accepted attempt is the first to get its welcome (C8)."""
+        kept = max(self._attempts, key=lambda stream: stream.is_accepted, default=None)
+        for stream, attempt in [*self._attempts.items()]:
+            is_replaced = self._has_had_session and now() - attempt.started >= GRACE
+            if stream is not kept and (is_replaced or len(self._attempts) >= ATTEMPTS_MAX):
+                self._attempts.pop(stream).task.cancel()
+
     async def _dial(self, route: Route, gap: float) -> asyncio.Task[None]:
         """Begins an attempt, and returns its task when the next one is due."""
-        if len(self._attempts) >= ATTEMPTS_MAX and route.address:
-            replaced = min([*self._attempts][1:], key=lambda stream: stream.is_accepted)
-            self._close(lambda stream: stream is replaced)
+        if route.address:
+            self._make_room()
+        if self._has_had_session:
+            gap = 3 * self._timers.patience
         stream, gap_max = Stream(route, self._settings), self._gap_max()
         silence = asyncio.get_running_loop().call_later(self._timers.patience, self._note_silence, stream)
         task, started = self._attempts[stream] = Attempt(asyncio.create_task(self._try(stream)), now())

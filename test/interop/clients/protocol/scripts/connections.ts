@@ -246,14 +246,56 @@ export const connectionScripts: readonly Script[] = [
     },
   },
   {
-    rule: "C8 a ninth attempt replaces the second oldest",
-    routes: 10,
-    // Nine attempts take up to 24 s, and the lease must outlast them.
-    connect: { ttlMs: 60_000 },
+    rule: "C5 a client that reconnects to slow nodes opens one connection, and keeps its lock",
+    routes: 3,
+    connect: { ttlMs: 18_000 },
     run: async ({ node, hold, session }) => {
-      await hold("a");
+      const lock = await hold("a");
+      const [first, before] = [await session(), node.dials.length];
+      // The transport and the welcome each take longer than the gap of a first connect.
+      node.silentDials = 1;
+      node.withhold("hello");
+      first.end();
+      await node.until("the client dials", () => node.dials.length > before);
+      await linger(1_500);
+      at(node.dials, before).accept();
+      const hello = await node.next("hello");
+      await linger(patienceMsMax);
+      assert.equal(node.dials.length - before, 1);
+      hello.respond();
+      await expect(lock.unlock());
+    },
+  },
+  {
+    rule: "C8 an urgent search has two open attempts, and a very slow welcome of the oldest keeps the lock",
+    routes: 3,
+    connect: { ttlMs: 16_000 },
+    run: async ({ node, hold, session }) => {
+      const lock = await hold("a");
       node.withhold("hello");
       (await session()).end();
+      const oldest = await node.next("hello");
+      for (let further = 0; further < 3; further++) {
+        const { stream } = await node.next("hello");
+        await linger(200);
+        const open = node.streams.filter(({ isOpen }) => isOpen);
+        assert.ok(open.length <= 2, `${open.length} streams are open`);
+        assert.ok(open.includes(oldest.stream) && open.includes(stream), "the oldest or the newest attempt is closed");
+      }
+      node.resume("hello");
+      oldest.respond();
+      assert.equal(await session(), oldest.stream);
+      await expect(lock.unlock());
+    },
+  },
+  {
+    rule: "C8 in a first connect, a ninth attempt replaces the second oldest",
+    routes: 10,
+    connect: null,
+    run: async ({ node, connect }) => {
+      node.withhold("hello");
+      // Nine attempts take up to 24 s, and the first must outlast them.
+      const connected = connect({ ttlMs: 60_000 });
       const streams: Stream[] = [];
       while (streams.length < 9) streams.push((await node.next("hello")).stream);
       await node.until("an attempt is closed", () => streams.some(({ isOpen }) => !isOpen));
@@ -261,6 +303,8 @@ export const connectionScripts: readonly Script[] = [
         streams.flatMap(({ isOpen }, index) => (isOpen ? [] : [index])),
         [1],
       );
+      at(node.all("hello"), 8).respond();
+      await expect(connected);
     },
   },
   {

@@ -46,8 +46,15 @@ final class Search {
   }
 
   long nextAt() {
-    long usualMs = newest != null && newest.isAccepted ? settings.patienceMs() : gapMs;
-    return gapFrom + Math.min(usualMs, Math.max(leftMs(gapFrom) / 4, settings.ttlMs() / 40));
+    long usualMs = gapMs;
+    if (newest != null && last != null) {
+      usualMs = 3 * settings.patienceMs();
+    } else if (newest != null && newest.isAccepted) {
+      usualMs = settings.patienceMs();
+    }
+    long leftMs = leftMs(gapFrom);
+    long urgentMs = Math.max(leftMs / 4, settings.ttlMs() / 40);
+    return gapFrom + Math.min(usualMs, Math.max(leftMs - settings.ttlMs() / 4, urgentMs));
   }
 
   boolean mayDial(Target route, List<Attempt> open) {
@@ -62,6 +69,11 @@ final class Search {
     tried.add(attempt.target);
     waitFor(settings.attemptGapMs(attempts++));
     newest = attempt;
+  }
+
+  void onReplaced() {
+    waitFor(0);
+    newest = null;
   }
 
   /** Stops waiting for the newest attempt. Returns whether all these routes have been tried. */
