@@ -21,7 +21,7 @@ export interface ThreadControl {
   /** See `IoActor.ready`. */
   readonly ready: () => Promise<void>;
   /** See `IoActor.shed`. */
-  readonly shed: (spanMs: number) => Promise<void>;
+  readonly shed: (spanMs: number) => Promise<boolean>;
   /** Stops an actor that does I/O. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Ends the thread immediately. The call never returns a result. */

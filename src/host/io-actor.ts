@@ -41,8 +41,8 @@ export interface IoActor<Self extends ActorName> {
   readonly ready?: Promise<void>;
   readonly receive: (message: IoMessage<Self>) => void;
   readonly inspect: () => Inspection;
-  /** Before a stop: sends its clients to other nodes gradually, within this time. */
-  readonly shed?: (spanMs: number) => Promise<void>;
+  /** Before a stop: sends its clients to other nodes gradually, within this time. Returns whether it has tried. */
+  readonly shed?: (spanMs: number) => Promise<boolean>;
   /** Stops cleanly: when the promise resolves, no work is in progress. */
   readonly stop: () => Promise<void>;
 }

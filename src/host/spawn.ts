@@ -52,7 +52,7 @@ export interface Threads {
   /** Resolves when the node can serve clients for the first time. */
   readonly ready: () => Promise<unknown>;
   /** See `IoActor.shed`. */
-  readonly shed: (spanMs: number) => Promise<void>;
+  readonly shed: (spanMs: number) => Promise<boolean>;
   /** Stops all instances of an I/O actor. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   /** Sends a message from the supervisor. */
@@ -175,7 +175,7 @@ export function spawnThreads(options: SpawnOptions): Threads {
     ready: () => Promise.all(all.map(({ control }) => control.ready())),
     shed: async (spanMs) => {
       const hosts = all.filter(({ actors }) => actors.includes("clients"));
-      await Promise.all(hosts.map(({ control }) => control.shed(spanMs)));
+      return (await Promise.all(hosts.map(({ control }) => control.shed(spanMs)))).includes(true);
     },
     stop: async (actor) => {
       const hosts = all.filter(({ actors }) => actors.includes(actor));

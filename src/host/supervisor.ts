@@ -204,13 +204,19 @@ interface Stop {
 }
 
 async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): Promise<void> {
-  if (serving) {
+  const transfer = async (): Promise<void> => {
     threads.post("raft", { type: "transferLeadership" });
     const transferred = new Promise<void>((resolve) => awaited.set("transferSettled", resolve));
     if (!(await within(2 * settings.config.node.electionMsMax, transferred))) log.warn("leadership transfer timed out");
+  };
+  if (serving) {
+    await transfer();
     const shedAt = now();
-    await within(shedMsMax, threads.shed(shedMsMax));
+    const shedding = threads.shed(shedMsMax);
+    const hasShed = !(await within(shedMsMax, shedding)) || (await shedding);
     const leftMs = drainMsMax - Math.min(shedMsMax, between(shedAt, now()));
+    // Another stopping node may have chosen this one meanwhile.
+    if (hasShed) await transfer();
     threads.post("gateway", { type: "drain" });
     const drained = new Promise<void>((resolve) => awaited.set("drained", resolve));
     if (!(await within(leftMs, drained))) log.warn("some requests were still in progress when the node stopped");
@@ -244,7 +250,7 @@ function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) =>
 }
 
 /** Whether `work` ended within `ms`. */
-async function within(ms: number, work: Promise<void>): Promise<boolean> {
+async function within(ms: number, work: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const expiry = new Promise<false>((resolve) => {
     timer = setTimeout(() => resolve(false), ms);

@@ -93,7 +93,7 @@ export interface HostedThread {
   /** See `IoActor.ready`. */
   readonly ready: () => Promise<void>;
   /** See `IoActor.shed`. */
-  readonly shed: (spanMs: number) => Promise<void>;
+  readonly shed: (spanMs: number) => Promise<boolean>;
   /** Stops an I/O actor. Messages that are sent to it afterwards are dropped. */
   readonly stop: (actor: HostedActor) => Promise<void>;
   readonly inspect: () => Readonly<Record<string, Inspection>>;
@@ -271,7 +271,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
   return {
     start,
     ready: async () => ready,
-    shed: async (spanMs) => shed?.(spanMs),
+    shed: async (spanMs) => shed?.(spanMs) ?? false,
     stop: async (actor) => hosted.get(actor)?.stop(),
     inspect: () => Object.fromEntries([...hosted.values()].map((actor) => [actor.name, actor.inspect()])),
     messagesRead: () => messagesRead,

@@ -59,7 +59,7 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
     {
       start,
       ready: async () => host?.ready(),
-      shed: async (spanMs) => host?.shed(spanMs),
+      shed: async (spanMs) => host?.shed(spanMs) ?? false,
       stop: async (actor) => host?.stop(actor),
       end: () => process.exit(0),
       inspect: () => host?.inspect() ?? {},

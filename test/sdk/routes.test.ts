@@ -116,7 +116,7 @@ const welcome = (stream: number): Inbox => ({
 const streamsOf = (type: "open" | "close", effects: Effect[]): number[] =>
   sent(effects).flatMap((each) => (each.type === type ? each.stream : []));
 
-test("a ninth attempt spares the oldest accepted one, and the first welcome closes the others", () => {
+test("a ninth attempt replaces the second oldest that is not accepted, and the first welcome closes the others", () => {
   const step = newKeeper("a:1");
   const inputs: Input[] = [start, next, { type: "accepted" }, ...Array<Inbox>(6).fill(next)];
   const [first, second, third, ...others] = streamsOf(
@@ -124,9 +124,9 @@ test("a ninth attempt spares the oldest accepted one, and the first welcome clos
     inputs.flatMap((each) => step(each)),
   );
   const effects = step(next);
-  assert.equal(streamsOf("close", effects), [first]);
+  assert.equal(streamsOf("close", effects), [third]);
   step({ type: "accepted" });
-  assert.equal(streamsOf("close", step(welcome(streamsOf("open", effects)[0] ?? 0))), [second, third, ...others]);
+  assert.equal(streamsOf("close", step(welcome(streamsOf("open", effects)[0] ?? 0))), [first, second, ...others]);
 });
 
 test("gaps double up to the patience, and a route with an open attempt is not dialled before that (C5, C6)", () => {

@@ -31,7 +31,7 @@ import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, shared, stopping } from "./request-context.ts";
-import { shedStreams, streamsPerStepMin } from "./shedding.ts";
+import { shedStreams } from "./shedding.ts";
 import type { Failure } from "./status-codes.ts";
 import { OpenStreams } from "./stream.ts";
 import {
@@ -218,10 +218,11 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     }),
     shed: async (spanMs) => {
       // A node that still leads has found no successor, so its clients have nowhere to go.
-      if (streams.size <= streamsPerStepMin || clusterStatus?.leader === settings.config.node.nodeId) return;
+      if (clusterStatus?.leader === settings.config.node.nodeId) return false;
       readiness.stop();
       grpc.stopListening();
       await shedStreams({ streams, spanMs, now });
+      return true;
     },
     stop: async () => {
       clearInterval(sweep);

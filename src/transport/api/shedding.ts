@@ -19,8 +19,10 @@ interface Shedding {
 /** Leaves the last few to the stop. It ignores new streams, which a proxy may open on its old connections. */
 export async function shedStreams({ streams, spanMs, now, wait = pause }: Shedding): Promise<void> {
   const [all, startedAt] = [[...streams], now()];
-  for (let ended = 0; all.length - ended > streamsPerStepMin && now() - startedAt < spanMs; await wait(stepMs)) {
-    const due = Math.max(ended + streamsPerStepMin, Math.ceil((all.length * (now() - startedAt + stepMs)) / spanMs));
+  for (let ended = 0; all.length - ended > streamsPerStepMin; ) {
+    // The first wait lets the calls complete that are not queued for a lock.
+    await wait(stepMs);
+    const due = Math.max(ended + streamsPerStepMin, Math.ceil((all.length * (now() - startedAt)) / spanMs));
     for (const stream of all.slice(ended, due)) stream.fail(stopping);
     ended = due;
   }

@@ -17,7 +17,8 @@ async function stepsOf(count: number, lateMs = 0): Promise<number[]> {
     ended = 0;
   };
   await shedStreams({ streams, spanMs: 40 * stepMs, now: () => time, wait });
-  return steps;
+  assert.ok(!steps[0], "a stream has ended before the first wait");
+  return [...steps, ended].slice(1);
 }
 
 test("thousands of streams end evenly within the time", async () =>
@@ -28,10 +29,8 @@ test("few streams do not delay the stop", async () => {
   assert.deepEqual(await stepsOf(2 * streamsPerStepMin), [streamsPerStepMin]);
 });
 
-test("late timers do not extend the time, and leave few streams to the end", async () => {
-  const steps = await stepsOf(2_000, stepMs);
-  assert.equal(steps.length, 20);
-  assert.ok(steps.reduce((sum, count) => sum + count) >= 1_900, String(steps));
+test("late timers do not extend the time", async () => {
+  assert.deepEqual(await stepsOf(2_000, stepMs), Array(20).fill(100));
 });
 
 test.run();

@@ -3,6 +3,7 @@ package lockmgr;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import lockmgr.LockException.Code;
 import lockmgr.internal.net.Connection;
@@ -18,7 +19,6 @@ import lockmgr.internal.net.Target;
  */
 final class Dialer implements Runnable {
   private static final int OPEN_ATTEMPTS_MAX = 8;
-  private static final long GRACE_MS = 200;
   private static final Duration TRANSPORT_LIMIT = Duration.ofSeconds(30);
   private static final long LOOK_UP_WAIT_MS = 50;
   private static final long IDLE_MS = 60_000;
@@ -288,25 +288,15 @@ final class Dialer implements Runnable {
   }
 
   /**
-   * Returns whether another attempt may begin now (C8). The oldest accepted one stays: a slow node
-   * answers it first.
+   * Returns whether another attempt may begin now. The oldest stays: a slow node answers it first.
    */
   private boolean makeRoom() {
     var waiting = waiting();
-    if (waiting.size() < 2) {
+    if (waiting.size() < OPEN_ATTEMPTS_MAX) {
       return true;
     }
-    var kept = waiting.stream().filter(it -> it.isAccepted).findFirst().orElse(waiting.get(0));
-    var spare = waiting.get(kept == waiting.get(0) ? 1 : 0);
-    boolean isReplaced =
-        search != null && search.last != null && Clock.now() - spare.startedAt >= GRACE_MS;
-    if (!isReplaced && waiting.size() < OPEN_ATTEMPTS_MAX) {
-      return true;
-    }
-    if (search != null && search.newest == spare) {
-      // It has not failed, so no pause follows.
-      search.onReplaced();
-    }
+    var spare =
+        waiting.stream().skip(1).min(Comparator.comparing(it -> it.isAccepted)).orElseThrow();
     if (spare.isAccepted) {
       keeper.loop.post(() -> keeper.sessions.dismiss(attempt -> attempt == spare));
     } else {
