@@ -45,11 +45,16 @@ type opening struct {
 
 // makeRoom closes the attempts that a new one replaces (C8).
 func (k *keeper) makeRoom() {
-	kept := max(slices.IndexFunc(k.attempts, (*attempt).isAccepted), 0)
-	for i, a := range slices.Clone(k.attempts) {
-		if i != kept && (len(k.attempts) >= attemptsMax || k.lease != nil && now().Sub(a.started) >= attemptGrace) {
-			k.closeAttempt(a)
+	if k.lease != nil && k.search != nil {
+		for i, a := range slices.DeleteFunc(slices.Clone(k.attempts), (*attempt).isAccepted) {
+			if i > 0 && now().Sub(a.started) >= attemptGrace {
+				k.closeAttempt(a)
+			}
 		}
+	}
+	if len(k.attempts) == attemptsMax {
+		i := slices.IndexFunc(k.attempts[1:], func(a *attempt) bool { return !a.isAccepted() })
+		k.closeAttempt(k.attempts[1+max(i, 0)])
 	}
 }
 

@@ -86,10 +86,18 @@ func TestContextReadsTheClock(t *testing.T) {
 func suspend(span time.Duration) { skipped.Add(int64(span)) }
 
 func TestSuspensionEndsLock(t *testing.T) {
-	lock, unread := hold(t, connect(t)), newLease(t.Context(), 1, time.Hour, now().Add(time.Hour))
+	lock, unread := hold(t, connect(t)), connect(t).state.Load().lease
 	suspend(time.Hour)
 	want(t, context.Cause(lock.Context()), ErrLost)
 	<-unread.ctx.Done()
+}
+
+func TestSuspensionWakesKeeper(t *testing.T) {
+	c := newClient(Config{TTL: time.Hour})
+	suspensions.add(c)
+	defer suspensions.remove(c)
+	suspend(time.Minute)
+	<-c.woken
 }
 
 func TestRiskComesAndGoes(t *testing.T) {
@@ -109,7 +117,7 @@ func TestRiskComesAndGoes(t *testing.T) {
 	for range 2 {
 		<-Safe(ctx)
 		atRisk := wantOpen(AtRisk(ctx))
-		l.ifValid(func() { l.deadline = now().Add(20 * time.Minute) })
+		l.ifValid(func() { l.deadline = now().Add(20 * time.Minute); l.setTimer() })
 		<-atRisk
 		want(t, ctx.Err(), nil)
 		safe := wantOpen(Safe(ctx))

@@ -132,7 +132,7 @@ func (k *keeper) checkSession() {
 		k.renewal = r
 		k.goroutines.start(func() { k.renew(a.session, l, r) })
 	}
-	overdue := max(k.patience, min(l.responseTime()*3/2, k.config.TTL/3)) // C4
+	overdue := max(k.patience, min(k.config.TTL/4, 3*time.Second), min(l.responseTime()*3/2, k.config.TTL/3)) // C4
 	if k.renewal != nil && k.search == nil && k.isDue(k.renewal.firstSent.Add(overdue)) {
 		k.noteOutage(a, cmp.Or(k.renewal.failure, errNoResponse))
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const gapMax = 5 * time.Second
+
 type search struct {
 	newest *attempt      // Nil before the first attempt, and after the newest has failed.
 	since  time.Time     // When the newest attempt has begun or failed.
@@ -51,8 +53,8 @@ func (k *keeper) checkSearch() {
 func (k *keeper) gapBefore(to *target) (gap time.Duration) {
 	s := k.search
 	switch {
-	case s.newest != nil && k.lease != nil:
-		gap = 3 * k.patience
+	case s.newest != nil && k.lease != nil && (s.newest.isAccepted() || s.newest.to.proxy == nil):
+		gap = min(3*k.patience, gapMax) // A silent proxy must not delay the way around it.
 	case s.newest != nil && s.newest.isAccepted():
 		gap = k.patience
 	case s.newest != nil:

@@ -183,12 +183,12 @@ test("welcomes alone keep a lock, and nothing else does when they end (L2)", () 
 for (const lease of [true, false]) {
   test(`a slow session ${lease ? "with" : "without"} a lease stays, a silent one is replaced, each after one search`, () => {
     for (const [firstMs, winner] of [
-      [2_000, 0],
+      [3_000, 0],
       [never, 1],
     ] as const) {
       const scene = new Scene("a:1", { client: { lease } }, 1).pass(100);
       scene.news.length = 0;
-      scene.responseMs = (connection) => (connection === 0 ? firstMs : 2_000);
+      scene.responseMs = (connection) => (connection === 0 ? firstMs : 1_400);
       const {
         news,
         streams,

@@ -24,6 +24,7 @@ import { hasLargeReserve, patienceMs, retryMs, urgency, usedMs, withJitter } fro
 const attemptsMax = 8;
 /** With a short ttl, attempts follow each other faster than a healthy node can answer. */
 const graceMs = 200;
+const gapMsMax = 5_000;
 const transportMsMax = 30_000;
 
 /** New addresses are tried first. Known ones keep their turn, in whichever order the name server lists them. */
@@ -80,14 +81,14 @@ function setGap(keeper: Keeper, gapMs: number, passedMs = 0): void {
 const isRestrained = (keeper: Keeper): boolean =>
   (keeper.session.type === "up" || Number.isFinite(keeper.disconnectedAt)) && !hasLargeReserve(keeper);
 
-/** C8. If all nodes are slow, the oldest accepted attempt is the first to get its welcome. */
+/** C8. If all nodes are slow, the oldest attempt is the first to get its welcome. */
 function makeRoom(keeper: Keeper): void {
-  const open = [...keeper.attempts.values()];
-  const kept = open.find(({ greeting }) => greeting !== null) ?? open[0];
-  for (const attempt of open) {
-    const isReplaced = isRestrained(keeper) && keeper.now - attempt.dialledAt >= graceMs;
-    if (attempt !== kept && (isReplaced || keeper.attempts.size >= attemptsMax)) closeStream(keeper, attempt.stream);
-  }
+  const { attempts, now } = keeper;
+  const unaccepted = isRestrained(keeper) ? [...attempts.values()].filter(({ greeting }) => greeting === null) : [];
+  for (const { stream, dialledAt } of unaccepted.slice(1)) if (now - dialledAt >= graceMs) closeStream(keeper, stream);
+  if (attempts.size < attemptsMax) return;
+  const later = [...attempts.values()].slice(1);
+  closeStream(keeper, (later.find(({ greeting }) => greeting === null) ?? (later[0] as Attempt)).stream);
 }
 
 export function continueSearch(keeper: Keeper): void {
@@ -101,7 +102,7 @@ export function continueSearch(keeper: Keeper): void {
   search.dialledAt = now;
   search.tried.add(route);
   if (isRestrained(keeper))
-    setTimer(keeper, "search", 0, Math.ceil(Math.min(3 * patienceMs(keeper), urgency(keeper).gapMsMax)));
+    setTimer(keeper, "search", 0, Math.ceil(Math.min(3 * patienceMs(keeper), gapMsMax, urgency(keeper).gapMsMax)));
   else setGap(keeper, Math.min((usedMs(keeper) / 20) * 2 ** search.attempts++, patienceMs(keeper)));
   const attempt: Attempt = { stream: ++keeper.lastId, route, dialledAt: now, greeting: null };
   // For a route without an address, the host only resolves the name again.

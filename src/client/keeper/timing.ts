@@ -20,7 +20,11 @@ export const patienceMs = (keeper: Keeper, ttlMs = shortestTtlMs(keeper)): numbe
 
 /** C4. */
 export const overdueMs = (keeper: Keeper, ttlMs: number): number =>
-  Math.max(patienceMs(keeper, ttlMs), Math.min(1.5 * keeper.responseMs, usedMs(keeper, ttlMs) / 3));
+  Math.max(
+    patienceMs(keeper, ttlMs),
+    hasLargeReserve(keeper) ? 0 : Math.min(usedMs(keeper, ttlMs) / 4, 3_000),
+    Math.min(1.5 * keeper.responseMs, usedMs(keeper, ttlMs) / 3),
+  );
 
 /** The pause after this many failures. It doubles, but leaves a lease time for several attempts. */
 export const retryMs = (keeper: Keeper, failures: number, ttlMs?: number): number =>

@@ -101,26 +101,28 @@ class Dialer:
             await first(*(attempt.task for attempt in self._attempts.values()), timeout=seconds)
 
     def _make_room(self) -> None:
-        """If all nodes are slow, the oldest accepted attempt is the first to get its welcome (C8)."""
-        kept = max(self._attempts, key=lambda stream: stream.is_accepted, default=None)
-        for stream, attempt in [*self._attempts.items()]:
-            is_replaced = self._has_had_session and now() - attempt.started >= GRACE
-            if stream is not kept and (is_replaced or len(self._attempts) >= ATTEMPTS_MAX):
-                self._attempts.pop(stream).task.cancel()
+        """If all nodes are slow, the oldest attempt is the first to get its welcome (C8)."""
+        if self._has_had_session:
+            later = [stream for stream in self._attempts if not stream.is_accepted][1:]
+            self._close(lambda stream: stream in later and now() - self._attempts[stream].started >= GRACE)
+        if len(self._attempts) >= ATTEMPTS_MAX:
+            replaced = min([*self._attempts][1:], key=lambda stream: stream.is_accepted)
+            self._close(lambda stream: stream is replaced)
 
     async def _dial(self, route: Route, gap: float) -> asyncio.Task[None]:
         """Begins an attempt, and returns its task when the next one is due."""
         if route.address:
             self._make_room()
-        if self._has_had_session:
-            gap = 3 * self._timers.patience
+        accepted_gap = self._timers.long_gap if self._has_had_session else self._timers.patience
+        if self._has_had_session and not route.proxy:  # A silent proxy must not delay the way around it.
+            gap = accepted_gap
         stream, gap_max = Stream(route, self._settings), self._gap_max()
         silence = asyncio.get_running_loop().call_later(self._timers.patience, self._note_silence, stream)
         task, started = self._attempts[stream] = Attempt(asyncio.create_task(self._try(stream)), now())
         task.add_done_callback(lambda _: silence.cancel())
         await first(task, timeout=min(gap, gap_max))
         if stream.is_accepted:
-            await first(task, timeout=started + min(self._timers.patience, gap_max) - now())
+            await first(task, timeout=started + min(accepted_gap, gap_max) - now())
         return task
 
     async def _try(self, stream: Stream) -> None:

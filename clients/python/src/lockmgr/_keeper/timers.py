@@ -13,12 +13,13 @@ class Timers:
     def __init__(self, ttl: float) -> None:
         self.ttl = ttl
         self.patience = min(max(ttl / 6, 0.3), 3)
+        self.long_gap = min(3 * self.patience, 5)
 
     def renewal_interval(self) -> float:
         return min(self.ttl / 3, 5) * random.uniform(0.9, 1)
 
     def renewal_overdue(self, response_time: float) -> float:
-        return max(self.patience, min(1.5 * response_time, self.ttl / 3))
+        return max(self.patience, min(self.ttl / 4, 3), min(1.5 * response_time, self.ttl / 3))
 
     def gap(self, attempts: int) -> float:
         return _back_off(self.ttl / 20, attempts, self.patience)

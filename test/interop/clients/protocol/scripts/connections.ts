@@ -41,12 +41,12 @@ const untilWarned = ({ send }: Context, text: RegExp): Promise<void> =>
 
 export const connectionScripts: readonly Script[] = [
   {
-    rule: "C4 if every response takes a quarter of the ttl, no lock is lost, and there is only one search",
+    rule: "C4 if every response takes over a quarter of the ttl, no lock is lost, and there is only one search",
     routes: 3,
     connect: { ttlMs: 6_000 },
     run: async ({ node, hold }) => {
       const lock = await hold("a");
-      node.delayMs = 1_500;
+      node.delayMs = 1_700;
       await assertKept(lock, 5_000);
       const dials = node.dials.length;
       await assertKept(lock, 7_000);
@@ -252,39 +252,50 @@ export const connectionScripts: readonly Script[] = [
     run: async ({ node, hold, session }) => {
       const lock = await hold("a");
       const [first, before] = [await session(), node.dials.length];
-      // The transport and the welcome each take longer than the gap of a first connect.
+      // A first connect would dial again during each of the two waits.
       node.silentDials = 1;
       node.withhold("hello");
       first.end();
       await node.until("the client dials", () => node.dials.length > before);
-      await linger(1_500);
+      await linger(1_200);
       at(node.dials, before).accept();
       const hello = await node.next("hello");
-      await linger(patienceMsMax);
+      await linger(2_300);
       assert.equal(node.dials.length - before, 1);
       hello.respond();
       await expect(lock.unlock());
     },
   },
   {
-    rule: "C8 an urgent search has two open attempts, and a very slow welcome of the oldest keeps the lock",
+    rule: "C8 an urgent search closes the attempts that are not accepted, except the oldest and the newest",
     routes: 3,
     connect: { ttlMs: 16_000 },
     run: async ({ node, hold, session }) => {
       const lock = await hold("a");
+      const [first, dials, streams] = [await session(), node.dials.length, node.streams.length];
+      node.silentDials = Number.POSITIVE_INFINITY;
       node.withhold("hello");
-      (await session()).end();
-      const oldest = await node.next("hello");
-      for (let further = 0; further < 3; further++) {
-        const { stream } = await node.next("hello");
-        await linger(200);
-        const open = node.streams.filter(({ isOpen }) => isOpen);
-        assert.ok(open.length <= 2, `${open.length} streams are open`);
-        assert.ok(open.includes(oldest.stream) && open.includes(stream), "the oldest or the newest attempt is closed");
-      }
-      node.resume("hello");
-      oldest.respond();
-      assert.equal(await session(), oldest.stream);
+      first.end();
+      await node.until("there are four attempts", () => node.dials.length >= dials + 4);
+      await linger(200);
+      // The gRPC library of Python keeps the socket of a closed attempt, so only a stream shows that it is open.
+      for (const { socket, accept } of node.dials.slice(dials, dials + 3)) if (!socket.destroyed) accept();
+      const hello = await node.next("hello");
+      await linger();
+      assert.equal(node.streams.length - streams, 1);
+      hello.respond();
+      await expect(lock.unlock());
+    },
+  },
+  {
+    rule: "C8 a silent node behind a proxy costs no lock, although the other nodes are slow",
+    connect: { ttlMs: 10_000 },
+    run: async ({ node, hold, session }) => {
+      const lock = await hold("a");
+      (await session()).isSilent = true;
+      let hellos = 0;
+      node.on("hello", ({ respond }) => ++hellos > 1 && setTimeout(respond, 1_200));
+      await assertKept(lock, 10_500);
       await expect(lock.unlock());
     },
   },

@@ -19,6 +19,7 @@ import lockmgr.internal.net.Target;
  */
 final class Dialer implements Runnable {
   private static final int OPEN_ATTEMPTS_MAX = 8;
+  private static final long GRACE_MS = 200;
   private static final Duration TRANSPORT_LIMIT = Duration.ofSeconds(30);
   private static final long LOOK_UP_WAIT_MS = 50;
   private static final long IDLE_MS = 60_000;
@@ -276,10 +277,22 @@ final class Dialer implements Runnable {
       publish(Errors.of(target.timeoutError()));
       hasDialed = true;
     }
+    if (search.last != null) {
+      replaceUnaccepted();
+    }
     var attempt = new Attempt(target, null);
     connect(attempt);
     search.onDialed(attempt);
     return 0;
+  }
+
+  /** The oldest stays, and so do those that a healthy node may be about to accept (C8). */
+  private void replaceUnaccepted() {
+    waiting().stream()
+        .filter(it -> !it.isAccepted)
+        .skip(1)
+        .filter(it -> Clock.now() - it.startedAt >= GRACE_MS)
+        .forEach(Attempt::dismiss);
   }
 
   private List<Target> freeRoutes() {

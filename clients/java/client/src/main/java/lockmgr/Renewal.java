@@ -54,7 +54,8 @@ final class Renewal {
     if (openSince != NEVER || now < dueAt) {
       return;
     }
-    long usualMs = Math.min(tookMs * 3 / 2, settings.ttlMs() / 3);
+    long leastMs = Math.min(settings.ttlMs() / 4, 3000);
+    long usualMs = Math.max(leastMs, Math.min(tookMs * 3 / 2, settings.ttlMs() / 3));
     overdue = keeper.loop.schedule(Math.max(settings.patienceMs(), usualMs), this::onOverdue);
     openSince = now;
     lastError = null;

@@ -14,6 +14,8 @@ import lockmgr.internal.net.Target;
  * belongs to the dialer.
  */
 final class Search {
+  private static final long GAP_MS_MAX = 5000;
+
   /** How the latest attempt of each route has failed. */
   final Map<Target, Outage> failures = new HashMap<>();
 
@@ -48,7 +50,7 @@ final class Search {
   long nextAt() {
     long usualMs = gapMs;
     if (newest != null && last != null) {
-      usualMs = 3 * settings.patienceMs();
+      usualMs = Math.min(3 * settings.patienceMs(), GAP_MS_MAX);
     } else if (newest != null && newest.isAccepted) {
       usualMs = settings.patienceMs();
     }
@@ -69,11 +71,6 @@ final class Search {
     tried.add(attempt.target);
     waitFor(settings.attemptGapMs(attempts++));
     newest = attempt;
-  }
-
-  void onReplaced() {
-    waitFor(0);
-    newest = null;
   }
 
   /** Stops waiting for the newest attempt. Returns whether all these routes have been tried. */
