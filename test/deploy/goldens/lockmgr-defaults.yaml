@@ -609,7 +609,7 @@ spec:
         app.kubernetes.io/instance: locks
         lockmgr/cluster: "lockmgr"
       annotations:
-        checksum/config: c5734006056b0c7b769c7da939a99ddc79b834937caae4b3de27b4d25e0dfcd0
+        checksum/config: b34fd8328ea1e4bdca0f0d23d2d980ffa60b99160ee480163096a7e77964f72a
     spec:
       serviceAccountName: locks-lockmgr
       automountServiceAccountToken: false

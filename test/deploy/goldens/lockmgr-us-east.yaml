@@ -631,7 +631,7 @@ spec:
         lockmgr/cluster: "lockmgr"
         sidecar.istio.io/inject: "true"
       annotations:
-        checksum/config: 00d012dd1ab88bdd72ac1c30254fb16bea19fbdae64a18967232ff7f265c580f
+        checksum/config: cc98847600a69b517217442ea6f7f557eed7574702e91d6ac1760af7f72dc252
         # Kubernetes sends its probes in plain text. With this setting the Istio agent forwards them to the node.
         sidecar.istio.io/rewriteAppHTTPProbers: "true"
         # The proxy starts before the node, and ends after the last connection of the node is closed.
