@@ -51,10 +51,10 @@ export async function goFlags(): Promise<string[]> {
   return ["-buildvcs=false", "-trimpath", "-ldflags=-w", `-race=${(await cgo).stdout.trim() === "1"}`];
 }
 
-export const installGrpcurl = (): Promise<Toolchain> => goProgram("grpcurl", grpcurl);
+export const installGrpcurl: () => Promise<Toolchain> = buildOnce("grpcurl", () => goProgram("grpcurl", grpcurl));
 
-/** Installs an S3 server that stores objects as files. */
-export const installS3Server = (): Promise<Toolchain> => goProgram("versitygw", versitygw);
+/** Installs an S3 server that stores objects as files. Two parts need it, and it takes minutes to compile. */
+export const installS3Server: () => Promise<Toolchain> = buildOnce("s3", () => goProgram("versitygw", versitygw));
 
 async function goProgram(name: string, module: string): Promise<Toolchain> {
   const folder = cachedFolder(name, module);
