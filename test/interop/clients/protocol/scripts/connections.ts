@@ -46,7 +46,7 @@ export const connectionScripts: readonly Script[] = [
     connect: { ttlMs: 6_000 },
     run: async ({ node, hold }) => {
       const lock = await hold("a");
-      node.delayMs = 1_700;
+      node.delayMs = 1_550;
       await assertKept(lock, 5_000);
       const dials = node.dials.length;
       await assertKept(lock, 7_000);
