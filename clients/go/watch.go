@@ -103,7 +103,7 @@ func (w *watch) run(ctx context.Context, consume func([]Event) bool) *Error {
 	defer done()
 	c.watches.Add(1)
 	context.AfterFunc(admitted, func() { c.watches.Add(-1); c.wakeKeeper() }) // Also while the body of the loop blocks.
-	c.unsettled().wait(admitted)                              // The loop reports an interruption.
+	c.unsettled().wait(admitted)                                              // The loop reports an interruption.
 	w.cluster = c.currentCluster()
 	if lease != 0 {
 		w.cluster = min(w.cluster, c.clusterOf(leaseID(lease)))
