@@ -1,5 +1,6 @@
 // Ends the streams of a stopping node a few at a time, so that their clients do not all reconnect together. The
-// remaining streams are still served.
+// remaining streams are still served. Sessions that have just renewed go first, because they have the most time
+// to reconnect.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { stopping } from "./request-context.ts";
@@ -10,7 +11,7 @@ export const stepMs = 100;
 export const streamsPerStepMin = 16;
 
 interface Shedding {
-  readonly streams: ReadonlySet<Pick<Stream, "fail">>;
+  readonly streams: ReadonlySet<Pick<Stream, "fail" | "renewedAt">>;
   readonly spanMs: number;
   readonly now: () => number;
   readonly wait?: (delayMs: number) => Promise<void>;
@@ -18,12 +19,12 @@ interface Shedding {
 
 /** Leaves the last few to the stop. It ignores new streams, which a proxy may open on its old connections. */
 export async function shedStreams({ streams, spanMs, now, wait = pause }: Shedding): Promise<void> {
-  const [all, startedAt] = [[...streams], now()];
-  for (let ended = 0; all.length - ended > streamsPerStepMin; ) {
+  const [left, count, startedAt] = [[...streams], streams.size, now()];
+  while (left.length > streamsPerStepMin) {
     // The first wait lets the calls complete that are not queued for a lock.
     await wait(stepMs);
-    const due = Math.max(ended + streamsPerStepMin, Math.ceil((all.length * (now() - startedAt)) / spanMs));
-    for (const stream of all.slice(ended, due)) stream.fail(stopping);
-    ended = due;
+    const due = Math.ceil((count * (now() - startedAt)) / spanMs) - (count - left.length);
+    left.sort((a, b) => b.renewedAt - a.renewedAt);
+    for (const stream of left.splice(0, Math.max(streamsPerStepMin, due))) stream.fail(stopping);
   }
 }

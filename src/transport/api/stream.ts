@@ -36,6 +36,8 @@ export class Stream<W extends Wire = Wire> {
   call: CallId | null = null;
   /** Called when the stream ends, before its status is sent. */
   onClose: ((code: status) => void) | null = null;
+  /** When a session's lease was last renewed. */
+  renewedAt: Instant;
   readonly #context: StreamContext;
   readonly #meter: Meter | null;
   readonly #sendFailure: (failure: Failure) => void;
@@ -49,6 +51,7 @@ export class Stream<W extends Wire = Wire> {
     this.#meter = meter;
     this.#sendFailure = sendFailure;
     this.startedAt = context.now();
+    this.renewedAt = this.startedAt;
   }
 
   get isOpen(): boolean {

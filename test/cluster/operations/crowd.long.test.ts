@@ -86,8 +86,8 @@ for (const [size, rule] of [
         );
         const stoppedAt = performance.now();
         node.signal("SIGTERM");
-        await at(sessions, 0).ended;
-        const renewal = at(sessions, sessions.length - 1).ask({ $case: "renew", value: { leaseId: 0n } }, "renewed");
+        await Promise.race(sessions.map(({ ended }) => ended));
+        const renewal = at(sessions, 0).ask({ $case: "renew", value: { leaseId: 0n } }, "renewed");
         assert.equal(await renewal.then(Boolean, () => false), size > 1);
         for (const { ended } of sessions) assert.deepEqual((await ended)?.metadata.get("lockmgr-reason"), ["stopping"]);
         if (size > 1) assert.ok(performance.now() - stoppedAt >= (steps / 2) * stepMs);

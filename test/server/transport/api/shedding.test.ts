@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { suite } from "uvu";
+import { instant } from "../../../../src/actors/core/scalars.ts";
 import { shedStreams, stepMs, streamsPerStepMin } from "../../../../src/transport/api/shedding.ts";
 
 const test = suite("transport/api/shedding");
@@ -10,7 +11,7 @@ const test = suite("transport/api/shedding");
 async function stepsOf(count: number, lateMs = 0): Promise<number[]> {
   const steps: number[] = [];
   let [time, ended] = [0, 0];
-  const streams = new Set(Array.from({ length: count }, () => ({ fail: () => void ended++ })));
+  const streams = new Set(Array.from({ length: count }, () => ({ renewedAt: instant(0), fail: () => void ended++ })));
   const wait = async (delayMs: number) => {
     time += delayMs + lateMs;
     steps.push(ended);
@@ -31,6 +32,23 @@ test("few streams do not delay the stop", async () => {
 
 test("late timers do not extend the time", async () => {
   assert.deepEqual(await stepsOf(2_000, stepMs), Array(20).fill(100));
+});
+
+test("each step ends the sessions that have just renewed", async () => {
+  let time = 0;
+  const ages: number[] = [];
+  const streams = Array.from({ length: 200 }, () => ({
+    renewedAt: instant(0),
+    fail() {
+      ages.push(time - this.renewedAt);
+    },
+  }));
+  const wait = async (delayMs: number) => {
+    time += delayMs;
+    for (const stream of streams.splice(-50)) stream.renewedAt = instant(time);
+  };
+  await shedStreams({ streams: new Set(streams), spanMs: 4 * stepMs, now: () => time, wait });
+  assert.deepEqual(ages, Array(200).fill(0));
 });
 
 test.run();

@@ -340,6 +340,7 @@ export class Session {
       if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
         this.#ownReleases.answered(value.token, context.clusterStatus()?.term);
       if ("ttlMs" in result) this.#ttlMs = Math.min(this.#ttlMs, Number(result.ttlMs));
+      if ($case === "renew" && !hasFailed) this.#stream.renewedAt = context.now();
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
     });
   }
