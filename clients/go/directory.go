@@ -66,9 +66,8 @@ type target struct {
 
 func newDirectory(endpoints []endpoint, g *goroutines) *directory {
 	d := &directory{results: make(chan lookup, len(endpoints)), goroutines: g}
-	first := rand.N(len(endpoints))
-	for _, e := range slices.Concat(endpoints[first:], endpoints[:first]) {
-		d.entries = append(d.entries, &entry{endpoint: e})
+	for _, i := range rand.Perm(len(endpoints)) { // C5
+		d.entries = append(d.entries, &entry{endpoint: endpoints[i]})
 	}
 	return d
 }

@@ -53,10 +53,10 @@ func (o *outbox) take(ctx context.Context) *pb.SessionRequest {
 		select {
 		case batch = <-o.urgent:
 		case o.head = <-o.ordinary:
+			runtime.Gosched() // Go runs a woken goroutine next, so this one has overtaken the callers that can run.
 		case <-ctx.Done():
 			return nil
 		}
-		runtime.Gosched() // Go runs a woken goroutine next, so this one has overtaken the callers that can run.
 	}
 	// These few small messages always fit. The hello may be large, but nothing follows it before the welcome.
 	for range len(o.urgent) {

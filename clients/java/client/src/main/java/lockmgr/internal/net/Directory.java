@@ -13,7 +13,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -88,7 +87,7 @@ public final class Directory {
   private Directory(List<Endpoint> endpoints, Credentials credentials) {
     this.credentials = credentials;
     endpoints.forEach(endpoint -> entries.add(new Entry(endpoint)));
-    Collections.rotate(entries, ThreadLocalRandom.current().nextInt(entries.size()));
+    Collections.shuffle(entries); // C5
   }
 
   /** Checks the settings and their files, without using the network. */
