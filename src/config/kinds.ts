@@ -11,6 +11,8 @@ export interface Kind<Value> {
   readonly accepts: string;
   /** `heapBytes` is the heap limit of each thread of this process. */
   readonly parse: (text: string, heapBytes: number) => Parsed<Value>;
+  /** For a valid text that probably means something else than intended. */
+  readonly warningFor?: (text: string) => string | null;
 }
 
 /** A kind whose values do not depend on the size of the heap. */
@@ -86,6 +88,19 @@ function readDuration(text: string): number | null {
 export const duration = (min: number, max: number): Kind<number> =>
   ranged("a duration (such as 30s) or a whole number of milliseconds", { min, max, noun: "a duration" }, readDuration);
 
+/** A duration that is usually days, in a setting whose name has no unit. A unit such as `ms` or `min` silences it. */
+export const retention = (max: number): Kind<number> => ({
+  ...duration(0, max),
+  warningFor: (text) => {
+    const remedy = "and older records are deleted; did you mean";
+    const months = Number(/^([\d.]+) ?M$/.exec(text)?.[1]);
+    if (months > 0) return `${quoted(text)} means ${months} minutes, not months, ${remedy} ${30 * months}d?`;
+    const ms = readInteger(text) ?? 0;
+    if (ms === 0 || ms >= 3_600_000) return null;
+    return `${quoted(text)} means ${ms} milliseconds, ${remedy} ${ms < 3_600 ? `${ms}d (days)` : `${ms}s (seconds)`}?`;
+  },
+});
+
 export const kibi = 1024;
 export const mebi = kibi ** 2;
 export const gibi = kibi ** 3;
@@ -158,13 +173,17 @@ function readAddress(text: string, { hostWhenNone, portMin }: { hostWhenNone: st
   return parsed === null || port < portMin || port > 65_535 ? null : { host: parsed, port };
 }
 
-/** Origins of web pages. Only host and port are kept: the scheme does not matter. */
+/**
+ * Origins of web pages. Only host and port are kept: the scheme does not matter. Browsers send the normal form, in
+ * lower case and without a default port. A proxy may send the written one.
+ */
 export const origins: Kind<readonly string[]> = kind(
   "a comma-separated list of origins, such as https://host or http://host:port",
   (text) => {
     const given = itemsOf(text);
     const hosts = given.flatMap((origin) => /^https?:\/\/([^/]+)\/?$/i.exec(origin)?.[1] ?? []);
-    return hosts.length === given.length ? hosts : null;
+    const normal = given.flatMap((origin) => (URL.canParse(origin) ? new URL(origin).host : []));
+    return hosts.length === given.length ? [...new Set([...hosts, ...normal])] : null;
   },
 );
 

@@ -222,6 +222,8 @@ function readValues(
     const read = "text" in meant ? kind.parse(meant.text || defaultValue, heapBytes) : meant;
     if ("value" in read) {
       values[variable] = read.value;
+      const warning = kind.warningFor?.(unquoted(written));
+      if (warning) warnings.push(`${nameOf(variable)}: ${warning}`);
     } else {
       wrong.add(variable);
       problems.push(`${nameOf(variable)}: ${read.problem}`);

@@ -21,6 +21,7 @@ import {
   peers,
   regionList,
   regionPeers,
+  retention,
 } from "./kinds.ts";
 import type { Settings } from "./settings.ts";
 
@@ -172,7 +173,7 @@ export const table = {
     "lockmgr health and the alert LockmgrBackupOld warn if the newest backup is older; 0: no alert, and health warns after 7 days",
   ),
   HISTORY_AGE_MAX: row(
-    duration(0, 3_650 * 86_400_000),
+    retention(3_650 * 86_400_000),
     "7d",
     "how long this node keeps the history of locks; 0: it keeps none",
   ),
