@@ -16,6 +16,8 @@ import { announce, beginDevNode, devEnvironment } from "./host/dev-node.ts";
 import { exitCodes, StartError } from "./host/io-actor.ts";
 import { canSharePort } from "./host/listen.ts";
 import { openLog } from "./host/logger.ts";
+import { fileLimitWarnings } from "./host/open-files.ts";
+import { linesTo, printError } from "./host/standard-streams.ts";
 import { runNode } from "./host/supervisor.ts";
 import { systemWarnings } from "./host/system.ts";
 import { restoreIdIn } from "./storage/data-directory.ts";
@@ -59,7 +61,7 @@ else if ("check" in result) void check(result.check);
 else {
   serve(result.settings).catch((error) => {
     if (!(error instanceof StartError)) throw error;
-    writeAll(stderr, `lockmgr: ${error.message}\n`);
+    printError(error.message);
     process.exitCode = error.exitCode;
   });
 }
@@ -81,6 +83,7 @@ async function serve(configured: Settings): Promise<void> {
   const settings = firstSettings(configured, source);
   const log = openLog(settings);
   for (const warning of [...systemWarnings(process.platform), ...accessWarnings(settings)]) log.warn(warning);
+  if (!isDev) for (const warning of fileLimitWarnings(settings)) log.warn(warning);
   // Files that a node creates, such as DATA_DIR, are accessible to its own user only.
   process.umask(0o077);
   const entry = (thread: string): URL => installedProgram(`transport/threads/${thread}`);
@@ -93,7 +96,7 @@ async function serve(configured: Settings): Promise<void> {
   });
   const real = withPorts(settings, node.ports);
   if (isDev) await node.ready().then(() => announce(real));
-  else if (isatty(stdout)) writeSync(stdout, banner(real));
+  else if (isatty(stdout)) linesTo(stdout)(banner(real));
   else {
     const { grpcAddress, httpAddress, regionAddress, dataDir } = real;
     log.info({ version, grpcAddress, httpAddress, regionAddress, dataDir, ...protectionOf(settings) }, "serving");

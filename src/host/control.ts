@@ -27,14 +27,15 @@ export interface ThreadControl {
   /** Ends the thread immediately. The call never returns a result. */
   readonly end: () => void;
   readonly inspect: () => NodeInspection;
-  readonly health: () => ThreadHealth;
+  /** Only shows that the thread responds. */
+  readonly health: () => void;
   readonly setLogLevel: (level: Settings["logLevel"]) => void;
 }
 
 /** The procedures of the main thread that workers call. */
 export interface NodeControl {
-  /** Collects the state of the actors of all workers. */
-  readonly inspectNode: () => Promise<NodeInspection>;
+  /** Collects the state of the actors of all workers, except for the named threads. */
+  readonly inspectNode: (except?: readonly string[]) => Promise<NodeInspection>;
   /** Resolves when all actors have started. */
   readonly nodeStarted: () => Promise<void>;
   /** Resolves when all threads use this level. */
@@ -47,13 +48,6 @@ export interface StartProblem {
   readonly exitCode: number;
 }
 
-interface ThreadHealth {
-  /** How many messages and timeouts the thread has processed so far. */
-  readonly messagesRead: number;
-  /** The share of time that the thread has been busy since it started, from 0 to 1. */
-  readonly utilization: number;
-}
-
 /** The `workerData` of a new worker. */
 export interface WorkerInit {
   readonly thread: PlacedThread;
@@ -61,6 +55,8 @@ export interface WorkerInit {
   /** The worker's ends of its channels. They are passed before any actor starts, so no message can be lost. */
   readonly channels: readonly ChannelEnd[];
   readonly batchTimes: SharedArrayBuffer;
+  /** Shared memory in which the worker counts its messages. */
+  readonly progress: Int32Array;
   /** The port at which the worker serves its `ThreadControl`. */
   readonly threadPort: MessagePort;
   /** The port at which the worker calls the `NodeControl`. */

@@ -24,8 +24,8 @@ export interface ActorContext<Self extends ActorName> {
   readonly now: () => Instant;
   /** Stops the node immediately with this error. For errors after which it must not continue, such as a failed flush. */
   readonly fail: (error: Error) => void;
-  /** The state that each actor of the node reports, by actor. It queries all threads, and is meant for `/metrics`. */
-  readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;
+  /** The state that each actor of the node reports, by actor. It waits for all threads except the named ones. */
+  readonly inspectNode: (except?: readonly string[]) => Promise<Readonly<Record<string, Inspection>>>;
   /** Resolves when all actors of the node have started. */
   readonly nodeStarted: () => Promise<void>;
   /** Changes the level of the log. Resolves when all threads use it. */

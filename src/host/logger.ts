@@ -1,10 +1,10 @@
 // The log: one JSON object per line on standard output, or readable text on a terminal. Every thread writes its lines
-// synchronously, so lines are never mixed and the last line before a crash is not lost.
+// synchronously while the reader keeps up, so the last line before a crash is not lost.
 
 import { isatty } from "node:tty";
 import { type DestinationStream, type Level, type Logger, pino } from "pino";
 import type { Settings } from "../config/settings.ts";
-import { writeAll } from "../system/descriptors.ts";
+import { droppedLines, linesTo } from "./standard-streams.ts";
 
 const stdout = 1;
 const stderr = 2;
@@ -15,20 +15,15 @@ export function openLog(settings: Pick<Settings, "logLevel" | "config">): Logger
   const options = { level: settings.logLevel, base: { node: node.nodeId, region: cluster.regionId } };
   // With `--dev`, standard output has only the addresses.
   const descriptor = node.isDev ? stderr : stdout;
-  return pino(options, logStream(linesTo(descriptor), isatty(descriptor)));
-}
-
-/** Drops the lines that cannot be written: a full disk or a closed terminal must not stop the node. */
-function linesTo(descriptor: number): DestinationStream {
-  let hasFailed = false;
-  return {
-    write: (line) => {
-      // A part of the line that failed may have been written.
-      const error = writeAll(descriptor, hasFailed ? `\n${line}` : line);
-      if (error !== null && !hasFailed) writeAll(stderr, `lockmgr: log lines are lost: ${error.message}\n`);
-      hasFailed = error !== null;
-    },
+  const writeLine = linesTo(descriptor);
+  let hasGap = false;
+  const write = (line: string): void => {
+    const hadGap = hasGap;
+    hasGap = !writeLine(line);
+    if (hadGap && !hasGap) log.warn({ droppedSinceStart: droppedLines() }, "log lines were dropped");
   };
+  const log = pino(options, logStream({ write }, isatty(descriptor)));
+  return log;
 }
 
 /** Passes the JSON lines of pino to `output`, with all control characters escaped. */

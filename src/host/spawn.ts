@@ -22,14 +22,16 @@ import {
   type ThreadControl,
   type WorkerInit,
 } from "./control.ts";
+import type { WatchedThread } from "./health-watch.ts";
 import { collectorFlags, youngHeapMebibytes } from "./heaps.ts";
 import { StartError } from "./io-actor.ts";
 import { problemWith, type ReservedPort, reservePort } from "./listen.ts";
+import { shareFileBudget } from "./open-files.ts";
 import { openOutbox, type Post, takeMessages } from "./outbox.ts";
 import { type HostedActor, type PlacedThread, threadsOf } from "./placement.ts";
 import type { ChannelEnd } from "./thread.ts";
 
-interface Thread extends PlacedThread {
+interface Thread extends PlacedThread, WatchedThread {
   readonly worker: Worker;
   readonly control: Remote<ThreadControl>;
   readonly ended: Promise<void>;
@@ -56,7 +58,7 @@ export interface Threads {
   readonly shed: (spanMs: number) => Promise<boolean>;
   /** Stops all instances of an I/O actor. */
   readonly stop: (actor: HostedActor) => Promise<void>;
-  /** Sends a message from the supervisor. */
+  /** Sends a message from the supervisor to all instances of an actor. */
   readonly post: <To extends keyof Channels["supervisor"]>(to: To, message: Channels["supervisor"][To]) => void;
   readonly inspect: () => Promise<NodeInspection>;
   /** Ends all threads, even if they are busy. */
@@ -85,13 +87,14 @@ export function spawnThreads(options: SpawnOptions): Threads {
     noteStarted = resolve;
   });
   const nodeControl: NodeControl = {
-    inspectNode: () => inspect(),
+    inspectNode: inspect,
     nodeStarted: () => started,
     setLogLevel,
   };
   const batchTimes = newBatchTimes();
   const placed = threadsOf(settings);
   const { ends, own } = connectThreads(placed);
+  shareFileBudget(settings);
   const all = placed.map(spawnWorker);
 
   function spawnWorker(thread: PlacedThread): Thread {
@@ -100,7 +103,8 @@ export function spawnThreads(options: SpawnOptions): Threads {
     const toThread = new MessageChannel();
     const toNode = new MessageChannel();
     const controlPorts = { threadPort: toThread.port2, nodePort: toNode.port2 };
-    const init: WorkerInit = { thread, settings, channels: ownEnds, batchTimes, ...controlPorts };
+    const progress = new Int32Array(new SharedArrayBuffer(4));
+    const init: WorkerInit = { thread, settings, channels: ownEnds, batchTimes, progress, ...controlPorts };
     const transferList = [...Object.values(controlPorts), ...ownEnds.map((end) => end.port)];
     const maxYoungGenerationSizeMb = youngHeapMebibytes(thread.actors, getHeapStatistics().heap_size_limit);
     const resourceLimits = { maxYoungGenerationSizeMb };
@@ -121,11 +125,13 @@ export function spawnThreads(options: SpawnOptions): Threads {
       });
     });
     serveControl(nodeControl, toNode.port1);
-    return { ...thread, worker, control: reachControl<ThreadControl>(toThread.port1), ended };
+    const control = reachControl<ThreadControl>(toThread.port1);
+    const ping: Thread["ping"] = (onResponse) => void control.health().then(onResponse);
+    return { ...thread, worker, control, ended, ping, progress: () => Atomics.load(progress, 0) };
   }
 
-  async function inspect(): Promise<NodeInspection> {
-    const parts = await Promise.all(all.map((thread) => thread.control.inspect()));
+  async function inspect(except: readonly string[] = []): Promise<NodeInspection> {
+    const parts = await Promise.all(all.map(({ name, control }) => (except.includes(name) ? {} : control.inspect())));
     return mergeInspections(parts);
   }
 
@@ -135,10 +141,10 @@ export function spawnThreads(options: SpawnOptions): Threads {
   }
 
   const outbox = openOutbox();
-  const routes = new Map<ActorName, Post<{ readonly type: string }>>();
+  const routes: { readonly to: ActorName; readonly post: Post<{ readonly type: string }> }[] = [];
   for (const { from, to, isSender, port } of own) {
     const codec = codecOf(from, to);
-    if (isSender) routes.set(to, outbox.open(port, codec));
+    if (isSender) routes.push({ to, post: outbox.open(port, codec) });
     else takeMessages({ port, codec }, receive);
   }
 
@@ -182,7 +188,9 @@ export function spawnThreads(options: SpawnOptions): Threads {
       const hosts = all.filter(({ actors }) => actors.includes(actor));
       await Promise.all(hosts.map(({ control }) => control.stop(actor)));
     },
-    post: (to, message) => routes.get(to)?.(message),
+    post: (to, message) => {
+      for (const route of routes) if (route.to === to) route.post(message);
+    },
     inspect,
     end: async () => {
       ending = true;

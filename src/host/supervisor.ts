@@ -2,15 +2,16 @@
 // once if one of them fails. A failed thread is never restarted: the process ends, and a service manager starts it
 // again. Only after a `Discovery` do all threads start again in this process.
 
-import { writeSync } from "node:fs";
 import type { Logger } from "pino";
 import type { Discovery } from "../actors/core/messages.ts";
 import { between, type Instant } from "../actors/core/scalars.ts";
 import type { Ports, Settings } from "../config/settings.ts";
 import type { StartProblem } from "./control.ts";
+import { healthMs, newHealthCheck } from "./health-watch.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 import { openLog } from "./logger.ts";
 import { type SupervisorMessage, spawnThreads, type Threads, type WorkerExit } from "./spawn.ts";
+import { flushLog, printError } from "./standard-streams.ts";
 import { now } from "./timers.ts";
 
 /** How long a clean stop waits for requests in progress, and then for their records. */
@@ -24,13 +25,6 @@ const stopMsMax = 10_000;
  * the same one.
  */
 const sameSignalMs = 2_000;
-const healthMs = 1_000;
-/**
- * A thread that misses this many health checks in a row is reported, or stops the node. Checks are counted instead of
- * time, because a suspended process would otherwise stop itself when it resumes.
- */
-const missedBeforeWarning = 3;
-const missedMax = 60;
 
 const signalExitCodes = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 type Signal = keyof typeof signalExitCodes;
@@ -170,8 +164,7 @@ export async function runNode(options: NodeOptions): Promise<StartedNode> {
 
   async function refuse(problems: readonly StartProblem[]): Promise<never> {
     // Several threads can have the same problem, for example an invalid certificate.
-    for (const message of new Set(problems.map((problem) => problem.message)))
-      writeSync(process.stderr.fd, `lockmgr: ${message}\n`);
+    for (const message of new Set(problems.map((problem) => problem.message))) printError(message);
     phase = "stopping";
     await stopCleanly({ threads, settings, log, awaited, serving: false });
     end(problems[0]?.exitCode ?? exitCodes.broken);
@@ -232,21 +225,14 @@ async function stopCleanly({ threads, settings, log, awaited, serving }: Stop): 
 
 /** Checks periodically that every thread responds. Returns a function that ends the checks. */
 function watchHealth(threads: Threads, log: Logger, onStuck: (thread: string) => void): () => void {
-  const timers = threads.all.map(({ name, control }) => {
-    let missed = 0;
-    const timer = setInterval(() => {
-      if (missed === missedBeforeWarning) log.warn({ thread: name }, "thread does not respond");
-      if (missed === missedMax) onStuck(name);
-      if (missed++ > 0) return;
-      void control.health().then(() => {
-        missed = 0;
-      });
-    }, healthMs);
-    return timer.unref();
+  const check = newHealthCheck(threads.all, {
+    log,
+    onStuck,
+    onHealth: (health) => threads.post("raft", { type: "threadHealth", health }),
+    onHungThreads: (names) => threads.post("clients", { type: "hungThreads", names }),
   });
-  return () => {
-    for (const timer of timers) clearInterval(timer);
-  };
+  const timer = setInterval(check, healthMs).unref();
+  return () => clearInterval(timer);
 }
 
 /** Whether `work` ended within `ms`. */
@@ -271,6 +257,7 @@ function endByForce(exitCode: number): void {
   // New in Node.js 22.15.
   const { execve } = process as { execve?: (file: string, args: readonly string[]) => never };
   try {
+    flushLog();
     execve?.(process.execPath, [process.execPath, "--eval", `process.exit(${exitCode})`]);
   } finally {
     process.kill(process.pid, "SIGKILL");

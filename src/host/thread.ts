@@ -78,6 +78,8 @@ interface ThreadOptions {
   readonly nodeStarted: ActorContext<ActorName>["nodeStarted"];
   readonly setLogLevel: ActorContext<ActorName>["setLogLevel"];
   readonly batchTimes: SharedArrayBuffer;
+  /** Gets a copy of `messagesRead` that other threads can read. */
+  readonly progress?: Int32Array;
 }
 
 export interface Failure {
@@ -119,7 +121,7 @@ interface Hosted {
 const messagesPerTurnMax = 4096;
 
 export function hostThread(options: ThreadOptions): HostedThread {
-  const { actors, clockwork, settings } = options;
+  const { actors, clockwork, settings, progress = new Int32Array(1) } = options;
   const outbox = openOutbox();
   // Only the lock actor reads commands.
   const isSealed = !actors.includes("lock");
@@ -154,7 +156,7 @@ export function hostThread(options: ThreadOptions): HostedThread {
     for (let count = 0; head < queue.length && count < messagesPerTurnMax; count++) {
       const receiver = queue[head++] as Hosted;
       const message = queue[head++] as AnyMessage;
-      messagesRead++;
+      progress[0] = ++messagesRead;
       try {
         receiver.read(message);
       } catch (error) {

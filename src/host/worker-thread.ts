@@ -1,7 +1,6 @@
 // Runs a worker thread: hosts its actors and serves the control interface to the main thread. An error is logged here,
 // because only this thread knows which actor failed. Then the thread ends, and the supervisor stops the node.
 
-import { performance } from "node:perf_hooks";
 import { workerData } from "node:worker_threads";
 import type { Remote } from "comlink";
 import { withPorts } from "../config/addresses.ts";
@@ -15,7 +14,7 @@ import { machineClockwork } from "./timers.ts";
 
 /** Called once, by the entry point of a worker. */
 export function serveThread(offered: Partial<ActorRegistry>): void {
-  const { thread: placed, channels, settings: configured, batchTimes, threadPort, nodePort } = workerData as WorkerInit;
+  const { thread: placed, settings: configured, threadPort, nodePort, ...shared } = workerData as WorkerInit;
   const { name: thread, actors, instance } = placed;
   const missing = actors.find((actor) => offered[actor] === undefined);
   if (missing !== undefined) throw new Error(`the entry point of the thread ${thread} lacks the actor ${missing}`);
@@ -39,11 +38,11 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
   async function start(known: Ports): Promise<Ports | StartProblem> {
     const settings = withPorts(configured, known);
     const ofNode = {
-      inspectNode: () => node.inspectNode(),
+      inspectNode: (except?: readonly string[]) => node.inspectNode(except),
       nodeStarted: () => node.nodeStarted(),
       setLogLevel: (level: Settings["logLevel"]) => node.setLogLevel(level),
     };
-    const own = { registry, settings, actors, instance, channels, batchTimes };
+    const own = { registry, settings, actors, instance, ...shared };
     host = hostThread({ ...own, clockwork: machineClockwork, log, fail, ...ofNode });
     try {
       const ports = await host.start();
@@ -66,10 +65,7 @@ export function serveThread(offered: Partial<ActorRegistry>): void {
       setLogLevel: (level) => {
         log.level = level;
       },
-      health: () => ({
-        messagesRead: host?.messagesRead() ?? 0,
-        utilization: performance.eventLoopUtilization().utilization,
-      }),
+      health: () => undefined,
     },
     threadPort,
   );

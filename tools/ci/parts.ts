@@ -209,7 +209,7 @@ const lintOf = (language: "python" | "go" | "java"): Part =>
       tests: ["test/interop/clients/"],
       inputs: [
         ...["test/support/", ...clients[language].sources, "examples/", "bench/", "packages/wheel/"],
-        ...["test/interop/guards/", "test/interop/spring/shop/"],
+        ...["test/interop/guards/", "test/interop/spring/shop/", "test/cluster/operations/log_reader.py"],
       ],
       tools: clients[language].tools,
     }),
@@ -247,7 +247,7 @@ export const parts: readonly Part[] = [
   ),
 
   ...(["java", "python", "typescript", "go"] as const).flatMap(partsOf).map(withLightNodes),
-  folder("cluster", commandLine),
+  folder("cluster", commandLine, ["python"]),
   withLightNodes(folder("cli", [...commandLine, "examples/cron.sh"], ["shells", "terminal", "python"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),

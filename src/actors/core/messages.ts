@@ -731,7 +731,14 @@ const lockToHistory = {
   },
 };
 
-// Supervisor ↔ raft, gateway. Supervisor → lock → history → supervisor.
+// Supervisor ↔ raft, gateway. Supervisor → clients. Supervisor → lock → history → supervisor.
+
+/** The worst state of the threads that a leader needs to serve requests; see host/health-watch.ts. */
+const threadHealth = { threadHealth: { health: oneOf("thread health", { responsive: 1, late: 2, hung: 3 }) } };
+export type ThreadHealth = KindOf<typeof threadHealth>["health"];
+
+/** All threads that hang now. */
+const hungThreads = { hungThreads: { names: list(text) } };
 
 /** Sent before a clean stop: transfer the leadership if this node has it. */
 const transferLeadership = { transferLeadership: {} };
@@ -752,7 +759,7 @@ const flush = { flush: {} };
 
 /** Sender → receiver → messages. Sending any other message does not compile. */
 export const channelMessages = {
-  supervisor: { raft: transferLeadership, gateway: drain, lock: flush },
+  supervisor: { raft: { ...transferLeadership, ...threadHealth }, gateway: drain, lock: flush, clients: hungThreads },
   clients: { gateway: clientsToGateway, region: listLinks },
   gateway: {
     clients: gatewayToClients,

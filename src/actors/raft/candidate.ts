@@ -34,14 +34,17 @@ export function onElectionTimeout(state: RaftState, now: Instant): RaftEffect[] 
   return becomeCandidate(state, { pre: !isAlone(state), transfer: false }, now);
 }
 
-/** The leader transfers its leadership to this node (thesis §3.10). An outdated request is ignored. */
+/**
+ * The leader transfers its leadership to this node (thesis §3.10). An outdated request is ignored. A node with a late
+ * thread declines, because the work that blocks the leader may block it too.
+ */
 export function onTimeoutNow(
   state: RaftState,
   message: Extract<RaftMessage, { type: "timeoutNow" }>,
   now: Instant,
 ): RaftEffect[] {
   const isReady = isVoter(state) && canLead(state) && message.lastIndex === lastIndex(state.log);
-  if (state.role.type !== "follower" || !isReady) return [];
+  if (state.role.type !== "follower" || !isReady || state.threadHealth === "late") return [];
   return becomeCandidate(state, { pre: false, transfer: true }, now);
 }
 

@@ -17,7 +17,7 @@ import { beginRoundIfDue, settleRounds } from "./reads.ts";
 import { announce, appendCommands, appendMembership, replicate, sendHeartbeats } from "./replication.ts";
 import { beginSnapshot, keepSendingSnapshot, onChunkStored } from "./snapshot-transfer.ts";
 import { countsFromOne, type Leader, mayLeadWith, ownRegion, type RaftEffect, type RaftState } from "./state.ts";
-import { transferAtLimit, transferIfReady } from "./transfer.ts";
+import { transferAtLimit, transferIfHung, transferIfReady } from "./transfer.ts";
 
 type Message<Type extends RaftMessage["type"]> = Extract<RaftMessage, { type: Type }>;
 
@@ -144,6 +144,7 @@ export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instan
   }
   noteAbsences(state, leader, now);
   effects.push(...maintainMembership(state, leader, now), ...transferAtLimit(state, leader, now));
+  effects.push(...transferIfHung(state, leader, now));
   return effects;
 }
 

@@ -121,6 +121,9 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
     case "diskSpeed":
       state.isDiskSlow = message.isSlow;
       return [];
+    case "threadHealth":
+      state.threadHealth = message.health;
+      return [];
     case "propose":
       return asLeader(state, (leader) => propose(state, leader, message.commands));
     case "read":

@@ -14,6 +14,7 @@ import type {
   RaftToGateway,
   SnapshotPosition,
   StateDigest,
+  ThreadHealth,
 } from "../core/messages.ts";
 import {
   type Instant,
@@ -62,7 +63,7 @@ export interface Leader {
   /** The index of the first entry of this term. No query is executed before it is committed (thesis §6.4). */
   readonly firstIndex: LogIndex;
   readonly electedAt: Instant;
-  /** When it last began a transfer because of a limit, or else when it was elected. */
+  /** When it last began a transfer because of a limit or a hung thread, or else when it was elected. */
   transferredAt: Instant;
   /** False while this node has been the only member. */
   sendsHeartbeats: boolean;
@@ -155,6 +156,7 @@ export interface RaftState {
   readonly limits: Map<Limit, Instant>;
   /** See slow-disk.ts. */
   isDiskSlow: boolean;
+  threadHealth: ThreadHealth;
   /** The log is durable up to here. */
   durableIndex: LogIndex;
   commitIndex: LogIndex;
@@ -223,6 +225,7 @@ export function start(config: Config): RaftState {
     isLogFull: false,
     limits: new Map(),
     isDiskSlow: false,
+    threadHealth: "responsive",
     durableIndex: logIndex(0),
     commitIndex: logIndex(0),
     committedByLeader: null,
@@ -274,20 +277,21 @@ export const isVoter = (state: RaftState): boolean => mayVote(state) && ownRegio
 export const isAlone = ({ electorate, self }: RaftState): boolean => isQuorum(electorate, (member) => member === self);
 
 /**
- * Whether this node may become the leader. Its log must not be about to be replaced by a snapshot, and its lock table
- * must be restored. Otherwise clients would wait for it, although another node could serve them.
+ * Whether this node may become the leader. Its log must not be about to be replaced by a snapshot, its lock table must
+ * be restored, and no thread may hang. Otherwise clients would wait for it, although another node could serve them.
  */
-export const canLead = ({ chunksInStorage, sentToLock }: RaftState): boolean =>
-  chunksInStorage === 0 && sentToLock !== null;
+export const canLead = ({ chunksInStorage, sentToLock, threadHealth }: RaftState): boolean =>
+  chunksInStorage === 0 && sentToLock !== null && threadHealth !== "hung";
 
 /**
  * What a follower tells its leader about `canLead`. A voter at a limit of its disk or memory would reject all new work,
- * and one with a slow disk would not be elected in time, so they must not be chosen. Neither keeps a learner from
- * becoming a voter.
+ * one with a slow disk would not be elected in time, and a late thread may hang, so they must not be chosen. None of this
+ * keeps a learner from becoming a voter.
  */
 export const offersToLead = (state: RaftState): boolean => canLead(state) && (!isImpaired(state) || !isVoter(state));
 
-export const isImpaired = ({ limits, isDiskSlow }: RaftState): boolean => limits.size > 0 || isDiskSlow;
+export const isImpaired = ({ limits, isDiskSlow, threadHealth }: RaftState): boolean =>
+  limits.size > 0 || isDiskSlow || threadHealth !== "responsive";
 
 /** Whether this node would be the first leader of a cluster whose tokens, lease ids and terms begin with 1. */
 export const countsFromOne = ({ membership, config }: RaftState): boolean =>

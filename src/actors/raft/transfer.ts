@@ -94,6 +94,19 @@ export function transferAtLimit(state: RaftState, leader: Leader, now: Instant):
   return effects;
 }
 
+/**
+ * A leader with a hung thread serves nobody, so even an impaired voter is a better leader. A new leader waits, because
+ * the work of taking over would block its successor as well.
+ */
+export function transferIfHung(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
+  if (state.threadHealth !== "hung" || between(leader.electedAt, now) < transferIntervalMs) return [];
+  const asksAll = between(leader.transferredAt, now) >= transferIntervalMs;
+  const candidates = state.peers.filter((node) => asksAll || leader.followers.get(node)?.canLead);
+  const transfer = beginTransfer(state, leader, candidates, now);
+  if (transfer.length > 0) leader.transferredAt = now;
+  return transfer;
+}
+
 /** The transferee campaigns once its log is complete. */
 export function transferIfReady(state: RaftState, leader: Leader): RaftEffect[] {
   const { transfer } = leader;

@@ -102,7 +102,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     cluster: () => cluster,
     regions,
     links: links.list,
-    inspectNode: shared(() => actor.nodeStarted().then(inspectNode)),
+    inspectNode: shared(() => actor.nodeStarted().then(() => inspectNode())),
     access,
     audit: newAudit(settings.audit, actor.log),
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
@@ -137,7 +137,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     addNativeRoutes(app, { context, metrics });
     addOpenApi(app, settings);
     addConsole(app);
-    return openHttpServer(app, settings, certificates);
+    return openHttpServer(app, settings, certificates, log);
   };
 
   const grpc = await openGrpcServer({ services, ...context }, certificates, log);
@@ -178,6 +178,9 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           return calls.watched(message);
         case "caughtUp":
           return readiness.caughtUp();
+        case "hungThreads":
+          monitoring?.setHungThreads(message.names);
+          return readiness.setHungThreads(message.names);
         case "audit":
           return grantAudit?.add(message.events);
         case "regions":

@@ -2,7 +2,8 @@
 // leader, or QUORUM_TIMEOUT_MS after it first campaigned, and from then on until it stops. Otherwise a load balancer
 // would remove all nodes of a cluster without a quorum, and no client would receive QUORUM_FAILED. A node campaigns
 // only after it has loaded its data, so a rolling restart waits for that. It also waits until a new node is a voter,
-// and until the lock table has applied what was committed when the leader became known.
+// and until the lock table has applied what was committed when the leader became known. A node with a hung thread
+// is never ready.
 
 import type { Millis } from "../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
@@ -15,6 +16,7 @@ export interface Readiness {
   readonly caughtUp: () => void;
   /** What a node without data waits for; null for other nodes. It is the problem while no leader is known. */
   readonly setWaitingReason: (reason: string | null) => void;
+  readonly setHungThreads: (names: readonly string[]) => void;
   readonly stop: () => void;
 }
 
@@ -38,10 +40,11 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, catchUp }: Re
   let isSettled = false;
   let isLeaderKnown = false;
   let waitingReason: string | null = null;
+  let hang: string | null = null;
 
   function setProblem(next: string | null): void {
     problem = next;
-    onChange(problem === null);
+    onChange(problem === null && hang === null);
   }
 
   function settle(result: string | null): void {
@@ -70,7 +73,7 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, catchUp }: Re
   }
 
   return {
-    problem: () => (isSettled || isLeaderKnown || problem === null ? problem : (waitingReason ?? problem)),
+    problem: () => hang ?? (isSettled || isLeaderKnown || problem === null ? problem : (waitingReason ?? problem)),
     update: (status) => {
       if (isSettled) return;
       isLeaderKnown = status.leader !== null;
@@ -100,6 +103,10 @@ export function newReadiness({ leaderWaitMs, hasRegions, onChange, catchUp }: Re
     },
     setWaitingReason: (reason) => {
       waitingReason = reason;
+    },
+    setHungThreads: ([name]) => {
+      hang = name === undefined ? null : `the thread ${name} does not respond`;
+      setProblem(problem);
     },
     stop: () => settle("the node is stopping"),
   };

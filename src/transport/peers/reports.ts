@@ -77,7 +77,7 @@ export function startReports(
     if (isInspecting) return;
     isInspecting = true;
     const node = await nodeStarted()
-      .then(inspectNode)
+      .then(() => inspectNode())
       .then(factsOf, (): NodeFacts => ({}));
     isInspecting = false;
     const own = ownReport(node, settings);

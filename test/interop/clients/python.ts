@@ -22,7 +22,12 @@ import type { Service } from "./scenario.ts";
 
 const folder = join(root, "clients", "python");
 /** Python outside the client, which gets the same linters. */
-const otherFolders = [replicaFolder, join(root, "packages", "wheel"), join(root, "bench", "libraries", "python")];
+const otherFolders = [
+  replicaFolder,
+  join(root, "packages", "wheel"),
+  join(root, "bench", "libraries", "python"),
+  join(root, "test", "cluster", "operations"),
+];
 
 /** What `buildPythonDriver` has installed, which the checks use. */
 const installed = { developerPrograms: "", python: "", client: "" };

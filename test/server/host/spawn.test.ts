@@ -80,6 +80,7 @@ test("the main thread keeps only the ends of the supervisor's channels", () => {
     "supervisor → raft",
     "supervisor → gateway",
     "supervisor → lock",
+    "supervisor → clients",
     "gateway → supervisor",
     "raft → supervisor",
     "founding → supervisor",

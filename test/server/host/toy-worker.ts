@@ -81,7 +81,7 @@ serveThread({
         post("founding", { type: "asked", place: "b", hasCluster: true });
         // With the second response, the supervisor has the discovery. Only then does `storage` finish its start.
         void inspectNode()
-          .then(inspectNode)
+          .then(() => inspectNode())
           .then(() => writeFileSync(discovered, ""));
       }
       if (toy === "unexpected error") setImmediate(() => Promise.reject(new Error("a socket broke")));

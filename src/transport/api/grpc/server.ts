@@ -9,6 +9,7 @@ import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Logger } from "pino";
 import { listen, trackConnections } from "../../../host/listen.ts";
 import { limitLines } from "../../../host/logger.ts";
+import { limitConnections } from "../../../host/open-files.ts";
 import { remoteHostOf } from "../../../system/hosts.ts";
 import type { Certificates } from "../../security/certificates.ts";
 import { forClients, newServer } from "../../security/tls.ts";
@@ -82,7 +83,7 @@ export async function openGrpcServer(
     intake.accepted();
   }).once("close", () => secure?.close());
   const sockets = trackConnections(server);
-  server.maxConnections = Math.ceil(connectionsMax / ioThreads);
+  limitConnections(server, "grpc", Math.ceil(connectionsMax / ioThreads), log);
   // After a failover, all clients of a node come at once. Beyond the backlog, TCP lets them try again after seconds.
   const port = await listen(server, { ...grpcAddress, reusePort: ioThreads > 1, backlog: connectionsMax }, "GRPC_PORT");
   // For instance, too many open files. Clients try again.

@@ -12,9 +12,11 @@ import {
   fastify,
   type RouteHandlerMethod,
 } from "fastify";
+import type { Logger } from "pino";
 import type { Inspection } from "../../../actors/core/actor.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { listen, trackConnections } from "../../../host/listen.ts";
+import { limitConnections } from "../../../host/open-files.ts";
 import type { Caller } from "../../security/access.ts";
 import type { Certificates } from "../../security/certificates.ts";
 import { forClients, tlsOptions } from "../../security/tls.ts";
@@ -168,10 +170,11 @@ export async function openHttpServer(
   app: FastifyInstance,
   settings: Settings,
   certificates: Certificates | null,
+  log: Logger,
 ): Promise<HttpServer> {
   await app.ready();
   const { server } = app;
-  server.maxConnections = settings.connectionsMax;
+  limitConnections(server, "http", settings.connectionsMax, log);
   const connections = trackConnections(server);
   const port = await listen(server, settings.httpAddress, "HTTP_PORT");
   return {

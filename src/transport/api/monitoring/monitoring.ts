@@ -6,6 +6,7 @@ import type { Inspection } from "../../../actors/core/actor.ts";
 import type { Term } from "../../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../../actors/formats/operations.ts";
 import type { NodeInspection } from "../../../host/control.ts";
+import { droppedLines } from "../../../host/standard-streams.ts";
 import { factsOf } from "../../node-facts.ts";
 import { certificateSecondsOf } from "../../peers/reports.ts";
 import type { Identity } from "../../security/access-file.ts";
@@ -14,6 +15,7 @@ import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
 import { newExpiryLog } from "./certificate-expiry.ts";
 import { newLeadLog } from "./counter-lead.ts";
+import { Hangs } from "./hangs.ts";
 import { type CriticalMembers, checkMs, memberRisks, newCriticalMembers } from "./member-risks.ts";
 import { linesOf } from "./metric.ts";
 import { principalUsages } from "./principals.ts";
@@ -26,6 +28,7 @@ export interface Monitoring {
   readonly scrape: (reader: Identity | null) => Promise<string>;
   readonly activity: Activity["report"];
   readonly update: (clusterStatus: ClusterStatus) => void;
+  readonly setHungThreads: (names: readonly string[]) => void;
   readonly inspect: () => Inspection;
   readonly stop: () => void;
 }
@@ -35,7 +38,7 @@ interface MonitoringOptions {
   /** The meters of this thread. */
   readonly metrics: Metrics;
   /** Collects the numbers of all actors of the node. */
-  readonly inspectNode: () => Promise<NodeInspection>;
+  readonly inspectNode: (except?: readonly string[]) => Promise<NodeInspection>;
   readonly log: Logger;
 }
 
@@ -44,12 +47,14 @@ export function startMonitoring(options: MonitoringOptions): Monitoring {
   const sampling = startSampling(options, activity);
   const critical = newCriticalMembers(options.log);
   const checking = startChecking(options, critical);
+  const hangs = new Hangs(options.inspectNode);
   /** The term of the last leader that was known. A term has at most one. */
   let ledTerm: Term | null = null;
   let leaderChanges = 0;
   let hasLeader = false;
   return {
-    ...newPage(options),
+    ...newPage({ ...options, inspectNode: () => hangs.inspectResponsive() }),
+    setHungThreads: (names) => hangs.update(names),
     activity: activity.report,
     update: ({ leader, leaderReachable, term }) => {
       hasLeader = leaderReachable;
@@ -57,7 +62,13 @@ export function startMonitoring(options: MonitoringOptions): Monitoring {
       if (ledTerm !== null && term !== ledTerm) leaderChanges += 1;
       ledTerm = term;
     },
-    inspect: () => ({ hasLeader: hasLeader ? 1 : 0, leaderChanges, ...critical.inspect() }),
+    inspect: () => ({
+      hasLeader: hasLeader ? 1 : 0,
+      leaderChanges,
+      logLinesDropped: droppedLines(),
+      ...critical.inspect(),
+      ...hangs.inspect(),
+    }),
     stop: () => {
       clearInterval(sampling);
       clearInterval(checking);

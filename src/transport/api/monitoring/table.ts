@@ -1,6 +1,7 @@
 // All metrics of a node. `/metrics` is written from this table, and a test compares it with docs/operate/MONITORING.md.
 
 import type { RegionView } from "../../../actors/core/messages.ts";
+import { threadsOf } from "../../../host/placement.ts";
 import { factsOf } from "../../node-facts.ts";
 import { principalRefusals, type Reading } from "../metrics.ts";
 import { reasonWord } from "../status-codes.ts";
@@ -32,6 +33,12 @@ const callDurations = (isShown: (meter: Reading) => boolean): Source => ({
 const byRegion = (read: (view: RegionView) => number | null): Source => ({
   labels: ["region"],
   read: ({ regions }) => regions.map((view) => [[view.region], read(view)]),
+});
+
+const byThread = (key: "hung" | "hangs"): Source => ({
+  labels: ["thread"],
+  read: ({ node: { clients }, settings }) =>
+    threadsOf(settings).map(({ name }) => [[name], clients && Number(clients[`${key}:${name}`] ?? 0)]),
 });
 
 const counterLead = derived("lock.fencingToken", (_, { node, wallNow }) => secondsAhead(node, wallNow));
@@ -270,6 +277,9 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
   "The node and its clients": [
     gauge("info", version, "Always 1. The label has the version of the node."),
     gauge("clients_ready", "clients.ready", "1 if /readyz succeeds, otherwise 0."),
+    gauge("thread_hung", byThread("hung"), "1 while a thread does not respond."),
+    counter("thread_hangs_total", byThread("hangs"), "How often a thread has stopped responding."),
+    counter("log_lines_dropped_total", "clients.logLinesDropped", "Log lines that could not be written."),
     gauge("tls_expires_seconds", certificates, "With TLS: how long the certificates for clients and nodes are valid."),
     gauge("reload_failed", reloads, "1 while a changed file or key set cannot be loaded, and the former stays in use."),
     gauge(

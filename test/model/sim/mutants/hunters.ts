@@ -8,6 +8,7 @@ import * as counters from "./stories-counters.ts";
 import * as disks from "./stories-disks.ts";
 import * as elections from "./stories-elections.ts";
 import * as founding from "./stories-founding.ts";
+import * as hangs from "./stories-hangs.ts";
 import * as leaderTime from "./stories-leader-time.ts";
 import * as leases from "./stories-leases.ts";
 import * as levels from "./stories-levels.ts";
@@ -46,6 +47,7 @@ export const stories = {
   ...elections,
   ...logs,
   ...snapshots,
+  ...hangs,
   ...leases,
   ...leaderTime,
   ...repeats,

@@ -182,6 +182,36 @@ export const raftMutants: Mutants = {
     search: " && !putsOffSnapshot(state)",
     hunts: [{ by: "slowSnapshot", seeds: 1, says: /a slow minority of disks delays no request/ }],
   },
+  "hung-leader-stays": {
+    bug: "a leader with a hung thread keeps the leadership",
+    file: "actors/raft/leader.ts",
+    search: "effects.push(...transferIfHung(state, leader, now));",
+    hunts: [{ by: "actorHangs", seeds: 1, says: /stalled actor is replaced/ }],
+  },
+  "hung-leader-is-choosy": {
+    bug: "a leader with a hung thread stays if all voters are at a limit",
+    file: "actors/raft/transfer.ts",
+    search: "asksAll || ",
+    hunts: [{ by: "hangBesideImpairedVoters", seeds: 1, says: /stalled actor is replaced/ }],
+  },
+  "hung-node-campaigns": {
+    bug: "a node with a hung thread campaigns",
+    file: "actors/raft/state.ts",
+    search: ' && threadHealth !== "hung"',
+    hunts: [{ by: "followerHangs", seeds: 1, says: /does not bounce/ }],
+  },
+  "late-node-takes-over": {
+    bug: "a node takes over from a hung leader although the same work blocks it",
+    file: "actors/raft/candidate.ts",
+    search: ' || state.threadHealth === "late"',
+    hunts: [{ by: "allHang", seeds: 10, says: /does not bounce/ }],
+  },
+  "new-leader-gives-up": {
+    bug: "a leader steps down because of the work of taking over",
+    file: "actors/raft/transfer.ts",
+    search: " || between(leader.electedAt, now) < transferIntervalMs",
+    hunts: [{ by: "slowTakeOver", seeds: 1, says: /does not bounce/ }],
+  },
   "slow-disk-offers-to-lead": {
     bug: "a node with a slow disk offers to lead",
     file: "actors/raft/state.ts",
