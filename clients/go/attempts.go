@@ -17,7 +17,7 @@ import (
 
 const (
 	attemptsMax      = 8 // The most attempts that are open at the same time.
-	attemptGrace     = 200 * time.Millisecond
+	attemptGrace     = time.Second
 	transportTimeout = 30 * time.Second
 )
 

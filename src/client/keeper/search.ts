@@ -23,7 +23,7 @@ import { hasLargeReserve, patienceMs, retryMs, urgency, usedMs, withJitter } fro
 
 const attemptsMax = 8;
 /** With a short ttl, attempts follow each other faster than a healthy node can answer. */
-const graceMs = 200;
+const graceMs = 1_000;
 const gapMsMax = 5_000;
 const transportMsMax = 30_000;
 

@@ -19,7 +19,7 @@ from .tasks import as_lock_error, first, logger
 from .timers import TRANSPORT_LIMIT, Timers
 
 ATTEMPTS_MAX = 8
-GRACE = 0.2
+GRACE = 1.0
 """With a short ttl, attempts follow each other faster than a healthy node can answer."""
 
 

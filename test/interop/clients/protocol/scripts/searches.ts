@@ -187,6 +187,22 @@ export const searchScripts: readonly Script[] = [
     },
   },
   {
+    rule: "C8 a silent node behind one address costs no lock, although handshakes outlast the urgent gaps",
+    connect: { ttlMs: 8_000 },
+    run: async ({ node, hold, session }) => {
+      const lock = await hold("a");
+      const [first, dials] = [await session(), node.dials.length];
+      node.silentDials = Number.POSITIVE_INFINITY;
+      first.isSilent = true;
+      await node.until("there is a second attempt", () => node.dials.length >= dials + 2);
+      await linger(700);
+      const { socket, accept } = at(node.dials, dials + 1);
+      if (!socket.destroyed) accept();
+      await assertKept(lock, 2_500);
+      await expect(lock.unlock());
+    },
+  },
+  {
     rule: "C8 in a first connect, a ninth attempt replaces the second oldest",
     routes: 10,
     connect: null,

@@ -19,7 +19,7 @@ import lockmgr.internal.net.Target;
  */
 final class Dialer implements Runnable {
   private static final int OPEN_ATTEMPTS_MAX = 8;
-  private static final long GRACE_MS = 200;
+  private static final long GRACE_MS = 1_000;
   private static final Duration TRANSPORT_LIMIT = Duration.ofSeconds(30);
   private static final long LOOK_UP_WAIT_MS = 50;
   private static final long IDLE_MS = 60_000;
