@@ -6,14 +6,16 @@ import type { Logger } from "pino";
 import type { ThreadHealth } from "../actors/core/messages.ts";
 import type { HostedActor, PlacedThread } from "./placement.ts";
 
-export const healthMs = 1_000;
+export const healthMs = 500;
 /**
- * A thread is late after one silent check, and hung after two. So if the same work blocks all nodes, the followers
- * decline the leadership before the leader offers it.
+ * A thread is late one check before it is hung. So if the same work blocks all nodes, the followers decline the
+ * leadership before the leader offers it. With its defaults, `lockmgr run` survives less than 3 s without a leader.
  */
-const silentUntilHung = 2;
+const silentUntil = { late: 2, hung: 3 };
+/** A thread stays late for this many checks, because the leader may need a little longer for the same work. */
+const lateChecks = 4;
 /** A thread that misses this many checks in a row stops the node, even if it is not silent. */
-const missedMax = 60;
+const missedMax = 60_000 / healthMs;
 /** A leader needs these for every renewal. */
 const servingActors: readonly HostedActor[] = ["clients", "lock", "lease"];
 
@@ -36,7 +38,7 @@ interface Watch {
   missed: number;
   /** The silent checks in a row. */
   silent: number;
-  /** For how many checks it still counts as late. The leader may need a little longer for the same work. */
+  /** For how many checks it still counts as late. */
   late: number;
   isHung: boolean;
 }
@@ -72,8 +74,8 @@ export function newHealthCheck(threads: readonly WatchedThread[], listener: List
     const progress = watch.thread.progress();
     watch.silent = watch.missed > 0 && progress === watch.progress ? watch.silent + 1 : 0;
     watch.progress = progress;
-    watch.late = Math.max(watch.late - 1, Math.min(watch.silent, silentUntilHung));
-    if (watch.silent === silentUntilHung) setHung(watch, true);
+    watch.late = watch.silent >= silentUntil.late ? lateChecks : Math.max(0, watch.late - 1);
+    if (watch.silent === silentUntil.hung) setHung(watch, true);
     if (watch.missed === missedMax) listener.onStuck(watch.thread.name);
     if (watch.missed++ > 0) return;
     watch.thread.ping(() => {

@@ -5,7 +5,8 @@
 export const queueBytes = 1024 * 1024;
 /** Waits are counted in steps, because a suspended process must not blame its reader. */
 const stepMs = 5;
-export const stalledSteps = 200 / stepMs;
+/** A pipe makes room in pages, so a slow reader shows progress only after each 4 KiB. */
+export const stalledSteps = 500 / stepMs;
 const retryMs = 20;
 /** At the exit, the reader may pause for a second, and take ten in all. */
 const exitSteps = { stalled: 1_000 / stepMs, total: 10_000 / stepMs };

@@ -1,7 +1,8 @@
 // Writes the log to standard output or standard error. Neither a stalled reader nor a full disk may stop the node, so
 // lines that cannot be written are dropped and counted. The main thread opens the log, and its workers inherit it.
 
-import { constants, fstatSync, openSync, writeSync } from "node:fs";
+import { constants, fstatSync, openSync, readFileSync, realpathSync, writeSync } from "node:fs";
+import { isatty } from "node:tty";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { sleepSync, writeAll } from "../system/descriptors.ts";
 import { LineQueue, newQueueMemory } from "./line-queue.ts";
@@ -60,7 +61,7 @@ function open(standard: number): Shared {
   stopBlocking();
   const status = fstatSync(standard);
   const shared: Shared = {
-    descriptor: status.isFIFO() ? reopened(standard) : standard,
+    descriptor: status.isFIFO() || isatty(standard) ? reopened(standard) : standard,
     memory: status.isFile() ? null : newQueueMemory(),
     dropped: new Uint32Array(new SharedArrayBuffer(4)),
   };
@@ -73,15 +74,37 @@ function open(standard: number): Shared {
 function stopBlocking(): void {
   if (process.platform === "win32") return;
   for (const stream of [process.stdout, process.stderr]) {
+    if (stream.isTTY && !isOwnTerminal(stream.fd)) continue;
     (stream as { _handle?: { setBlocking?: (isBlocking: boolean) => void } })._handle?.setBlocking?.(false);
   }
 }
 
-/** Any process that shares a descriptor can make it block again. Linux lets the owner of a pipe open a private one. */
-function reopened(pipe: number): number {
+/** Node.js has reopened such a terminal. Any other shares its mode with the shell, whose commands need it to block. */
+function isOwnTerminal(descriptor: number): boolean {
+  const isPseudo =
+    process.platform !== "linux" || attempt(() => realpathSync(pathOf(descriptor)))?.startsWith("/dev/pts/");
+  return isPseudo === true && [0, fstatSync(descriptor).uid].includes(process.geteuid?.() ?? -1);
+}
+
+/**
+ * Any process that shares a descriptor can make it block again. Linux can open a private one for the owner of a pipe or
+ * terminal, and for a process that the terminal controls.
+ */
+function reopened(descriptor: number): number {
+  const flags = constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY;
+  const asControlled = (): number | null => {
+    const terminal = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)?.split(" ")[4];
+    return isatty(descriptor) && Number(terminal) === fstatSync(descriptor).rdev ? openSync("/dev/tty", flags) : null;
+  };
+  return attempt(() => openSync(pathOf(descriptor), flags)) ?? attempt(asControlled) ?? descriptor;
+}
+
+const pathOf = (descriptor: number): string => `/proc/self/fd/${descriptor}`;
+
+function attempt<Result>(run: () => Result): Result | null {
   try {
-    return openSync(`/proc/self/fd/${pipe}`, constants.O_WRONLY | constants.O_NONBLOCK);
+    return run();
   } catch {
-    return pipe;
+    return null;
   }
 }

@@ -28,23 +28,29 @@ function reportsOf(script: string, actors: HostedActor[] = ["lock"]): string[] {
   return reports;
 }
 
-test("a silent thread is late, then hung, and late for two checks after its response", () => {
+test("a silent thread is late, then hung, and late for four checks after its response", () => {
   for (const actor of ["lock", "lease", "clients"] as const) {
-    assert.deepEqual(reportsOf("....r.r.r", [actor]), ["2 late", "3 hung", "3 [t]", "4 late", "4 []", "6 responsive"]);
+    assert.deepEqual(reportsOf(".....r.r.r.r.", [actor]), [
+      "3 late",
+      "4 hung",
+      "4 [t]",
+      "5 late",
+      "5 []",
+      "9 responsive",
+    ]);
   }
 });
 
 test("an idle thread is responsive", () => assert.deepEqual(reportsOf(".r".repeat(100)), []));
 
-test("a thread with a backlog is not hung, but stops the node after 60 missed checks", () =>
-  assert.deepEqual(reportsOf(".m".repeat(61)), ["61 stuck"]));
+test("a thread with a backlog is not hung, but stops the node after a minute of missed checks", () =>
+  assert.deepEqual(reportsOf(".m".repeat(121)), ["121 stuck"]));
 
-test("a pause of the process during a check is no hang", () =>
-  assert.deepEqual(reportsOf("..r.r"), ["2 late", "3 responsive"]));
+test("a pause of the process during a check is no hang", () => assert.deepEqual(reportsOf("..r.r"), []));
 
 test("Raft hears neither of its own thread nor of one that serves no locks", () => {
-  assert.deepEqual(reportsOf("...", ["raft", "lock"]), ["3 [t]"]);
-  assert.deepEqual(reportsOf("...", ["region", "history"]), ["3 [t]"]);
+  assert.deepEqual(reportsOf("....", ["raft", "lock"]), ["4 [t]"]);
+  assert.deepEqual(reportsOf("....", ["region", "history"]), ["4 [t]"]);
 });
 
 test.run();

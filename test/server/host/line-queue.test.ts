@@ -17,7 +17,7 @@ function scene(period: number) {
       return taken.length;
     },
     sleep: () => {
-      if (++reader.sleeps % period === 0) reader.room += 30_000;
+      if (++reader.sleeps % period === 0) reader.room += 60_000;
     },
   };
   const queues = [new LineQueue(memory, sink), new LineQueue(memory, sink)] as const;

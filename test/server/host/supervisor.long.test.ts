@@ -125,13 +125,13 @@ test("a clean stop warns about requests and an actor that do not end, and goes o
   assert.ok(node.lines.includes("storage stops"));
 });
 
-test("a thread that misses health checks is reported, and stops the node at the 60th", async () => {
+test("a thread that misses health checks is reported, and stops the node after a minute", async () => {
   const node = startToy("checks are missed", "shared");
   assert.is((await node.end).code, 70);
   const messages = node.lines.flatMap((line) => /"msg":"(.*(?:respond|missed))"/.exec(line)?.[1] ?? []);
   assert.equal(
     [...new Set(messages)],
-    ["thread does not respond", "59 checks were missed", "node stops: a thread does not respond"],
+    ["thread does not respond", "119 checks were missed", "node stops: a thread does not respond"],
   );
 });
 

@@ -38,6 +38,6 @@ log.info("serving");
 // No response of a thread is read between these health checks.
 if (toy === "checks are missed") {
   mock.timers.tick(60_000);
-  log.info("59 checks were missed");
+  log.info("119 checks were missed");
   mock.timers.tick(1_000);
 }

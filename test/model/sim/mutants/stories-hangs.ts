@@ -32,7 +32,7 @@ function settled(seed: number): Cluster {
 
 function awaitSuccessor(cluster: Cluster): void {
   const hung = leaderOf(cluster);
-  awaitThat(cluster, "a leader with a stalled actor is replaced", 3_500, () => leaderOf(cluster) !== hung);
+  awaitThat(cluster, "a leader with a stalled actor is replaced", 2_400, () => leaderOf(cluster) !== hung);
 }
 
 function checkStable(cluster: Cluster, play: () => void): void {
@@ -79,7 +79,7 @@ export function followerHangs(seed: number): void {
 export function allHang(seed: number): void {
   const cluster = settled(seed);
   const leader = leaderOf(cluster);
-  for (const span of [1_000, 3_100, 8_000]) {
+  for (const span of [500, 2_100, 8_000]) {
     checkStable(cluster, () => {
       for (const id of cluster.ids) stop(cluster, id, ["lock"]);
       pass(cluster, span);
