@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"time"
 
 	pb "lockmgr/generated/lockmgrv1"
@@ -68,6 +69,7 @@ func (k *keeper) run(endpoints []endpoint) {
 				l.ifValid(l.setTimer)
 			}
 		case <-timer.C:
+			k.yieldToResponses()
 		}
 		k.wakeAt = now().Add(k.renewalInterval())
 		k.checkSession()
@@ -78,6 +80,20 @@ func (k *keeper) run(endpoints []endpoint) {
 		if k.search != nil && k.search.newest == nil || k.move != nil { // Look-ups and the program's watches set no timer.
 			k.wakeAt = earlier(k.wakeAt, now().Add(resumeCheck))
 		}
+	}
+}
+
+// yieldToResponses keeps a process that lacks CPU time from dialling although the response has arrived. Go runs the
+// goroutine of a timer before those that the network has woken.
+func (k *keeper) yieldToResponses() {
+	if k.renewal == nil && k.search == nil {
+		return
+	}
+	runtime.Gosched()
+	select {
+	case handle := <-k.inbox:
+		handle()
+	default:
 	}
 }
 
