@@ -11,7 +11,6 @@ import { channels } from "../actors/core/topology.ts";
 import type { Ports, Settings } from "../config/settings.ts";
 import { newBatchTimes } from "./batch-times.ts";
 import { codecOf } from "./codec/channels.ts";
-import { compilerFlags } from "./compiler-flags.ts";
 import {
   mergeInspections,
   type NodeControl,
@@ -159,7 +158,7 @@ export function spawnThreads(options: SpawnOptions): Threads {
     if (grpc instanceof StartError) return { problems: [grpc], ports: {} };
     // After a change of its flags, V8 rejects the bytecode of Node's own modules. So the threads load them first.
     await Promise.all(all.map(({ control }) => control.health()));
-    setFlagsFromString(`${collectorFlags} ${compilerFlags(process.versions.node)}`);
+    setFlagsFromString(collectorFlags);
     let ports: Ports = { grpc: grpc.port };
     const startAll = async (threads: readonly Thread[]): Promise<void> => {
       for (const result of await Promise.all(threads.map(({ control }) => control.start(ports)))) {

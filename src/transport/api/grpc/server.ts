@@ -7,6 +7,7 @@ import type { Http2Session } from "node:http2";
 import { createServer, type Socket } from "node:net";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Logger } from "pino";
+import { tuneCompilerFor } from "../../../host/late-optimization.ts";
 import { listen, trackConnections } from "../../../host/listen.ts";
 import { limitLines } from "../../../host/logger.ts";
 import { limitConnections } from "../../../host/open-files.ts";
@@ -65,6 +66,7 @@ export async function openGrpcServer(
     watch();
     if (connections.size === 0) checking = setInterval(check, checkMs).unref();
     connections.add(connection);
+    tuneCompilerFor(connections.size * ioThreads);
     socket.once("close", () => {
       connections.delete(connection);
       watched.delete(connection);
