@@ -11,7 +11,7 @@ const connectionsBetween = 32;
 export function flagFor(connections: number, nodeVersion: string): string | null {
   if (connections < manyConnections || connections % connectionsBetween !== 0) return null;
   const major = Number.parseInt(nodeVersion, 10);
-  if (major === 20) return "--interrupt-budget=135168";
+  if (major === 20) return "--interrupt-budget=67584";
   return major >= 24 ? "--invocation-count-for-turbofan=30000" : null;
 }
 
