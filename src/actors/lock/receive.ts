@@ -16,7 +16,7 @@ import { auditGrants } from "./audit.ts";
 import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./history-batches.ts";
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { asStored } from "./rules/aliases.ts";
-import { type Budget, begin, proceed } from "./rules/apply.ts";
+import { type Budget, begin, chargeLocks, proceed } from "./rules/apply.ts";
 import { newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";
 import { alarmsOf, leaseOutcome } from "./rules/commands.ts";
 import { delaysEndedByTest } from "./rules/delays.ts";
@@ -153,7 +153,9 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
       markTimelines(state.statistics, table, slice.now);
       isMarked = true;
     }
+    const eventsBefore = context.events.length;
     applying.application ??= begin(context, entry, slice.now);
+    chargeLocks(slice, context, eventsBefore);
     const isApplied = proceed(context, entry, slice);
     const { outcome } = applying.application;
     if (isApplied && entry.command.type === "write" && outcome !== null) {

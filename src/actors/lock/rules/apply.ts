@@ -56,10 +56,15 @@ export interface Application {
 
 /**
  * How many steps are left in this slice. A step applies a plain entry, ends one grant, removes one request from its
- * queues, or drops one outcome.
+ * queues, or drops one outcome. A step that affects several locks counts once for each.
  */
 export interface Budget {
   stepsLeft: number;
+}
+
+/** Charges for the further locks of a step. Each of its locks has added an event. */
+export function chargeLocks(budget: Budget, { events }: ApplyContext, eventsBefore: number): void {
+  budget.stepsLeft -= Math.max(0, events.length - eventsBefore - 1);
 }
 
 type Proposed<Type extends Command["type"]> = Extract<Command, { type: Type }>;
@@ -127,10 +132,13 @@ function applyCommand(context: ApplyContext, entry: Entry): Outcome | null {
 
 /** Continues an entry. Returns whether it is completely applied. Interruptions do not change the result. */
 export function proceed(context: ApplyContext, entry: Entry, budget: Budget): boolean {
-  do {
+  for (;;) {
     if (budget.stepsLeft <= 0) return false;
     budget.stepsLeft -= 1;
-  } while (runNextStep(context));
+    const eventsBefore = context.events.length;
+    if (!runNextStep(context)) break;
+    chargeLocks(budget, context, eventsBefore);
+  }
   const { table } = context;
   trackChanges(context);
   table.index = entry.index;

@@ -86,6 +86,23 @@ test("messages that arrive while an entry is being applied are handled after it,
   assert.is(snapshot.message.slice.position.index, before + 2);
 });
 
+test("a slice grants or frees about a thousand locks, however many belong to one request", () => {
+  const state = replicaWithLeases(1);
+  const entries = Array.from({ length: 100 }, (_, at) => {
+    const names = Array.from({ length: 50 }, (_, each) => `${at}/${each}`);
+    const entry = nextEntry(state, writeCommand(state, acquireAll(1, names), { as: `a${at}` }));
+    return { ...entry, index: (entry.index + at) as never };
+  });
+  const granting = receive(state, { type: "apply", entries, audience: "proposer" });
+  assert.is(state.table.locks.size, 1_000);
+  runSlices(state, granting);
+  assert.is(state.table.locks.size, 5_000);
+  const freeing = receive(state, applying(state, endLease(1)));
+  assert.is(state.table.locks.size, 4_000);
+  runSlices(state, freeing);
+  assert.is(state.table.locks.size, 0);
+});
+
 interface Watched {
   events: number;
   isGone: boolean;
