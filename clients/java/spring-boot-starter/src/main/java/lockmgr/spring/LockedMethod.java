@@ -174,14 +174,15 @@ final class LockedMethod {
   }
 
   private Object attempt(Call call, Attempts attempts) throws Exception {
-    var request = holdAtLeast == null ? call.request : attempts.enter(call.client, call.request);
+    var request =
+        holdAtLeast == null ? call.request : attempts.enter(call.client, call.request, holdAtLeast);
     try {
       Object value = call.run(request);
       attempts.failure = null;
       return value;
     } catch (Throwable failure) {
       if (call.hasBegun) {
-        attempts.failure = failure;
+        attempts.fail(failure);
       }
       throw failure;
     }
@@ -228,8 +229,7 @@ final class LockedMethod {
       Object value;
       boolean isNewGrant = CurrentLock.enter(lock);
       try {
-        transactions.check(LockedMethod.this, invocation, request, isNewGrant);
-        value = invocation.proceed();
+        value = transactions.checkAndProceed(LockedMethod.this, invocation, request, isNewGrant);
       } catch (Throwable failure) {
         throw LockedMethod.<Exception>unchanged(failure);
       } finally {

@@ -1,7 +1,6 @@
 package lockmgr.spring;
 
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
-import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 
 import java.util.List;
 import lockmgr.HeldLock;
@@ -17,6 +16,9 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 
 /** What the starter knows of spring-tx. This class is loaded only if that is present. */
 final class SpringTransactions extends Transactions {
+  /** Set from the lock to the method's transaction, which may turn out to be the caller's. */
+  private static final ThreadLocal<LateCommit> IF_JOINED = new ThreadLocal<>();
+
   /** Null if the proxy begins no transactions. */
   private final TransactionInterceptor interceptor;
 
@@ -42,7 +44,9 @@ final class SpringTransactions extends Transactions {
   }
 
   @Override
-  void check(LockedMethod method, MethodInvocation call, LockRequest request, boolean isNewGrant) {
+  Object checkAndProceed(
+      LockedMethod method, MethodInvocation call, LockRequest request, boolean isNewGrant)
+      throws Throwable {
     var own = definitionOf(call);
     if (own != null && hasSessionOfRequest()) {
       method.warnOnce(
@@ -52,12 +56,20 @@ final class SpringTransactions extends Transactions {
               + " the lock is not read again, and updates can be lost. Set"
               + " spring.jpa.open-in-view=false.");
     }
-    boolean suspendsCaller =
-        own != null
-            && (own.getPropagationBehavior() == PROPAGATION_REQUIRES_NEW
-                || own.getPropagationBehavior() == PROPAGATION_NOT_SUPPORTED);
-    if (isNewGrant && !suspendsCaller) {
-      new LateCommit(method, request).register();
+    if (isNewGrant && !TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
+      var late =
+          new LateCommit(
+              method, request, TransactionSynchronizationManager.getCurrentTransactionName());
+      if (own == null) {
+        late.register();
+      } else if (own.getPropagationBehavior() != PROPAGATION_NOT_SUPPORTED) {
+        IF_JOINED.set(late);
+      }
+    }
+    try {
+      return call.proceed();
+    } finally {
+      IF_JOINED.remove();
     }
   }
 
@@ -79,11 +91,16 @@ final class SpringTransactions extends Transactions {
 
   @Override
   Object rollBackIfLost(MethodInvocation call) throws Throwable {
+    var late = IF_JOINED.get();
+    IF_JOINED.remove();
     if (definitionOf(call) == null
         || !TransactionSynchronizationManager.isActualTransactionActive()) {
       return call.proceed();
     }
     var status = TransactionInterceptor.currentTransactionStatus();
+    if (late != null && !status.isNewTransaction()) {
+      late.warn();
+    }
     var guard = new CommitGuard(CurrentLock.get());
     try {
       Object value = call.proceed();
@@ -119,9 +136,14 @@ final class SpringTransactions extends Transactions {
     }
   }
 
-  /** Waits for the end, because Spring also calls a transaction active after its commit. */
-  private record LateCommit(LockedMethod method, LockRequest request)
+  /**
+   * The warning about a caller's transaction that outlasts the lock.
+   *
+   * @param name that of the transaction, or null
+   */
+  private record LateCommit(LockedMethod method, LockRequest request, String name)
       implements TransactionSynchronization {
+    /** Waits for the end, because Spring also calls a transaction active after its commit. */
     void register() {
       if (!method.hasWarnedOfCaller.get()
           && TransactionSynchronizationManager.isActualTransactionActive()
@@ -134,7 +156,10 @@ final class SpringTransactions extends Transactions {
 
     @Override
     public void beforeCompletion() {
-      String name = TransactionSynchronizationManager.getCurrentTransactionName();
+      warn();
+    }
+
+    void warn() {
       method.warnOnce(
           method.hasWarnedOfCaller,
           "the lock "
@@ -142,7 +167,8 @@ final class SpringTransactions extends Transactions {
               + " was taken inside "
               + (name == null ? "a transaction" : "the transaction " + name)
               + " and released before its end, so the next holder can read old data and"
-              + " overwrite this update. Take the lock around the transaction.");
+              + " overwrite this update. Take the lock around the transaction. After a commit, as"
+              + " in a @TransactionalEventListener, use REQUIRES_NEW.");
     }
   }
 }

@@ -22,11 +22,15 @@ class Transactions {
   }
 
   /**
-   * Warns if the method may read old data, or commit after the release.
+   * Proceeds with a locked method, and warns if it may read old data, or commit after the release.
    *
    * @param isNewGrant false if the method has entered the lock of a caller
    */
-  void check(LockedMethod method, MethodInvocation call, LockRequest request, boolean isNewGrant) {}
+  Object checkAndProceed(
+      LockedMethod method, MethodInvocation call, LockRequest request, boolean isNewGrant)
+      throws Throwable {
+    return call.proceed();
+  }
 
   /** Proceeds with a locked method, inside its transaction. */
   Object rollBackIfLost(MethodInvocation call) throws Throwable {

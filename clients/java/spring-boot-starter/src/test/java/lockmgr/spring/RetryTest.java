@@ -1,19 +1,30 @@
 package lockmgr.spring;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.grpc.ManagedChannelBuilder;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
 import lockmgr.LockRequest;
+import lockmgr.v1.History.HistoryRecord;
+import lockmgr.v1.History.ListHistoryRequest;
+import lockmgr.v1.HistoryServiceGrpc;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -61,6 +72,26 @@ class RetryTest {
       work.run();
     }
 
+    @WithLock(
+        value = "${key}",
+        skipIfBusy = true,
+        holdAtLeast = "1s",
+        holdAtMost = "10m",
+        recordResult = true)
+    public void brief(Runnable work) {
+      work.run();
+    }
+
+    @WithLock(value = "${key}", skipIfBusy = true, holdAtLeast = "1s", lockDelay = "1s")
+    public void delayed(Runnable work) {
+      work.run();
+    }
+
+    @WithLock(value = "${key}", skipIfBusy = true, holdAtLeast = "10m", waitAtMost = "10m")
+    public void patient(Runnable work) {
+      work.run();
+    }
+
     @Async
     @WithLock(value = "${key}", skipIfBusy = true, holdAtLeast = "10m")
     public void inBackground(Runnable work) {
@@ -85,6 +116,58 @@ class RetryTest {
     tokens.add(CurrentLock.get().token());
     if (tokens.size() < attempt) {
       throw failure;
+    }
+  }
+
+  /** The first attempt lasts just as long as a minimum hold of 1 s, and then has this end. */
+  private Runnable slowAtFirst(Runnable end) {
+    return () -> {
+      tokens.add(CurrentLock.get().token());
+      if (tokens.size() == 1) {
+        assertDoesNotThrow(() -> Thread.sleep(1000));
+        end.run();
+      }
+    };
+  }
+
+  private void fail() {
+    throw failure;
+  }
+
+  private void lose() {
+    applications.lose(client, CurrentLock.get());
+  }
+
+  private static void until(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) {
+      assertDoesNotThrow(() -> Thread.sleep(10));
+    }
+  }
+
+  /** Compares the results of the grants in the history, the newest first. */
+  private void assertResults(String... expected) {
+    assertEquals(expected.length, Set.copyOf(tokens).size());
+    var channel =
+        ManagedChannelBuilder.forTarget(System.getenv("LOCKMGR_TEST_ENDPOINT"))
+            .usePlaintext()
+            .proxyDetector(address -> null)
+            .build();
+    var request = ListHistoryRequest.newBuilder().setLock(applications.key).build();
+    Supplier<List<String>> results =
+        () ->
+            HistoryServiceGrpc.newBlockingStub(channel)
+                .listHistory(request)
+                .getRecordsList()
+                .stream()
+                .filter(it -> it.hasHold() && it.hasEndedAtMs())
+                .map(HistoryRecord::getHold)
+                .map(hold -> hold.getReturned() ? "returned" : hold.getErrorType())
+                .toList();
+    try {
+      until(() -> results.get().size() >= expected.length);
+      assertEquals(List.of(expected), results.get());
+    } finally {
+      channel.shutdownNow();
     }
   }
 
@@ -117,7 +200,7 @@ class RetryTest {
   }
 
   @Test
-  void noAttemptRunsAfterTheSharedGrantIsLost() {
+  void withinTheMinimumHoldNoAttemptRunsAfterALoss() {
     Runnable work =
         () -> {
           tokens.add(CurrentLock.get().token());
@@ -126,6 +209,77 @@ class RetryTest {
     var lost = assertThrows(LockException.class, () -> jobs.nightly(work));
     assertEquals(Code.LOST, lost.code());
     assertEquals(1, tokens.size());
+  }
+
+  @Test
+  void aJobThatSucceedsOnRetryIsRecordedAsASuccess() {
+    jobs.nightly(() -> failUntil(2));
+    assertResults("returned");
+  }
+
+  @Test
+  void anAttemptDirectlyAfterTheMinimumHoldHasItsOwnGrant() {
+    jobs.brief(slowAtFirst(this::fail));
+    assertResults("returned", failure.getClass().getName());
+  }
+
+  @Test
+  void aBackoffKeepsTheGrantOnlyForTheMinimumHold() {
+    pauses.afterFailure = thrown -> until(() -> client.check(applications.key).holders().isEmpty());
+    jobs.brief(() -> failUntil(2));
+    assertResults("returned", failure.getClass().getName());
+  }
+
+  @Test
+  void anAttemptKeepsASharedGrantBeyondTheMinimumHold() {
+    jobs.brief(
+        () -> {
+          failUntil(2);
+          assertDoesNotThrow(() -> Thread.sleep(1500));
+        });
+    // After a pause of the process, the second attempt has had its own grant.
+    if (Set.copyOf(tokens).size() == 1) {
+      assertResults("returned");
+    }
+  }
+
+  @Test
+  void afterTheMinimumHoldALostLockIsAcquiredAgain() {
+    jobs.brief(slowAtFirst(this::lose));
+    assertResults("returned", "");
+  }
+
+  @Test
+  void anAttemptWaitsWhileItsOwnEarlierGrantDelaysTheLock() {
+    jobs.delayed(slowAtFirst(this::lose));
+    assertEquals(2, Set.copyOf(tokens).size());
+  }
+
+  @Test
+  void anAttemptDoesNotWaitForTheMinimumHoldOfAnotherRun() {
+    var other = LockRequest.of(applications.key).holdAtLeast(Duration.ofMinutes(10));
+    pauses.afterFailure =
+        thrown -> {
+          pauses.afterFailure = later -> {};
+          client.acquireAsync(other).join().close();
+        };
+    assertSame(failure, assertThrows(RuntimeException.class, () -> jobs.brief(() -> failUntil(2))));
+    assertEquals(1, tokens.size());
+  }
+
+  @Test
+  void anInterruptedWaitLeavesTheLockFree() throws InterruptedException {
+    try (var other = client.acquire(applications.key)) {
+      var call = new FutureTask<>(() -> jobs.patient(() -> failUntil(0)), null);
+      var thread = new Thread(call);
+      thread.start();
+      until(() -> client.check(applications.key).queueLength() == 1);
+      thread.interrupt();
+      assertThrows(ExecutionException.class, call::get);
+      until(() -> client.check(applications.key).queueLength() == 0);
+    }
+    assertTrue(client.tryAcquire(applications.key).isPresent());
+    assertEquals(List.of(), tokens);
   }
 
   @Test

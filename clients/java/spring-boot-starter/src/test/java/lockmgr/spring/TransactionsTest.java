@@ -1,5 +1,6 @@
 package lockmgr.spring;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
@@ -29,15 +31,18 @@ import org.springframework.transaction.annotation.AnnotationTransactionAttribute
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 @Tag("node")
 @Timeout(value = 150, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class TransactionsTest {
   @RegisterExtension final Applications applications = new Applications();
 
+  private ApplicationEventPublisher events;
   private Store store;
   private JdbcTemplate database;
   private LockClient client;
@@ -69,6 +74,18 @@ class TransactionsTest {
       work.execute();
     }
 
+    @WithLock("${key}")
+    @Transactional(propagation = Propagation.NOT_SUPPORTED)
+    public void lockedOutside() {}
+
+    @WithLock("${key}")
+    public void onlyLocked() {}
+
+    @Transactional(readOnly = true)
+    public void readOnly(Executable work) throws Throwable {
+      work.execute();
+    }
+
     @Transactional
     public void unlocked(Executable work) throws Throwable {
       work.execute();
@@ -80,9 +97,20 @@ class TransactionsTest {
     }
   }
 
+  record Committed(Executable work) {}
+
+  static class Listener {
+    @TransactionalEventListener
+    public void on(Committed event) throws Throwable {
+      event.work().execute();
+    }
+  }
+
   @BeforeEach
   void start() {
-    var context = applications.startWithNode(List.of(), Database.class, Store.class);
+    var context =
+        applications.startWithNode(List.of(), Database.class, Store.class, Listener.class);
+    events = context;
     store = context.getBean(Store.class);
     client = context.getBean(LockClient.class);
     database = new JdbcTemplate(context.getBean(DataSource.class));
@@ -223,5 +251,36 @@ class TransactionsTest {
     var warnings = applications.logged(Level.WARNING);
     assertEquals(1, warnings.size());
     assertTrue(warnings.get(0).contains("released before its end"), warnings::toString);
+  }
+
+  private void afterCommit(Executable work) throws Throwable {
+    store.unlocked(() -> events.publishEvent(new Committed(work)));
+  }
+
+  @Test
+  void aListenerThatJoinsAFinishedTransactionGetsAWarning() throws Throwable {
+    afterCommit(() -> store.lockedSeparately(() -> write("separate")));
+    assertEquals(List.of("separate"), committed());
+    assertEquals(List.of(), applications.logged(Level.WARNING));
+    afterCommit(() -> store.locked(() -> write("joined")));
+    var warnings = applications.logged(Level.WARNING);
+    assertEquals(1, warnings.size());
+    assertTrue(warnings.get(0).contains("Store.unlocked and released"), warnings::toString);
+  }
+
+  @Test
+  void aCallerWithAnotherTransactionManagerGetsNoWarning() {
+    var other = new TransactionTemplate(new DataSourceTransactionManager(new Database().source()));
+    other.executeWithoutResult(
+        status -> assertDoesNotThrow(() -> store.locked(() -> write("own"))));
+    other.executeWithoutResult(status -> store.lockedOutside());
+    assertEquals(List.of(), applications.logged(Level.WARNING));
+  }
+
+  @Test
+  void aReadOnlyCallerGetsNoWarning() throws Throwable {
+    store.readOnly(() -> store.locked(this::committed));
+    store.readOnly(store::onlyLocked);
+    assertEquals(List.of(), applications.logged(Level.WARNING));
   }
 }
