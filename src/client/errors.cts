@@ -1,5 +1,5 @@
 // The error class of the SDK and its closed set of codes. This is CommonJS, so that `import` and `require` return the
-// same class and `instanceof` always works.
+// same class. A bundler may still copy it, as Next.js does for pages and routes, so `instanceof` accepts every copy.
 
 import type { Blocker, BlockingDelay, Wait } from "./api/views.ts" with { "resolution-mode": "import" };
 
@@ -110,3 +110,16 @@ export class LockError extends Error {
     this.details = more.details ?? {};
   }
 }
+
+/** Copies of different releases share this key, so it must never change. */
+const brand = Symbol.for("lockmgr.LockError");
+
+Object.defineProperty(LockError.prototype, brand, { value: true });
+Object.defineProperty(LockError, Symbol.hasInstance, {
+  configurable: true,
+  value(this: unknown, value: unknown): boolean {
+    // A subclass inherits this method, and must accept only its own instances.
+    if (this !== LockError) return Function.prototype[Symbol.hasInstance].call(this, value);
+    return typeof value === "object" && value !== null && Object.getPrototypeOf(value)?.[brand] === true;
+  },
+});
