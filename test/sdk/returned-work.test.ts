@@ -1,7 +1,7 @@
 // The warnings of `withLock` about returned work, and the option `coverReturnedWork`.
 
 import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { Agent, createServer, get, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { PassThrough, Readable, Stream, Writable } from "node:stream";
@@ -11,7 +11,8 @@ import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
 import { connect, type Held } from "../../src/client/index.ts";
-import { type Cover, finishWork } from "../../src/client/locks/returned-work.ts";
+import { returned } from "../../src/client/locks/results.ts";
+import { type Cover, finishWork, resultSoFar } from "../../src/client/locks/returned-work.ts";
 import { rejection } from "../support/promises.ts";
 import { withNode } from "../support/scripted-node/node.ts";
 import { suite } from "../support/suite.ts";
@@ -26,6 +27,18 @@ const extension = import.meta.url.slice(-2);
 function* rows(): Generator<number> {
   yield 1;
 }
+
+/** The methods by which the client recognizes the RxJS class. */
+class Observable {
+  subscribe(): void {
+    assert.unreachable("the client has subscribed");
+  }
+  pipe(): void {}
+}
+
+/** A new copy of the module, which has not warned yet. */
+const freshModule = (key: number | string): Promise<{ finishWork: typeof finishWork }> =>
+  import(`${urlOf(`locks/returned-work.${extension}`)}?${key}`);
 
 /** A lock with timers that only the test ends. */
 function newCover(): { cover: Cover; warnings: string[]; timers: Map<() => void, number> } {
@@ -50,6 +63,8 @@ test("work that runs after the release is returned unstarted, with a warning tha
   const cases = [
     [rows, "a generator"],
     [() => [Promise.resolve(rows())], "a generator"],
+    [() => new Observable(), "an Observable"],
+    [() => ({ rows: new Observable() }), "await lastValueFrom"],
     [() => cursor, "async iterator"],
     [() => [Object.create(query)], "a lazy query"],
     [() => ({ a: [new Proxy(query, {})] }), "a lazy query"],
@@ -59,10 +74,7 @@ test("work that runs after the release is returned unstarted, with a warning tha
     [() => Array.from({ length: 10_001 }, () => [Promise.resolve()]), "first 10000 collections"],
   ] as const;
   for (const [index, [make, text]] of cases.entries()) {
-    // A new copy of the module has not warned yet.
-    const fresh: { finishWork: typeof finishWork } = await import(
-      `${urlOf(`locks/returned-work.${extension}`)}?${index}`
-    );
+    const fresh = await freshModule(index);
     const { cover, warnings } = newCover();
     await fresh.finishWork(make(), cover);
     await fresh.finishWork(rows(), cover);
@@ -70,6 +82,20 @@ test("work that runs after the release is returned unstarted, with a warning tha
     assert.match(warnings.join(), text);
     assert.match(warnings.join(), /^withLock for "a", "b" returns .*, which runs after the release/);
   }
+});
+
+test("a Subject, a Redis client and a store cause no warning, although they have `subscribe`", async () => {
+  const subject = Object.assign(new Observable(), { next() {} });
+  const redis = Object.assign(new EventEmitter(), { subscribe() {} });
+  const store = { subscribe() {}, pipe() {}, "@@observable"() {} };
+  const { cover, warnings } = newCover();
+  await (await freshModule("resources")).finishWork([subject, redis, store], cover);
+  assert.equal(warnings, []);
+});
+
+test("a function that returns an Observable has succeeded, despite the warning", async () => {
+  const covered = await (await freshModule("result")).finishWork(new Observable(), newCover().cover);
+  assert.equal([covered, resultSoFar(new Observable())], [returned, returned]);
 });
 
 test("a process warns once for all its clients, with the logger or else on stderr", () =>

@@ -14,7 +14,7 @@ export type Work =
   | { readonly kind: "source"; readonly source: Readable }
   | { readonly kind: "task"; readonly task: ChildProcess | Worker }
   /** `excess`: a limit ended the search at a depth that has work, so there is probably more of it. */
-  | { readonly kind: "iterator" | "thenable" | "excess" };
+  | { readonly kind: "iterator" | "observable" | "thenable" | "excess" };
 
 /** Searches breadth first. `seen` has the objects of earlier searches, and `start` is the depth of `result`. */
 export function workIn(result: unknown, start: number, seen: Set<object>): Work[] {
@@ -55,8 +55,13 @@ function asWork(value: object, depth: number): Work | null {
   if (value instanceof ChildProcess || value instanceof Worker) return { kind: "task", task: value };
   if (has(value, "write") && value instanceof Stream) return { kind: "stream", stream: value as Writable };
   if (value instanceof ReadableStream && !value.locked) return { kind: "iterator" };
-  return value instanceof Readable ? { kind: "source", source: value } : null;
+  if (value instanceof Readable) return { kind: "source", source: value };
+  return isObservable(value) ? { kind: "observable" } : null;
 }
+
+/** An RxJS Observable. Stores and Redis clients have no `pipe`, and a Subject, which has `next`, is a resource. */
+const isObservable = (value: object): boolean =>
+  has(value, "subscribe") && has(value, "pipe") && !has(value, "next") && !isContainer(value);
 
 /** Instances of classes and resources are not searched: a promise such as their `closed` may never settle. */
 function isContainer(value: object): boolean {

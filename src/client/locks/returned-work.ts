@@ -19,6 +19,7 @@ const lateWork = {
     what: "a generator, an unread stream or another async iterator",
     remedy: "read it inside the function, or call acquire inside the generator",
   },
+  observable: { what: "an Observable", remedy: "await lastValueFrom(…) inside the function" },
   // Calling `then` is no way to cover it: a query of knex would run again when the caller awaits it.
   thenable: {
     what: "a lazy query or another thenable",
@@ -83,7 +84,7 @@ export async function finishWork(
       const late = await finishOther(work, lock.signal);
       pending.delete(work);
       if (late !== undefined) warnOfLateWork(late);
-      ofAll = combined(ofAll, late === undefined ? resultOf(work) : null);
+      ofAll = combined(ofAll, late === undefined || late === "observable" ? resultOf(work) : null);
     }
   }
 
@@ -111,6 +112,8 @@ const failedThreads = new WeakSet<Worker>();
 
 /** Unknown for work that has not ended or was cut off. A promise does not show whether it has ended. */
 function resultOf(work: Work): WorkResult {
+  // The function may have subscribed to it and awaited its end, which an Observable does not show.
+  if (work.kind === "observable") return returned;
   if (work.kind === "task") {
     const { task } = work;
     if (isRunning(task)) return null;
