@@ -9,6 +9,7 @@
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
 //   npm run interop -- migrations WORD   the migration tools of FENCING.md whose name contains it; only by name
+//   npm run interop -- frameworks WORD   the examples for the web frameworks whose name contains it; only by name
 //   npm run interop -- PART LANGUAGE     the part guards, lint, pages, proxies or released for one client library
 
 import { runReleasedExamples } from "../released/programs/examples.ts";
@@ -25,6 +26,7 @@ import { runFencing } from "./fencing/main.ts";
 import { runMigrations } from "./fencing/migrations/main.ts";
 import { runSchemathesis } from "./foreign/schemathesis.ts";
 import { runStubs } from "./foreign/stubs.ts";
+import { runFrameworks } from "./frameworks/main.ts";
 import { runGuards } from "./guards/main.ts";
 import { runGuardBugs } from "./guards/postgres/planting.ts";
 import { runNodeVersions } from "./node/versions.ts";
@@ -60,6 +62,7 @@ const allParts: typeof usualParts = {
   ...usualParts,
   "released-examples": () => runReleasedExamples(report),
   migrations: () => runMigrations(report, word),
+  frameworks: () => runFrameworks(report, word),
   site: () => runSite(report),
   bugs: () => runBugs(report, word),
   "guard-bugs": () => runGuardBugs(report, word),

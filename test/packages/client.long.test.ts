@@ -64,6 +64,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) {
     const program = `import { createClient } from "lockmgr";
       const connect = () => createClient("${node.site.grpc}", { ttlMs: 300_000, requestTimeoutMs: ${patienceMs} });
       const [client, other] = [connect(), connect()];
+      const server = { close: (done) => done() };
       const pool = { end: () => other.withLock("${signal}", () => console.log("${signal}")).then(() => other.close()) };
       ${blocks.find(({ text }) => text.includes("pool.end()"))?.text}
       await client.acquire("${signal}");

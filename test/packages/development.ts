@@ -25,7 +25,7 @@ const saved = [
 ] as const;
 
 /** A folder with the tools, and a copy of the SDK. A bundler would take a linked one for the program's own code. */
-function projectWith(tools: string): string {
+export function projectWith(tools: string): string {
   const cwd = temporaryDirectory();
   for (const path of ["package.json", "dist/src/client"]) {
     cpSync(join(root, path), join(cwd, "node_modules/lockmgr", path), { recursive: true });
@@ -50,8 +50,11 @@ export async function leasesUnderVite(): Promise<number> {
   });
 }
 
+export const installedNext = (): Promise<string> =>
+  installed("next", "next@16.5.3", "react@19.3.1", "react-dom@19.3.1");
+
 export async function leasesUnderNext(): Promise<number> {
-  const tools = await installed("next", "next@16.5.3", "react@19.3.1", "react-dom@19.3.1");
+  const tools = await installedNext();
   const cwd = projectWith(tools);
   mkdirSync(join(cwd, "app"));
   const next = [process.execPath, join(tools, "next/dist/bin/next"), "dev", "--webpack", "--hostname", "127.0.0.1"];

@@ -225,6 +225,7 @@ export const parts: readonly Part[] = [
     ".github/",
     "*.md",
     "site/",
+    "test/interop/frameworks/",
     "test/interop/site/",
   ]),
   check("types", "tsc -b", ["bench/"]),
@@ -338,6 +339,7 @@ export const parts: readonly Part[] = [
   night("libraries", [
     "npm run interop -- fencing all",
     "npm run interop -- migrations",
+    "npm run interop -- frameworks",
     "npm run interop -- spring all",
   ]),
   night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),

@@ -4,7 +4,6 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { blocksOf } from "../../docs/page.ts";
 import { installed } from "../../packages/loaders.ts";
 import { findOrInstall, postgres } from "../../support/debian.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
@@ -14,7 +13,7 @@ import { startPostgres } from "../../support/servers.ts";
 import { suite } from "../../support/suite.ts";
 import { pythonEnvironment, requirementsIn } from "../../support/toolchains.ts";
 import { go } from "../clients/go.ts";
-import { fencingFolder, outputOf, project, snippetsOf } from "./snippets.ts";
+import { adapted, example, fencingFolder, outputOf, project, snippetsOf } from "./snippets.ts";
 
 const test = suite("fencing/applications");
 const found = await findOrInstall(postgres);
@@ -22,21 +21,6 @@ const program = join(root, "dist/src/cli/main.js");
 
 /** Runs the tests of an application, and returns how many have passed. */
 type RunTests = (env: Readonly<Record<string, string>>) => Promise<number>;
-
-/** The first block of a page that has this language and contains `part`. */
-function example(page: string, language: string, part = ""): string {
-  const blocks = blocksOf(readFileSync(join(root, "docs/use", `${page}.md`), "utf8"));
-  const block = blocks.find((each) => each.language === language && each.text.includes(part));
-  return `${block?.text ?? assert.fail(`${page}.md has no ${language} block with "${part}"`)}\n`;
-}
-
-/** The guide's program at the endpoint of a test node, with a fenced write as its work. */
-function adapted(text: string, replacements: Readonly<Record<string, string>>): string {
-  return Object.entries(replacements).reduce((result, [old, replacement]) => {
-    assert.ok(result.includes(old), `the example has no ${old}`);
-    return result.replace(old, replacement);
-  }, text);
-}
 
 const saveWith = (library: string): string => snippetsOf("Your library", "####").get(library) ?? assert.fail(library);
 

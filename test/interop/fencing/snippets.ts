@@ -1,4 +1,4 @@
-// Reads the snippets of docs/use/FENCING.md, and describes the programs that are built around them.
+// Reads the snippets of docs/use/FENCING.md and other pages, and describes the programs that are built around them.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -46,9 +46,23 @@ export function snippetsOf(section: string, level: "###" | "####"): Map<string, 
   return new Map(parts.map((part) => [part.slice(0, part.indexOf("\n")), `${blocksOf(part)[0]?.text}\n`]));
 }
 
-/** Writes the files into a new folder. */
-export function project(files: Readonly<Record<string, string>>): string {
-  const folder = temporaryDirectory();
+/** The first block of a page that has this language and contains `part`. */
+export function example(page: string, language: string, part = ""): string {
+  const blocks = blocksOf(readFileSync(join(root, "docs/use", `${page}.md`), "utf8"));
+  const block = blocks.find((each) => each.language === language && each.text.includes(part));
+  return `${block?.text ?? assert.fail(`${page}.md has no ${language} block with "${part}"`)}\n`;
+}
+
+/** An example with these replacements, each of which must apply. */
+export function adapted(text: string, replacements: Readonly<Record<string, string>>): string {
+  return Object.entries(replacements).reduce((result, [old, replacement]) => {
+    assert.ok(result.includes(old), `the example has no ${old}`);
+    return result.replace(old, replacement);
+  }, text);
+}
+
+/** Writes the files into a folder, by default a new one. */
+export function project(files: Readonly<Record<string, string>>, folder: string = temporaryDirectory()): string {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), text);

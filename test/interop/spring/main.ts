@@ -2,7 +2,7 @@
 // in instances of a Spring Boot application. This test decides when a tick happens and when a job ends, so no rule
 // depends on a clock. The part `java` runs the JUnit tests of these artifacts and of the starter with the older
 // frameworks. The word "shop" selects the application with the starter, and "all" adds the starter's JUnit tests with
-// the newer frameworks.
+// the newer frameworks, and the shutdown of web servers. The word "shutdown" selects only the latter.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -22,6 +22,7 @@ import { buildJava, dependenciesOf, downloadLibraries, javac, javaFolder, quickS
 import { resultsOf } from "./results.ts";
 import { runShop } from "./shop.ts";
 import { starterClasses } from "./shop-replica.ts";
+import { runBootShutdown, runPlainShutdown } from "./shutdown.ts";
 
 interface Frameworks {
   readonly boot: string;
@@ -52,6 +53,14 @@ const lockName = "hourly report/eu";
 export async function runSpring(report: Report, word: string): Promise<void> {
   const { reason } = await buildJava();
   if (reason) return report.skip("spring: applications with ShedLock and Spring Integration", reason);
+  if (word === "all" || word === "shutdown") {
+    for (const frameworks of [older, newer]) {
+      await download(frameworks);
+      await runBootShutdown(report, frameworks.boot, await compile(frameworks, programs));
+    }
+    await runPlainShutdown(report, springClasspath());
+  }
+  if (word === "shutdown") return;
   await runShop(report, [older.boot, newer.boot]);
   if (word === "shop") return;
   for (const frameworks of [older, newer, forTests]) await download(frameworks);

@@ -37,13 +37,17 @@ const classesOf = (module: string): string => join(javaFolder, module, "target",
 export const shopPrograms: readonly string[] = [sources, join(sources, "tests")].flatMap((it) => filesIn(it, ".java"));
 export const starterClasses: string = classesOf("spring-boot-starter");
 
+export async function downloadShopLibraries(boot: string): Promise<string[]> {
+  const pom = readFileSync(join(sources, "pom.xml"), "utf8");
+  const folder = cachedFolder("spring-shop", boot, pom);
+  await downloadLibraries(folder, pom, [`-Dboot.version=${boot}`, `-Pboot${Number.parseInt(boot, 10)}`]);
+  return filesIn(folder, ".jar");
+}
+
 /** After `buildJava`. */
 export async function build(boot: string): Promise<Build> {
   const major = Number.parseInt(boot, 10);
-  const pom = readFileSync(join(sources, "pom.xml"), "utf8");
-  const folder = cachedFolder("spring-shop", boot, pom);
-  await downloadLibraries(folder, pom, [`-Dboot.version=${boot}`, `-Pboot${major}`]);
-  const libraries = filesIn(folder, ".jar");
+  const libraries = await downloadShopLibraries(boot);
   const classes = emptyBuildFolder(`spring-shop-${boot}`);
   // An application does not get the optional libraries of the client.
   const grpc = dependenciesOf(join(javaFolder, "client"))

@@ -1,0 +1,77 @@
+// Runs the manual's examples through the startup and shutdown of their web frameworks. Spring has its own part.
+
+import assert from "node:assert/strict";
+import { createConnection } from "node:net";
+import { type Client, connect } from "../../../src/client/index.ts";
+import { patient } from "../../sdk/time.ts";
+import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import { type Site, spawnChild } from "../../support/nodes/node-process.ts";
+import { freePort } from "../../support/nodes/ports.ts";
+import type { Report } from "../../support/report.ts";
+import { outputOf } from "../fencing/snippets.ts";
+import { type Application, applications } from "./applications.ts";
+
+const requestCount = 8;
+
+export async function runFrameworks(report: Report, word: string): Promise<void> {
+  for (const [name, build] of Object.entries(applications).filter(([name]) => name.includes(word))) {
+    await report.rule(`${name}: the requests in flight at SIGTERM succeed`, async () => {
+      const port = await freePort();
+      const application = await build(port);
+      await withCluster({ size: 1 }, async ({ sites }) => {
+        const site = at(sites, 0);
+        const { cwd, startTwice } = application;
+        const env = { ...application.env, LOCKS: site.grpc };
+        if (startTwice !== undefined) {
+          await report.rule(`${name}: the application starts twice in one process`, async () => {
+            await outputOf(startTwice, { cwd, env });
+          });
+        }
+        const other = await connect(site.grpc, patient);
+        await checkServer({ ...application, env }, port, site, other).finally(() => other.close());
+      });
+    });
+  }
+}
+
+async function checkServer(application: Application, port: number, site: Site, other: Client): Promise<void> {
+  const { cwd, env, serve, stopping, leavesClientOpen, busyPaths = [] } = application;
+  const server = spawnChild(serve, { cwd, env: { ...process.env, ...env }, detached: true });
+  let output = "";
+  for (const stream of [server.stdout, server.stderr]) stream.on("data", (chunk) => (output += chunk));
+  const hasEnded = (): boolean => server.exitCode !== null || server.signalCode !== null;
+  const call = (method: string, path: string): Promise<Response> =>
+    fetch(`http://127.0.0.1:${port}${path}`, { method, headers: { connection: "close" } });
+  try {
+    await until("the server listens", () => hasEnded() || isListening(port));
+    assert.equal((await call("POST", "/orders/7")).status, 200);
+    await other.acquire("invoices");
+    for (const path of busyPaths) assert.equal(await (await call("GET", path)).text(), "busy", `${path} is not busy`);
+
+    const blocker = await other.acquire("order/7");
+    const statuses = Array.from({ length: requestCount }, () =>
+      call("POST", "/orders/7").then(({ status }) => status, String),
+    );
+    await until("all requests wait", async () => (await other.check("order/7")).queueLength === requestCount);
+    server.kill("SIGTERM");
+    await until("the shutdown has begun", async () => stopping?.test(output) ?? !(await isListening(port)));
+    await blocker.release();
+    assert.deepEqual(await Promise.all(statuses), Array(requestCount).fill(200));
+
+    await until("the server exits", hasEnded);
+    const { leases } = JSON.parse(await (await fetch(`${site.http}/v1/leases`)).text());
+    assert.ok(leavesClientOpen || leases.length === 1, "the application has not closed its client");
+  } catch (error) {
+    throw new Error(`${error}\n${output}`);
+  } finally {
+    if (!hasEnded()) process.kill(-Number(server.pid), "SIGKILL");
+  }
+}
+
+const isListening = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = createConnection(port, "127.0.0.1", () => {
+      socket.destroy();
+      resolve(true);
+    }).on("error", () => resolve(false));
+  });
