@@ -21,30 +21,26 @@ export type Action = (call: Call) => Promise<number | undefined>;
 export const addGlobalOptions = (program: Command): Command =>
   program
     .addOption(
-      new Option("--profile <folder>", "folder with addresses and credentials, as init writes it").env(
-        "LOCKMGR_PROFILE",
-      ),
+      new Option("--profile <folder>", "profile directory with endpoints and credentials").env("LOCKMGR_PROFILE"),
     )
     .addOption(
-      new Option("--endpoints <list>", "nodes to connect to: host:port, separated by commas")
+      new Option("--endpoints <list>", "comma-separated gRPC addresses of the nodes (host:port)")
         .env("LOCKMGR_ENDPOINTS")
         .default(defaultEndpoints),
     )
+    .addOption(new Option("--ca <file>", "CA certificates to trust; enables TLS for host:port").env("LOCKMGR_CA"))
+    .addOption(new Option("--cert <file>", "client certificate for mTLS; requires --key").env("LOCKMGR_CERT"))
+    .addOption(new Option("--key <file>", "private key for --cert").env("LOCKMGR_KEY"))
     .addOption(
-      new Option("--ca <file>", "certificate authorities to trust; enables TLS for host:port").env("LOCKMGR_CA"),
-    )
-    .addOption(new Option("--cert <file>", "certificate that proves who you are; needs --key").env("LOCKMGR_CERT"))
-    .addOption(new Option("--key <file>", "private key of --cert").env("LOCKMGR_KEY"))
-    .addOption(
-      new Option("--token-file <file>", "file with the token that proves who you are; or set LOCKMGR_TOKEN").env(
+      new Option("--token-file <file>", "file containing the access token; or set LOCKMGR_TOKEN").env(
         "LOCKMGR_TOKEN_FILE",
       ),
     )
     .option(
       "--connect-timeout <duration>",
-      "wait this long for a service that is starting (default: 10s, but a refused connection fails at once)",
+      "how long to wait for a starting service (default: 10s, but fail immediately if all endpoints refuse connections)",
     )
-    .option("--json", "JSON output (one object per line for streams)");
+    .option("--json", "print JSON (one object per line for streams)");
 
 export function setAction(command: Command, action: Action): Command {
   return command.action(async () => {

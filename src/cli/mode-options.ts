@@ -7,11 +7,11 @@ import { usageError } from "./exit.ts";
 
 export const addModeOptions = (command: Command): Command =>
   command
-    .option("--shared", "shared mode: several shared holders can hold the lock at the same time")
-    .option("-n, --permits <n>", "semaphore mode: number of permits to take (needs --limit)")
-    .option("--limit <n>", "semaphore mode: total number of permits, the same for all holders")
-    .option("--owner <name>", "owner name that others see (default: user@host)")
-    .option("--metadata <text>", "text that others see with the lock");
+    .option("--shared", "acquire a shared lock (the read side of a read-write lock)")
+    .option("-n, --permits <n>", "number of semaphore permits to acquire; requires --limit (default: 1)")
+    .option("--limit <n>", "total number of semaphore permits; if holders differ, the lowest limit applies")
+    .option("--owner <name>", "owner name shown to other clients (default: user@host)")
+    .option("--metadata <text>", "metadata stored with the lock and shown to other clients");
 
 export function modeOf(call: Call): ModeOptions {
   const [permits, limit] = [textOf(call, "permits"), textOf(call, "limit")];

@@ -57,7 +57,7 @@ export function newProgram(): Command {
   const program = newRoot();
   program
     .command("serve")
-    .description("run a node, or with --check only validate its settings; `lockmgr serve --help` lists them")
+    .description("run a node, or validate its settings with --check; see `lockmgr serve --help`")
     .allowUnknownOption()
     .allowExcessArguments()
     // main.ts starts the node before the command line is parsed, if `serve` is the first word.

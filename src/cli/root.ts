@@ -12,12 +12,15 @@ Durations are written as 500ms, 10s, 2m or 1h30m.
 
 Exit codes:
   0   success
-  11  the lock was not acquired, or the answer is no
-  20  the lock was held and then lost
-  64  invalid usage
-  70  the service cannot be reached, or it failed
-  77  the credentials were rejected, or do not allow this
-run exits with the code of its command, or with 126 or 127 if that cannot be started.`;
+  11  lock not acquired, fencing token not current, or no such lease or request
+  12  ticket already used, or its lock has ended
+  20  lock lost, maximum hold time reached, or stale fencing token
+  64  invalid arguments
+  65  corrupt backup or data directory
+  70  service unavailable or failed, or quota exceeded
+  74  cannot read or write a file, or write the output
+  77  credentials rejected, or permission denied
+run returns its command's exit code, or 126 or 127 if the command cannot start.`;
 
 export function newRoot(): Command {
   return (

@@ -6,6 +6,6 @@ import { setAction } from "../command.ts";
 
 export const addFenceSqlCommand = (program: Command): void =>
   void setAction(
-    program.command("fence-sql").description("print the SQL that lets PostgreSQL reject writes with a stale token"),
+    program.command("fence-sql").description("print the PostgreSQL migration for fenced writes"),
     async ({ output }) => void output.either({ sql }, () => output.raw(sql)),
   );

@@ -31,12 +31,13 @@ const evidenceAfterFailureMs = 3_000;
 export function addHealthCommand(program: Command): void {
   const command = program
     .command("health")
-    .description(
-      "check that the cluster has a leader, and show warnings: exit code 0 if an endpoint reaches it, else 70",
-    )
-    .option("--timeout <duration>", "how long to try (default: 10s, or until all endpoints refuse the connection)")
-    .option("--strict", "also exit with 70 if there is a warning, or an endpoint cannot show that it serves")
-    .option("--expect <folder>", "also exit with 70 unless all endpoints serve, with the files of this folder of init");
+    .description("check the cluster's health and print warnings; exit with 70 if no endpoint reaches a leader")
+    .option("--timeout <duration>", "how long to keep trying (default: 10s, or until all endpoints refuse connections)")
+    .option("--strict", "also exit with 70 on a warning, or if any endpoint is not confirmed to be serving")
+    .option(
+      "--expect <folder>",
+      "also exit with 70 unless all endpoints are serving and use the files in this cluster directory",
+    );
   setAction(command, health);
 }
 

@@ -15,45 +15,43 @@ import { detach, releaseTicket } from "./tickets.ts";
 export function addLockCommands(program: Command): void {
   const acquireCommand = program
     .command("acquire <name...>")
-    .description("acquire locks without renewing them, for scripts; print token and lease")
-    .option("--ttl <duration>", "how long the locks are held unless they are released", "30s")
-    .option("--delay <duration>", "how long the locks stay unavailable after they expire", "0")
-    .option("--hold-at-least <duration>", "how long the locks stay unavailable even if they are released earlier", "0")
+    .description("acquire locks for a script, without waiting or renewal; print the fencing token and lease id")
+    .option("--ttl <duration>", "TTL: how long the locks stay held unless released", "30s")
+    .option("--delay <duration>", "lock-delay: how long the locks stay unavailable if they are lost", "0")
+    .option("--hold-at-least <duration>", "minimum hold: keep the locks unavailable this long, even if released", "0")
     .addOption(
       new Option(
         "--detach <duration>",
-        "hold the locks this long for run --ticket, and print only the ticket",
+        "hold the locks this long for a hand-over to run --ticket, and print only the ticket",
       ).conflicts(["ttl", "delay", "holdAtLeast"]),
     );
   setAction(addModeOptions(acquireCommand), acquire);
   const releaseCommand = program
     .command("release [name]")
     .usage("[options] (NAME --lease ID --token N | --ticket TICKET)")
-    .description("release a lock that acquire has taken")
-    .option("--lease <id>", "the lease that acquire has printed (required with a name)")
-    .option("--token <n>", "the token that acquire has printed (required with a name)")
-    .addOption(
-      new Option("--ticket <ticket>", "the ticket that acquire --detach has printed").conflicts(["lease", "token"]),
-    );
+    .description("release a lock obtained with acquire")
+    .option("--lease <id>", "lease id printed by acquire (required with NAME)")
+    .option("--token <n>", "fencing token printed by acquire (required with NAME)")
+    .addOption(new Option("--ticket <ticket>", "ticket printed by acquire --detach").conflicts(["lease", "token"]));
   setAction(releaseCommand, release);
   setAction(program.command("check <name>").description("show who holds a lock"), check);
   setAction(
     program
       .command("verify <name> <token>")
-      .description("check whether a fencing token is current: exit code 0 if it is, else 11"),
+      .description("check whether a fencing token is current; exit with 11 if it is not"),
     verify,
   );
   const listCommand = program
     .command("ls [prefix]")
-    .description("list the locks that are held, delayed or waited for")
-    .option("--owner <name>", "only locks of this owner")
+    .description("list locks that are held, are delayed or have waiters")
+    .option("--owner <name>", "only locks held by this owner")
     .option("--min-age <duration>", "only locks held for at least this long")
-    .option("--limit <n>", "maximum number of locks", "1000");
+    .option("--limit <n>", "maximum number of locks to show", "1000");
   setAction(listCommand, list);
   const waitersCommand = program
     .command("waiters <name>")
-    .description("list the requests that wait for a lock, in queue order")
-    .option("--limit <n>", "maximum number of requests", "1000");
+    .description("list the requests waiting for a lock, in queue order")
+    .option("--limit <n>", "maximum number of requests to show", "1000");
   setAction(waitersCommand, listWaiters);
 }
 

@@ -24,7 +24,7 @@ export const addLogLevelCommand = (program: Command): void =>
   void setAction(
     program
       .command("log-level [level]")
-      .description(`show the log level of each endpoint, or change it until its restart: ${levelNames}`),
+      .description(`show each endpoint's log level, or change it until the node restarts: ${levelNames}`),
     logLevel,
   );
 

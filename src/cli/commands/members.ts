@@ -16,14 +16,14 @@ const contactMs = 2000;
 const { listMembers, addMember, removeMember, transferLeader } = ClusterServiceService;
 
 export function addMemberCommands(program: Command): void {
-  const member = program.command("member").description("list and change the members of the cluster");
-  setAction(member.command("list").description("list the members, as the leader sees them"), async (call) =>
+  const member = program.command("member").description("list and change cluster members");
+  setAction(member.command("list").description("list the members, as reported by the leader"), async (call) =>
     write(call, await members(call)),
   );
   const add = member
     .command("add <name> <address>")
-    .description("add a node; one that starts with --join adds itself")
-    .option("--region <id>", "REGION_ID of the node (default: that of the endpoint)");
+    .description("add a member; a node started with --join adds itself")
+    .option("--region <id>", "the node's REGION_ID (default: the endpoint's region)");
   setAction(add, async (call) => {
     const nodeId = argument(call, 0, "the node name");
     const address = argument(call, 1, "the address");
@@ -38,12 +38,12 @@ export function addMemberCommands(program: Command): void {
   setAction(
     member
       .command("replace <id> [new]")
-      .description("replace a dead member by a node that was started with --join; by default it has the same name"),
+      .description("replace a failed member with a node started with --join (default: one with the same name)"),
     replace,
   );
-  const leader = program.command("leader").description("change the leader of the cluster");
+  const leader = program.command("leader").description("manage the cluster's leadership");
   setAction(
-    leader.command("transfer [node]").description("make this voter the leader, or any other that is up to date"),
+    leader.command("transfer [node]").description("transfer leadership to a voter (default: any up-to-date voter)"),
     transfer,
   );
 }

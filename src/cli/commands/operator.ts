@@ -13,21 +13,21 @@ export function addOperatorCommands(program: Command): void {
   const listCommand = lease
     .command("ls")
     .description("list the active leases")
-    .option("--owner <name>", "only leases of this owner")
-    .option("--principal <name>", "only leases of this principal")
+    .option("--owner <name>", "only this owner's leases")
+    .option("--principal <name>", "only this principal's leases")
     .option("--most-locks", "list the leases with the most locks first")
-    .option("--limit <n>", "maximum number of leases", "1000");
+    .option("--limit <n>", "maximum number of leases to show", "1000");
   setAction(listCommand, listLeases);
   setAction(
     lease
       .command("revoke <id> [more...]")
-      .description("end leases: release their locks and cancel their waiting requests"),
+      .description("revoke leases, which releases their locks and cancels their waiting requests"),
     revokeLeases,
   );
   setAction(
     program
       .command("cancel <request>")
-      .description("cancel a waiting request; the REQUEST column of waiters shows its id"),
+      .description("cancel a waiting request by its id (the REQUEST column of lockmgr waiters)"),
     async (call) => {
       const request = argument(call, 0, "the request");
       await withClient(call.shared, {}, (client) => client.cancelWait(request));
@@ -38,17 +38,17 @@ export function addOperatorCommands(program: Command): void {
   );
   const forceCommand = program
     .command("force-release <name>")
-    .description("take a lock away from its holders; the next request in the queue gets it")
-    .option("--reason <text>", "recorded, and shown to the holders that lose the lock (required)")
-    .option("--token <n>", "only the grant with this token");
+    .description("release a lock immediately, without its holders' consent; a lock-delay still applies")
+    .option("--reason <text>", "reason to record and show to the holders (required)")
+    .option("--token <n>", "only the grant with this fencing token");
   setAction(forceCommand, forceRelease);
   const yieldCommand = program
     .command("yield <name>")
-    .description("ask the holders of a lock to release it")
-    .option("--reason <text>", "shown to the holders (required)")
-    .option("--grace <duration>", "how long the holders have to release it", "0")
-    .option("--force", "take the lock away when that time is over")
-    .option("--token <n>", "only the grant with this token");
+    .description("ask a lock's holders to release it")
+    .option("--reason <text>", "reason to show to the holders (required)")
+    .option("--grace <duration>", "grace period: how long the holders have to release the lock", "0")
+    .option("--force", "force-release the lock when the grace period ends")
+    .option("--token <n>", "only the grant with this fencing token");
   setAction(yieldCommand, askYield);
 }
 

@@ -14,25 +14,25 @@ import { writeTable } from "../tables.ts";
 import type { Destination } from "./snapshot-files.ts";
 
 export function addSnapshotCommands(program: Command): void {
-  const snapshot = program.command("snapshot").description("back up the locks and leases, and restore them");
+  const snapshot = program.command("snapshot").description("back up and restore locks and leases");
   const saveCommand = snapshot
     .command("save <file>")
     .usage("[options] (FILE | - | --dir DIRECTORY)")
-    .description("write a backup of all locks and leases to a new file, or with - to standard output")
-    .option("--dir <directory>", "instead of a file: add a backup with the time in its name to this directory")
-    .option("--keep <n>", "with --dir: afterwards, delete the oldest of these backups until n are left")
-    .option("--data-dir <directory>", "back up a stopped node from its DATA_DIR, after the loss of the majority");
+    .description("back up all locks and leases to a new file, or to standard output with -")
+    .option("--dir <directory>", "write the backup to a timestamped file in this directory")
+    .option("--keep <n>", "with --dir: keep the newest n backups, and delete older ones")
+    .option("--data-dir <directory>", "back up from a stopped node's DATA_DIR, if the cluster has lost its majority");
   // The directory takes the place of the file.
   saveCommand.on("option:dir", () => saveCommand.registeredArguments[0]?.argOptional());
   setAction(saveCommand, withFiles(save));
-  const statusCommand = snapshot.command("status <file...>").description("verify backups, and show what they contain");
+  const statusCommand = snapshot.command("status <file...>").description("verify backups and summarize their contents");
   setAction(statusCommand, withFiles(status));
   const restoreCommand = snapshot
     .command("restore [file]")
-    .description("prepare the DATA_DIR of one node of a new cluster that starts from a backup")
-    .option("--data-dir <directory>", "the DATA_DIR of the node; it must be empty or missing (required)")
-    .option("--if-empty", "succeed without a change if the directory has the data of a node, or is restored already")
-    .option("--first-token <n>", "issue no fencing token below this; without a file, the new cluster is empty");
+    .description("restore a backup into the DATA_DIR of one node in a new cluster")
+    .option("--data-dir <directory>", "the node's DATA_DIR, which must be empty or not exist (required)")
+    .option("--if-empty", "do nothing and succeed if the directory already contains node data or a restored backup")
+    .option("--first-token <n>", "minimum for new fencing tokens; without a backup, the cluster starts empty");
   setAction(restoreCommand, withFiles(restore));
 }
 

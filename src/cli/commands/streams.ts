@@ -13,18 +13,18 @@ import { catchInterrupts, type EndingSignal, type Interrupts } from "../signals.
 export function addStreamCommands(program: Command): void {
   const watchCommand = program
     .command("watch [name]")
-    .description("stream the events of one lock, a prefix or all locks until interrupted")
-    .option("--prefix <text>", "only locks whose names start with this")
-    .option("--after <revision>", "resume after this revision (default: start with the locks held now)");
+    .description("stream events for one lock, a prefix or all locks, until interrupted")
+    .option("--prefix <text>", "only locks whose names start with this prefix")
+    .option("--after <revision>", "resume after this revision (default: start with the current grants)");
   setAction(watchCommand, watch);
   const electCommand = program
     .command("elect <name> [value]")
-    .description("run for leader, and lead until interrupted; with -l, only show who leads")
-    .option("-l, --listen", "show the leader and every change, without running for leader")
-    .option("--ttl <duration>", "how long the leadership outlasts a crash of this process", "10s")
-    .option("-w, --wait <duration>", "how long to wait for leadership; a number means seconds (default: no limit)")
-    .option("--delay <duration>", "how long the leadership stays unavailable after it was lost", "0")
-    .option("--owner <name>", "owner name that others see (default: user@host)");
+    .description("campaign in a leader election, and lead until interrupted; with -l, only observe")
+    .option("-l, --listen", "print the current leader and every change, without campaigning")
+    .option("--ttl <duration>", "lease TTL: how long the leadership lasts without a renewal", "10s")
+    .option("-w, --wait <duration>", "wait timeout, as a duration or in seconds; 0 does not wait (default: forever)")
+    .option("--delay <duration>", "lock-delay: how long the leadership stays unavailable if it is lost", "0")
+    .option("--owner <name>", "owner name shown to other clients (default: user@host)");
   setAction(electCommand, (call) => (call.options.listen === true ? observe(call) : elect(call)));
 }
 

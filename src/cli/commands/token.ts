@@ -12,8 +12,8 @@ export const addTokenCommand = (program: Command): void =>
   void setAction(
     program
       .command("token")
-      .description("create a token for a client, and its hash for the ACCESS_FILE of the nodes")
-      .option("--hash", "read a token from standard input, and print only its hash"),
+      .description("create an access token, and its hash for the nodes' ACCESS_FILE")
+      .option("--hash", "read an access token from standard input, and print only its hash"),
     token,
   );
 

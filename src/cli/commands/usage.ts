@@ -8,7 +8,7 @@ import { writeTable } from "../tables.ts";
 
 export const addUsageCommand = (program: Command): void =>
   void setAction(
-    program.command("usage").description("show how full the lock table is, and the usage and limits of principals"),
+    program.command("usage").description("show lock table usage, and each principal's usage and quotas"),
     usage,
   );
 

@@ -22,16 +22,21 @@ export const addHistoryCommand = (program: Command): void =>
   void setAction(
     program
       .command("history [name]")
-      .description("show who held a lock and who did not get it, the newest first")
-      .addOption(new Option("--at <time>", "only this day, minute or second").conflicts(["since", "until"]))
-      .option("--since <time>", "the beginning of the period (default: as far back as the history goes)")
-      .option("--until <time>", "the end of the period (default: now)")
-      .option("--prefix", "show all locks whose names begin with the name; without a name, all locks")
-      .option("--failed", "only runs whose recorded result is a failure; without a name, those of all locks")
-      .addOption(new Option("--mode <mode>", "only holds and attempts in this mode").choices(modes))
-      .option("--limit <n>", "the most records to show", "100")
+      .description("show a lock's past holds and failed attempts, newest first")
       .addOption(
-        new Option("--expect-success <time>", "check that a run has succeeded in this time, such as 25h")
+        new Option("--at <time>", "only records from this day, minute or second").conflicts(["since", "until"]),
+      )
+      .option("--since <time>", "start of the period (default: the oldest record)")
+      .option("--until <time>", "end of the period (default: now)")
+      .option("--prefix", "treat the name as a prefix; without a name, show all locks")
+      .option("--failed", "only runs recorded as failed; without a name, search all locks")
+      .addOption(new Option("--mode <mode>", "only holds and attempts in this mode").choices(modes))
+      .option("--limit <n>", "maximum number of records to show", "100")
+      .addOption(
+        new Option(
+          "--expect-success <time>",
+          "check for a successful run in this period, such as 25h; exit with 2 if there is none, or 3 if unknown",
+        )
           .conflicts(["at", "since", "until", "prefix", "failed"])
           .implies({ limit: "10000" }),
       )

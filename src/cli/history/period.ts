@@ -11,8 +11,8 @@ export interface Period {
 }
 
 export const timesHelp = `
-Times are written as 03:00 (the latest such time), 3am, "yesterday 03:00",
-2026-03-14, 2026-03-14T03:00Z, 24h or "2d ago". Without a zone they are local.`;
+Times are written as 03:00 (the most recent one), 3am, "yesterday 03:00",
+2026-03-14, 2026-03-14T03:00Z, 24h or "2d ago". The default time zone is local.`;
 
 export function periodOf(options: Call["options"], nowMs: number): Period {
   const spanOf = (name: string): Span | undefined => {

@@ -19,10 +19,14 @@ const orders = {
 
 export const addRankingOptions = (command: Command): Command =>
   command
-    .option("--since <time>", "rank the locks by their history since this time, once")
-    .option("--until <time>", "with --since: the end of the period (default: now)")
-    .addOption(new Option("--by <figure>", "with --since: the order").choices(Object.keys(orders)).default("waited"))
-    .option("--limit <n>", "with --since: the most locks to show", "20")
+    .option("--since <time>", "print a ranking from the lock history, starting at this time")
+    .option("--until <time>", "with --since: end of the period (default: now)")
+    .addOption(
+      new Option("--by <figure>", "with --since: rank by total wait time, failed attempts or lost grants")
+        .choices(Object.keys(orders))
+        .default("waited"),
+    )
+    .option("--limit <n>", "with --since: maximum number of locks to show", "20")
     .addHelpText("after", timesHelp)
     .hook("preAction", () => {
       const given = ["since", "until", "by", "limit"].find((name) => command.getOptionValueSource(name) === "cli");

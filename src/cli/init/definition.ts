@@ -5,61 +5,67 @@ import type { Command } from "commander";
 import { setAction } from "../command.ts";
 import type * as Actions from "./actions.ts";
 
-const daysOption = ["--days <n>", "how long the certificates of nodes are valid", "730"] as const;
+const daysOption = ["--days <n>", "validity of the node certificates, in days", "730"] as const;
 const collect = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
 export function addInitCommands(program: Command): void {
   const add = (name: string, action: keyof typeof Actions): Command =>
-    setAction(program.command(name).argument("<dir>", "the directory with the folders of the cluster"), async (call) =>
+    setAction(program.command(name).argument("<dir>", "cluster directory, as created by lockmgr init"), async (call) =>
       (await import("./actions.ts"))[action](call),
     );
   add("init", "init")
-    .description("prepare a cluster with TLS and access rights: a folder for each node, and one for the operator")
-    .option("--nodes <list>", "[REGION/]NAME=HOST[:GRPC_PORT], separated by commas", collect)
+    .description("create the files for a cluster with TLS and access control: a CA, node directories and a profile")
+    .option("--nodes <list>", "comma-separated nodes, each as [REGION/]NAME=HOST[:GRPC_PORT]", collect)
     .option(...daysOption);
   add("add-node", "addNode")
-    .description("prepare the folder of a node that joins a cluster of init")
+    .description("create the directory for a new or replacement node")
     .argument("<node>", "[REGION/]NAME=HOST[:GRPC_PORT]")
-    .option("--new-region", "the node is the first one of its region")
-    .option("--replace", "the node exists already, but its folder is lost")
-    .option("--update-profiles", "also write the new endpoints for the clients")
+    .option("--new-region", "add the node as the first in a new region")
+    .option("--replace", "replace an existing node whose directory was lost")
+    .option("--update-profiles", "also write the new endpoints to the client profiles")
     .option(...daysOption);
   add("remove-node", "removeNode")
-    .description("remove a node from the description of a cluster of init, and from the endpoints of its clients")
-    .argument("<name>", "the name of the node");
+    .description("remove a node from the cluster description and the client profiles")
+    .argument("<name>", "node name");
   add("add-proxy", "addProxy")
-    .description("issue the certificate of a reverse proxy in front of a cluster of init")
-    .argument("<host...>", "the names and addresses at which clients reach the proxy")
-    .option("--days <n>", "how long the certificate is valid", "730");
+    .description("issue a TLS certificate for a reverse proxy")
+    .argument("<host...>", "host names and IP addresses that clients use to reach the proxy")
+    .option("--days <n>", "validity of the certificate, in days", "730");
   add("restore-cluster", "restoreCluster")
-    .description("prepare the folders of all nodes of a cluster of init from a backup; clients keep their credentials")
-    .argument("[backup]", "a file of snapshot save, or - for standard input")
-    .option("--nodes <list>", "other nodes than before, written as for init", collect)
-    .option("--drill <directory>", "change nothing in <dir>, and write a separate cluster into this new directory")
-    .option("--first-token <n>", "issue no fencing token below this; without a backup, the new cluster is empty")
-    .option("--other-cluster", "accept a backup with another CLUSTER_ID")
+    .description("recreate all node directories from a backup; clients keep their credentials")
+    .argument("[backup]", "backup file written by snapshot save, or - for standard input")
+    .option("--nodes <list>", "restore to different nodes, in the format of init --nodes", collect)
+    .option(
+      "--drill <directory>",
+      "test the backup: create a separate cluster in this new directory, and leave <dir> unchanged",
+    )
+    .option("--first-token <n>", "minimum for new fencing tokens; without a backup, the cluster starts empty")
+    .option("--other-cluster", "accept a backup with a different CLUSTER_ID")
     .option(...daysOption);
   add("replace-ca", "replaceCa")
-    .description("replace the CA of a cluster of init, which shuts out the keys of removed and stolen nodes")
-    .option("--step <n>", "1: trust a new CA too; 2: give the nodes keys from it; 3: stop trusting the old one")
+    .description("replace the CA in three steps, so that keys from removed or compromised nodes stop working")
+    .option(
+      "--step <n>",
+      "1: also trust a new CA; 2: issue new node keys and certificates; 3: stop trusting the old CA",
+    )
     .option(...daysOption);
   add("renew-certificates", "renewCertificates")
-    .description("replace the keys and certificates of all nodes in a cluster of init")
+    .description("issue new keys and certificates for all nodes, and for the proxy if there is one")
     .option(...daysOption);
   add("add-principal", "addPrincipal")
-    .description("give a client of a cluster of init its rights, and a folder with its token")
-    .argument("<name>", "the name of the principal")
-    .option("--see <prefix>", 'locks that it may inspect; repeatable, and "" means all', collect)
-    .option("--hold <prefix>", "locks that it may also acquire; repeatable", collect)
-    .option("--manage <prefix>", "locks that it may also take from others; repeatable", collect);
+    .description("add a principal (a client identity) with permissions, and create its profile and access token")
+    .argument("<name>", "principal name")
+    .option("--see <prefix>", 'allow inspecting locks with this prefix ("" for all); repeatable', collect)
+    .option("--hold <prefix>", "like --see, and also allow acquiring the locks; repeatable", collect)
+    .option("--manage <prefix>", "like --hold, and also allow force-releasing the locks; repeatable", collect);
   add("replace-token", "replaceToken")
-    .description("give a principal of a cluster of init a new token; the former one works until --finish")
-    .argument("<name>", "the name of the principal")
-    .option("--finish", "revoke the former token");
+    .description("issue a new access token for a principal; earlier tokens work until --finish")
+    .argument("<name>", "principal name")
+    .option("--finish", "revoke all of the principal's earlier tokens");
   add("remove-principal", "removePrincipal")
-    .description("revoke the tokens and rights of a principal of a cluster of init")
-    .argument("<name>", "the name of the principal");
+    .description("remove a principal, and revoke its access tokens and permissions")
+    .argument("<name>", "principal name");
   add("confirm-tokens", "confirmTokens")
-    .description("confirm that the tokens of a principal of a cluster of init are meant to work after a rollback")
-    .argument("<name>", "the name of the principal");
+    .description("confirm that a principal's access tokens should work again after an access file rollback")
+    .argument("<name>", "principal name");
 }

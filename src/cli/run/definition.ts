@@ -9,44 +9,40 @@ export function addRunCommand(program: Command): void {
   const runCommand = program
     .command("run <name> [command...]")
     .usage("[options] NAME -- COMMAND [ARG…]")
-    .description("hold a lock while a command runs; if the lock is lost, the command is stopped")
+    .description("hold a lock while a command runs, and stop the command if the lock is lost")
     .option(
       "--lock <name>",
-      "a further lock, in the same mode; can be repeated: all locks are taken at once, or none",
+      "additional lock in the same mode; repeatable; all locks are acquired atomically",
       (name: string, earlier: readonly string[] = []) => [...earlier, name],
     )
     .option(
       "--ticket <ticket>",
-      "take over the locks of acquire --detach, without waiting; exit code 12 if it is spent",
+      "take over the locks from acquire --detach without waiting; exit with 12 if the ticket is used or has expired",
     )
-    .option("-w, --wait <duration>", "how long to wait for the lock; a number means seconds (default: no limit)")
+    .option("-w, --wait <duration>", "wait timeout, as a duration or in seconds; 0 does not wait (default: forever)")
     .option(
       "--hold-at-least <duration>",
-      "for cron jobs: keep the lock unavailable until this long after the start, and do not wait for it",
+      "minimum hold, for cron jobs: keep the lock unavailable this long after the grant; implies --wait 0",
       "0",
     )
     .option(
       "--hold-at-most <duration>",
-      "for jobs that may hang: stop the command this long after the grant, then release the lock (default: no limit)",
+      "maximum hold time: stop the command this long after the grant, then release the lock (default: none)",
     )
-    .option(
-      "--ttl <duration>",
-      "how long the lock outlasts a crash of lockmgr or an outage of the service; 1m suits long jobs",
-      "10s",
-    )
-    .option("--grace <duration>", "time between SIGTERM and SIGKILL when the command is stopped", "5s")
+    .option("--ttl <duration>", "lease TTL: how long the lock lasts without a renewal; use 1m for long jobs", "10s")
+    .option("--grace <duration>", "grace period between SIGTERM and SIGKILL when stopping the command", "5s")
     .addOption(
       new Option(
         "--forward-to <target>",
-        "who gets a signal that run receives: all processes, or the command alone and the others when it has ended",
+        "where to forward signals: to all processes, or to the command first and the rest after it exits",
       )
         .choices(["all", "command"])
         .default("all"),
     )
-    .option("--delay <duration>", "how long the lock stays unavailable after it was lost", "0")
+    .option("--delay <duration>", "lock-delay: how long the lock stays unavailable if it is lost", "0")
     .option(
       "--leave-daemons",
-      "when the command ends by itself, neither wait for nor signal processes in a session of their own; " +
+      "if the command exits on its own, release the lock and leave its daemons (setsid) running; " +
         "or set LOCKMGR_LEAVE_DAEMONS=true",
     );
   setAction(addModeOptions(runCommand), run);

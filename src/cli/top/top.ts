@@ -17,7 +17,7 @@ import { type ActivityTable, applyEvent, cutMessage, rowsMax, tableOf, topDocume
 export const addTopCommand = (program: Command): void =>
   void setAction(
     addRankingOptions(program.command("top [prefix]")).description(
-      "show the locks with the longest queues and the most grants; live on a terminal, otherwise once",
+      "show the locks with the longest queues and the most grants; refreshes continuously on a terminal",
     ),
     top,
   );

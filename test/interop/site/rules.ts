@@ -151,7 +151,7 @@ async function reading(
   }
 
   await rule("a setting shows its description without scrolling", "docs/operate/CONFIGURATION.html", async (page) => {
-    const description = page.locator("td", { hasText: "the region of this node" }).first();
+    const description = page.locator("td", { hasText: "this node's region" }).first();
     const right = await description.evaluate((cell) => cell.getBoundingClientRect().right);
     await description.scrollIntoViewIfNeeded();
     await photograph(page, "table");
